@@ -17,6 +17,16 @@ export const nextFrame = (page) => page.evaluate(() => new Promise(requestAnimat
 export const showsOn = (page, text) => page.getByText(text).filter({ visible: true }).last().waitFor();
 export const rowsOn = (page, name) => page.getByRole('table', { name }).locator('tbody tr')
   .evaluateAll((all) => all.map((row) => [...row.cells].map((cell) => cell.textContent)));
+export const eventsOn = async (page) => (await page.getByRole('region', { name: 'Events' }).getByRole('listitem').allTextContents()).join('\n');
+
+/** Presses the button that sends a transfer, and returns its signature. */
+export async function sendTransferOn(page) {
+  const answered = page.waitForResponse(/watch\/act$/);
+  await button(page, 'Send a transfer').click();
+  const { ok, message } = await (await answered).json();
+  assert.ok(ok, message);
+  return message.split(' ').at(-1);
+}
 
 /** Opens a dashboard. `noErrors` fails if it logs or throws one. */
 export async function openIn(browser, url) {

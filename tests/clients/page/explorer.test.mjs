@@ -252,6 +252,7 @@ for (const [protocol, flags] of [['tower', []], ['alpenglow', ['--alpenglow']]])
     await search(signature);
     await outcome('Rolled back');
     await shows(/^node-2 built slot \d+ on a fork that branched off after slot \d+\. The cluster confirmed the fork of slot \d+ instead/);
+    await page.getByRole('region', { name: 'Timeline' }).locator('h4.bad', { hasText: /^The fork of slot \d+ was abandoned/ }).first().waitFor();
     await look('rolled-back');
     await button(page, 'Transactions').click();
     await button(page, 'rolled back').click();
@@ -296,10 +297,11 @@ describe('the explorer of a fork with cheatcodes and without faults', () => {
     const signature = await send([transfer(payer, payer, 1)], payer);
     const { slot } = await holds('its block', () => call('getTransaction', signature, { commitment: 'confirmed' }));
     await search(signature);
-    await shows(`(${slot} for apps, after time travel)`);
+    await shows(`It is in slot ${slot},`);
     await search(slot);
     await page.getByRole('table', { name: 'The block’s transactions' }).getByTitle(signature).waitFor();
-    assert.equal((await overview())['slot for apps'], `${slot}, after time travel`);
+    await title(`Block ${slot}`);
+    assert.match((await overview())['ledger slot'], /^\d{1,5}, as the logs count it$/);
   });
 
   test('offers to kill a node, but not to partition it', async () => {

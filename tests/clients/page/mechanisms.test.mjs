@@ -9,18 +9,19 @@ import { after, afterEach, before, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { Localnet } from '../../../clients/npm/index.js';
-import { button, holds, inspect, launch, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
+import { button, eventsOn, fitsOn, holds, inspect, launch, noErrors, openIn, rowsOn, searchOn, sendTransferOn, showsOn } from './browser.mjs';
 
 const scratch = mkdtempSync(join(tmpdir(), 'sundog-mechanisms-'));
 const gallery = resolve(process.env.SUNDOG_GALLERY ?? scratch);
+const manual = resolve(process.env.SUNDOG_PICTURES ?? scratch);
 let localnet, browser, page, trace;
 
 const sundog = async (...words) => (await promisify(execFile)(process.env.SUNDOG_PROGRAM, words.map(String))).stdout;
 const facts = async (...words) => JSON.parse(await sundog(...words, '--json', '--dir', localnet.directory));
-const photograph = (on, name) => inspect(on, (width) => join(gallery, `${name}-${width}.png`));
+const photograph = (on, name, folder = gallery) => inspect(on, (width) => join(folder, `${name}-${width}.png`));
 
 before(async () => {
-  [localnet, browser] = await Promise.all([Localnet.start({ flags: ['--hashes-per-tick', '100'] }), launch()]);
+  [localnet, browser] = await Promise.all([Localnet.start({ faults: true, flags: ['--hashes-per-tick', '100'] }), launch()]);
   page = await openIn(browser, (await sundog('localnet', 'page', '--dir', localnet.directory)).trim());
   trace = await facts('trace');
 });
@@ -41,6 +42,15 @@ test('a transaction’s page and `explain` have the steps of `trace`', async () 
   await page.getByRole('region', { name: 'Timeline' }).screenshot({ path: join(gallery, 'timeline.png'), caret: 'initial' });
 });
 
+test('the timeline comes first on a transaction’s page, on a phone and on a desk', async () => {
+  for (const width of [390, 1440]) {
+    await fitsOn(page, width);
+    const timeline = await page.getByRole('region', { name: 'Timeline' }).boundingBox();
+    const others = await page.locator('.story .card').evaluateAll((all) => all.map((card) => card.getBoundingClientRect().top));
+    assert.ok(others.length >= 4 && others.every((top) => top >= timeline.y + timeline.height), `at ${width} pixels`);
+  }
+});
+
 test('the PoH view draws every tick and entry of the transaction’s block', async () => {
   await button(page, `Entries of slot ${trace.slot}`).click();
   await page.locator('.entry.good').waitFor();
@@ -50,7 +60,6 @@ test('the PoH view draws every tick and entry of the transaction’s block', asy
   const { index, hash } = trace.nodes[0].blocks[0].poh.entry;
   const row = (await rowsOn(page, 'Entries')).find(([, contents]) => contents.startsWith('1 transaction'));
   assert.deepEqual([row[0], row[3]], [String(index), hash]);
-  await photograph(page, 'poh');
 
   for (const [slot, words] of [['soon', 'must be a whole number'], ['999999', 'No running node has a block']]) {
     await page.getByLabel('Slot', { exact: true }).fill(slot);
@@ -67,7 +76,42 @@ test('the Gulf Stream view draws the forwards that the nodes counted', async () 
   const counted = (await facts('gulfstream')).nodes.reduce((sum, { totals }) => sum + totals.forwarded, 0);
   const listed = async () => (await rowsOn(page, 'Recent forwards')).reduce((sum, row) => sum + Number(row[4]), 0);
   await holds(`${counted} forwards`, async () => (await listed()) === counted);
-  await photograph(page, 'gulfstream');
+});
+
+test('a button sends a transfer, and each mechanism’s tab shows its own part of the trace', async () => {
+  const signature = await sendTransferOn(page);
+  const { slot, steps } = await facts('trace', signature);
+  const card = page.getByRole('region', { name: 'Your transfer' });
+  const shown = () => card.locator('li > span').evaluateAll((all) => all.map((step) => step.firstChild.textContent));
+
+  for (const [tab, name] of Object.entries({ 'Gulf Stream': 'gulfstream', PoH: 'poh', Turbine: 'turbine', Gossip: 'gossip', Towers: 'tower' })) {
+    await button(page, tab).click();
+    const own = steps.filter(({ mechanism }) => mechanism === name).map(({ text }) => text);
+    await holds(`the steps of ${tab}`, async () => own.length > 0 && (assert.deepEqual(await shown(), own) ?? true));
+    if (name === 'poh') await showsOn(page, `Slot ${slot}, led by`);
+    if (name === 'turbine') await showsOn(page, `had every data shred of slot ${slot}`);
+  }
+  await card.getByRole('link', { name: 'Its whole timeline' }).click();
+  await showsOn(page, signature);
+});
+
+test('the button opens the transfer’s page from the feed, and PoH follows it until another slot is chosen', async () => {
+  await button(page, 'Transactions').click();
+  const signature = await sendTransferOn(page);
+  await showsOn(page, signature);
+  await showsOn(page, /slot \d+ is confirmed/);
+
+  await button(page, 'Gulf Stream').click();
+  await button(page, 'Pause').click();
+  await photograph(page, 'gulfstream', manual);
+  await button(page, 'PoH').click();
+  await page.locator('.entry.good').waitFor();
+  await photograph(page, 'poh', manual);
+
+  await button(page, 'Live').click();
+  await page.getByLabel('Slot', { exact: true }).fill(String(trace.slot));
+  await button(page, 'Show').click();
+  await showsOn(page, `Slot ${trace.slot}, led by`);
 });
 
 test('each mechanism has a log line, and a leader logs as many shreds as its peers', async () => {
@@ -80,6 +124,47 @@ test('each mechanism has a log line, and a leader logs as many shreds as its pee
   }
 });
 
+test('a timeline marks a forward that was retried', async () => {
+  await localnet.order('skip', 2);
+  // By the time this is confirmed, any block that node-2 had begun is over.
+  await facts('trace', '--node', 0, '--until', 'confirmed');
+  await localnet.order('link', 2, 'all', '--block', '--protocol', 'transactions');
+  const waiting = await facts('trace', '--node', 2, '--timeout', 5).catch(({ stdout }) => JSON.parse(stdout));
+  await localnet.order('link', 2, 'all');
+  await searchOn(page, waiting.signature);
+  await showsOn(page, /slot \d+ is confirmed/);
+  assert.match(await page.locator('.steps .retry').first().textContent(), /retr|again/);
+  await photograph(page, 'retry');
+  await localnet.order('heal');
+});
+
+test('the PoH view and the explorer call a spoiled block invalid, and the entry at fault is marked', async () => {
+  await button(page, 'PoH').click();
+  await localnet.order('spoil', 1, 'hash');
+  const [, slot] = await holds('a dead slot', async () => (await eventsOn(page)).match(/node-0 marked slot (\d+) dead/));
+  await localnet.order('heal');
+  await page.getByLabel('Slot', { exact: true }).fill(slot);
+  await button(page, 'Show').click();
+
+  const { invalid } = await facts('poh', slot);
+  await showsOn(page, `This block is invalid: ${invalid.why}`);
+  const marked = (await rowsOn(page, 'Entries')).filter(([, contents]) => contents.endsWith('at fault'));
+  assert.deepEqual(marked.map(([index]) => Number(index)), [invalid.entry]);
+  assert.equal(await page.locator('.tick.bad, .entry.bad').count(), 1);
+  await photograph(page, 'poh-invalid');
+
+  await searchOn(page, slot);
+  await page.locator('#invalid').getByRole('link', { name: 'See its entries' }).waitFor();
+  await photograph(page, 'block-invalid');
+});
+
+test('the button says why it cannot send a transfer', async () => {
+  for (const node of [0, 1, 2]) await localnet.order('pause', node);
+  await button(page, 'Gulf Stream').click();
+  await button(page, 'Send a transfer').click();
+  await showsOn(page, 'no Sundog node is running');
+});
+
 test('a recording of ten nodes has all of them in its gossip graph, and its newest entries', async () => {
   const file = join(scratch, 'ten.html');
   await sundog('sim', '--nodes', 10, '--slots', 8, '--alpenglow', '--page', file);
@@ -90,6 +175,8 @@ test('a recording of ten nodes has all of them in its gossip graph, and its newe
   await showsOn(replay, 'page 2 of 2');
   assert.deepEqual([await graph.locator('circle').count(), await graph.innerHTML()], [10, drawn]);
   assert.ok((await graph.locator('.line').count()) > 8 * 7 + 2, 'arrows join the nodes of both pages');
+  assert.match(String(await rowsOn(replay, 'Messages received')), /node-\d → node-\d,push node-\d's/);
+  assert.equal(await button(replay, 'Send a transfer').count(), 0);
   await photograph(replay, 'gossip-ten');
 
   await button(replay, 'PoH').click();

@@ -15,7 +15,7 @@ import { Connection, Keypair } from '@solana/web3.js';
 import Ajv from 'ajv';
 import { Localnet } from '../../../clients/npm/index.js';
 import { FINALIZED_MS, until } from '../cluster.mjs';
-import { VIEWS, WIDE, button, fitsOn, holds, inspect, launch, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
+import { VIEWS, WIDE, button, eventsOn, fitsOn, holds, inspect, launch, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
 import { MARKUP, MARKUP_MEMO, betweenTurns, fundedOn, signedFor, tokenSetup, transfer } from './wallet.mjs';
 import { IDL, WITHDRAW, writeWorkspace } from './workspace.mjs';
 
@@ -207,7 +207,9 @@ describe('the page of a cluster with faults', () => {
     for (const name of ['Forks', 'Metrics', 'Towers']) await look(name);
     await page.goto(`${cluster().page}/#at=${began}`);
     await page.getByRole('heading', { name: 'Forks', level: 2 }).waitFor();
-    for (const name of ['Faults', 'Gossip']) await look(name);
+    await look('Faults');
+    await view('Gossip');
+    await inspect(page, (width) => join(scratch, `gossip-partition-${width}.png`));
     assert.equal((await rows('Gossip connectivity'))[2][1], 'nobody');
   });
 
@@ -216,6 +218,7 @@ describe('the page of a cluster with faults', () => {
     assert.doesNotMatch(page.url(), /token/);
     const other = await open(page.url());
     await holds('the same moment', async () => (await slot(other)) === (await slot()));
+    assert.ok(await button(other, 'Send a transfer').isDisabled());
     await view('Faults', other);
     assert.ok(await button(other, 'Kill node-0').isDisabled());
     await other.close();
@@ -415,6 +418,29 @@ describe('the events and colors of a report', () => {
     assert.equal(await repeated.count(), shown + times - 1);
   });
 
+  test('belong to their own tabs, while every tab has the faults', async () => {
+    await visit(eventAt('the network is partitioned: 0 | 1,2') + 5000);
+    const owners = [
+      [/fails the vote threshold/, ['Forks', 'Towers']],
+      [/built slot \d+ on \d+, skipping/, ['Forks', 'PoH', 'Metrics']],
+      [/recorded \d+ transaction/, ['PoH']],
+      [/forwarded \d+ transaction/, ['Gulf Stream']],
+      [/had every data shred/, ['Turbine']],
+      [/the network is partitioned/, VIEWS],
+    ];
+    for (const name of VIEWS.filter((each) => each !== 'Transactions')) {
+      await view(name, story);
+      const events = await eventsOn(story);
+      for (const [event, tabs] of owners) assert.equal(event.test(events), tabs.includes(name), `${event} in ${name}:\n${events}`);
+    }
+    await click('all events', story);
+    assert.match(await eventsOn(story), /fails the vote threshold/);
+
+    await view('Faults', story);
+    for (let step = 0; step < 2; step += 1) await click('Previous event', story);
+    assert.doesNotMatch(await eventsOn(story), /partitioned: 0 \| 1,2/);
+  });
+
   test('give no node the color of a state', async () => {
     await visit(eventAt('node-2 withholds votes'));
     const names = await story.getByRole('table', { name: 'Validators' }).locator('th span').all();
@@ -428,6 +454,7 @@ describe('the events and colors of a report', () => {
 
 describe('nobody else', () => {
   const KILL = JSON.stringify({ verb: 'kill', node: 0 });
+  const TRANSFER = JSON.stringify({ verb: 'transfer' });
   afterEach(() => assert.ok(cluster().nodes[0].pid));
 
   test('is served: not another host or origin, and no order without the token', async () => {
@@ -441,9 +468,9 @@ describe('nobody else', () => {
     const airdrop = JSON.stringify({ verb: 'airdrop', address: payer.publicKey, lamports: '1' });
     for (const other of [{ origin: 'http://127.0.0.1:3000' }, { origin: 'null' }, { host: `site.example:${new URL(hub).port}` }]) {
       for (const url of [hub, ...reads]) assert.equal(await status(url, other), 403);
-      for (const order of [KILL, airdrop]) assert.equal(await status(`${hub}/watch/act`, { ...token, ...other }, order), 403);
+      for (const order of [KILL, TRANSFER, airdrop]) assert.equal(await status(`${hub}/watch/act`, { ...token, ...other }, order), 403);
     }
-    for (const order of [KILL, airdrop]) {
+    for (const order of [KILL, TRANSFER, airdrop]) {
       for (const wrong of [{}, { 'x-sundog-token': 'wrong' }]) assert.equal(await status(`${hub}/watch/act`, wrong, order), 403);
       assert.equal(await status(`${node}/watch/act`, token, order), 403);
     }

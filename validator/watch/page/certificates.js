@@ -1,5 +1,7 @@
 // Certificates: under Alpenglow, the stake behind each certificate of the latest slots, and the path that finalized them.
 
+import { rpcSlot } from './numbering.js';
+
 /**
  * @typedef {'notarize' | 'notarizeFallback' | 'finalize' | 'skip'} Certificate
  * @typedef {'open' | 'skipped' | 'notarized' | 'slow' | 'fast'} Outcome
@@ -76,7 +78,7 @@ export function certificatesView({ moment, nodes, ui, set }, elements) {
   const choice = (/** @type {Validator} */ { name }) =>
     button(name, () => set({ tower: name }), { 'aria-pressed': String(name === chosen.name) });
   const row = (/** @type {Round} */ round) => [
-    round.slot,
+    rpcSlot(round.slot),
     badge(...outcomeOfRound(round)),
     ...CERTIFICATES.map(([key, , thresholds]) => stakeMeter(elements, round[key], thresholds)),
   ];

@@ -1,4 +1,4 @@
-// What surrounds every view: the summary, the controls of time, and the events.
+// What surrounds every view: the summary, the tabs and the controls of time.
 
 /** The tabs. Their keys are in links, so they stay when a name changes. */
 const VIEWS = new Map([
@@ -20,21 +20,14 @@ const ALPENGLOW_VIEWS = new Map(VIEWS).set('towers', [
 ]);
 /** Nodes that are shown at a time. More could not be told apart. */
 const NODES_SHOWN = 8;
-const EVENTS_SHOWN = 50;
-/** The newest events that are searched for repeats, on every frame. */
-const EVENTS_SEARCHED = 2000;
 /** Faults beyond these are shown on request. */
 const FAULTS_SHOWN = 4;
 const CONDITION_COLOURS = { healthy: 'good', degraded: 'warn', halted: 'bad' };
 
-function timeWords({ about }, at) {
-  const tenths = Math.max(0, Math.floor((at - about.began) / 100));
-  return `${Math.floor(tenths / 600)}:${((tenths % 600) / 10).toFixed(1).padStart(4, '0')}`;
-}
-
 function summary(context) {
   const { past, moment } = context;
-  const facts = { slot: moment.clock, leader: moment.leader(moment.clock)?.name, confirmed: slotLink(moment.confirmed), finalized: slotLink(moment.finalized) };
+  const [slot, confirmed, finalized] = [moment.clock, moment.confirmed, moment.finalized].map(rpcSlot);
+  const facts = { slot, leader: moment.leader(moment.clock)?.name, confirmed: slotLink(confirmed), finalized: slotLink(finalized) };
   return h('header', {},
     h('div', { class: 'brand' }, h('h1', {}, 'Sundog'), h('span', { class: 'grey' }, past.about.title, past.protocol && ` · ${past.protocol}`)),
     searchBox(context),
@@ -74,9 +67,9 @@ function statusBanner(context) {
     isOpen && lines.slice(1).map((words) => h('p', {}, words)));
 }
 
-function timeControls({ past, moment, source, ui, set, go }) {
-  const back = (series) => () => go(series.last(moment.at - 1)?.at ?? past.first);
-  const on = (series) => () => go(series.items[series.count(moment.at)]?.at ?? past.last);
+function timeControls({ past, moment, source, ui, set, go }, events) {
+  const back = (items) => () => go(items.findLast(({ at }) => at < moment.at)?.at ?? past.first);
+  const on = (items) => () => go(items.find(({ at }) => at > moment.at)?.at ?? past.last);
   const play = () => set({ plays: true, at: !source.isLive && moment.at >= past.last ? past.first : moment.at });
   const share = () => {
     go(moment.at);
@@ -85,15 +78,15 @@ function timeControls({ past, moment, source, ui, set, go }) {
   };
   const slider = {
     type: 'range', min: 0, max: Math.ceil((past.last - past.first) / 200), value: Math.ceil((moment.at - past.first) / 200),
-    'aria-label': 'Moment', 'aria-valuetext': ui.plays ? 'playing' : `slot ${moment.clock}`,
+    'aria-label': 'Moment', 'aria-valuetext': ui.plays ? 'playing' : `slot ${rpcSlot(moment.clock)}`,
     oninput: ({ target }) => go(past.first + 200 * target.value),
   };
   return h('div', { class: 'row time-controls', role: 'group', 'aria-label': 'Move in time' },
     ui.plays ? button('Pause', () => go(moment.at)) : button('Play', play),
-    button('‹ event', back(past.events), { 'aria-label': 'Previous event' }),
-    button('‹ block', back(past.blocks), { 'aria-label': 'Previous block' }),
-    button('block ›', on(past.blocks), { 'aria-label': 'Next block' }),
-    button('event ›', on(past.events), { 'aria-label': 'Next event' }),
+    button('‹ event', back(events), { 'aria-label': 'Previous event' }),
+    button('‹ block', back(past.blocks.items), { 'aria-label': 'Previous block' }),
+    button('block ›', on(past.blocks.items), { 'aria-label': 'Next block' }),
+    button('event ›', on(events), { 'aria-label': 'Next event' }),
     h('input', slider),
     h('time', {}, timeWords(past, moment.at)),
     source.isLive && button('Live', () => set({ at: undefined, plays: true }), { 'aria-pressed': String(ui.at === undefined) }),
@@ -108,45 +101,18 @@ function pager({ past: { nodes }, ui, set }) {
     turn('Previous nodes', -1), turn('Next nodes', 1), `${nodes.length} nodes: page ${ui.page + 1} of ${pages}`);
 }
 
-/** Events, newest first, with their repeats. A change of the faults starts new groups, since it changes what repeats mean. */
-function collapseRepeats(events) {
-  const groups = new Map();
-  let period = 0;
-  for (const event of events) {
-    if (!event.pattern) period = event.at;
-    const id = `${period} ${event.pattern ?? event.words}`;
-    const repeats = groups.get(id) ?? [];
-    repeats.push(event);
-    groups.delete(id);
-    groups.set(id, repeats);
-  }
-  return [...groups].reverse().map(([id, repeats]) => ({ id, repeats: repeats.reverse() }));
-}
-
-function eventList({ past, moment, ui, set, go }) {
-  const groups = collapseRepeats(past.events.latest(moment.at, EVENTS_SEARCHED)).slice(0, EVENTS_SHOWN);
-  const item = (event, kind, ...more) => h('li', { class: event === past.broken ? 'bad' : kind },
-    button(timeWords(past, event.at), () => go(event.at), { class: 'link' }), h('span', {}, event.words, more));
-  const group = ({ id, repeats: [newest, ...older] }) => {
-    if (!older.length) return item(newest);
-    const isOpen = ui.openEvents === id;
-    const words = `${older.length + 1} times since ${timeWords(past, older.at(-1).at)}`;
-    const toggle = button(words, () => set({ openEvents: isOpen ? undefined : id }), { class: 'link', 'aria-expanded': String(isOpen) });
-    return [item(newest, undefined, ' ', toggle), isOpen && older.map((event) => item(event, 'repeat'))];
-  };
-  return h('section', { class: 'card', 'aria-label': 'Events' },
-    h('h2', {}, 'Events'),
-    h('p', { class: 'unseen', 'aria-live': 'polite' }, groups[0]?.repeats[0].words),
-    groups.length ? h('ol', { class: 'scrolls' }, groups.map(group)) : remark('Nothing unusual so far.'));
-}
-
+/** A tab's `content`, and its `events`. */
 function clusterView(context, [title, view]) {
-  const { main, tables } = view(context);
-  return [
+  followTransfer(context);
+  const { main, tables, events: own } = view(context);
+  const events = tabEvents(context, own);
+  const content = [
+    h('div', {}, transferCard(context)),
     h('section', { class: 'card view' }, h('h2', { class: 'unseen' }, title), main),
     h('div', {}, pager(context)),
-    h('div', { class: tables && 'columns' }, tables && h('div', { class: 'card' }, tables), eventList(context)),
+    h('div', { class: tables && 'columns' }, tables && h('div', { class: 'card' }, tables), eventList(context, title, events)),
   ];
+  return { content, events };
 }
 
 function frame(context) {
@@ -167,12 +133,13 @@ function frame(context) {
     return button(words, show, { 'aria-current': String(name === ui.view) });
   };
   const explorerPage = EXPLORER_PAGES.get(ui.view);
+  const { content, events } = explorerPage
+    ? { content: h('article', {}, explorerPage({ ...context, nodes }), pager(context)), events: past.events.items }
+    : clusterView({ ...context, nodes }, views.get(ui.view));
   const showsPresent = explorerPage && source.isLive && ui.at === undefined;
   return [summary(context), alarms, h('main', {},
     h('nav', { 'aria-label': 'Views' }, [...views].map(tab)),
-    h('div', {}, !showsPresent && timeControls(context)),
+    h('div', {}, !showsPresent && timeControls(context, events)),
     statusBanner(context),
-    explorerPage
-      ? h('article', {}, explorerPage({ ...context, nodes }), pager(context))
-      : clusterView({ ...context, nodes }, views.get(ui.view)))];
+    content)];
 }

@@ -1,7 +1,10 @@
 // Gulf Stream: forwarded transactions, drawn against the leader schedule.
 
 import { box, boxKey, figure, h, label, legend, line, lineKey, picture, remark, table } from './elements.js';
-/** @import { Answer, Content, Context, Forwarding, Forwards, Member, View } from './explorer/types.js' */
+import { nodeEvent } from './events.js';
+import { counted } from './explorer/values.js';
+import { rpcSlot } from './numbering.js';
+/** @import { Answer, ClusterEvent, Content, Context, Forwarding, Forwards, Member, View } from './explorer/types.js' */
 /** @typedef {Forwards & { from: Member, leader: Member }} NamedForwards */
 
 const LANE_HEIGHT = 64;
@@ -32,12 +35,12 @@ function schedulePicture({ past, moment, width }, forwards) {
       box([x(slot) + 1, y(leader) - 10], step - 2, 20, executed ? '' : 'soft'),
       executed > 0 && label(x(slot + 0.5), y(leader), executed < 1000 ? executed : `${Math.round(executed / 1000)}k`, 'middle small inverse'));
   };
-  const arrow = (/** @type {NamedForwards} */ { from, leader, slot, leader_slot: target, transactions }) => {
+  const arrow = (/** @type {NamedForwards} */ { from, leader, ledger_slot: slot, ledger_leader_slot: target, transactions }) => {
     const direction = Math.sign(y(leader) - y(from));
     const [fromX, toX, tip] = [x(slot + 0.5), x((target ?? slot) + 0.5), y(leader) - 11 * direction];
     const base = tip - 7 * direction;
     return h('g', { class: `forward ${from.colour}` },
-      h('title', {}, `${from.name} forwarded ${figure(transactions)} to ${leader.name} during slot ${slot}`),
+      h('title', {}, `${from.name} forwarded ${figure(transactions)} to ${leader.name} during slot ${rpcSlot(slot)}`),
       h('path', { d: `M${fromX},${y(from)}Q${toX},${y(from) + 8 * direction} ${toX},${base}`, class: 'line' }),
       h('circle', { cx: fromX, cy: y(from), r: 4, class: 'hollow' }),
       line([[toX, tip], [toX - 4, base], [toX + 4, base]]));
@@ -46,9 +49,23 @@ function schedulePicture({ past, moment, width }, forwards) {
   const now = x(moment.clock + 0.5);
   return picture('Forwards and the leader schedule', width, height,
     h('g', {}, past.nodes.map(lane), line([[now, 18], [now, height - 20]], 'line dotted grey'), label(now, height - 10, 'now', 'middle grey')),
-    h('g', {}, slots.slice(0, -1).filter((slot) => slot % 4 === 0).map((slot) => label(x(slot), 8, slot, 'grey'))),
+    h('g', {}, slots.slice(0, -1).filter((slot) => slot % 4 === 0).map((slot) => label(x(slot), 8, rpcSlot(slot), 'grey'))),
     h('g', {}, slots.map(leaderSlot)),
-    h('g', {}, forwards.filter(({ slot }) => slot >= first).map(arrow)));
+    h('g', {}, forwards.filter((row) => row.ledger_slot >= first).map(arrow)));
+}
+
+/** @param {Context} context @param {NamedForwards[]} forwards @returns {ClusterEvent[]} */
+function forwardEvents({ past, source }, forwards) {
+  const events = forwards.map(({ at, from, leader, transactions }) =>
+    nodeEvent(at, `${from.name} forwarded ${counted(transactions, 'transaction')} to ${leader.name}`));
+  /** @type {Answer<{ at: number, kind: string, why: string }[]>[]} */
+  const failures = source.ask('failures') ?? [];
+  for (const { node, facts } of failures) {
+    for (const { at, kind, why } of facts) {
+      if (kind === 'dropped') events.push(nodeEvent(at, `${past.node(node).name} dropped a transaction: ${why}`));
+    }
+  }
+  return events;
 }
 
 /** @param {Context} context @returns {View} */
@@ -60,14 +77,14 @@ export function gulfStreamView(context) {
   if (!answers.length) return { main: h('p', {}, source.isLive ? 'No node responded.' : 'This file has no forwards. Chaos runs need --whole.') };
 
   /** @type {NamedForwards[]} */
-  const forwards = [];
+  const known = [];
   for (const { node, facts } of answers) {
     for (const row of facts.forwards) {
       const [from, leader] = [past.node(node), past.nodes.find(({ identity }) => identity === row.to)];
-      if (from.identity && leader && row.at <= moment.at) forwards.push({ ...row, from, leader });
+      if (from.identity && leader) known.push({ ...row, from, leader });
     }
   }
-  forwards.sort((a, b) => b.at - a.at);
+  const forwards = known.filter(({ at }) => at <= moment.at).sort((a, b) => b.at - a.at);
 
   const name = (/** @type {Member} */ node) => h('span', { class: node.colour }, node.name);
   const recent = forwards.slice(0, FORWARDS_LISTED)
@@ -84,7 +101,8 @@ export function gulfStreamView(context) {
       table('Totals since each node started', ['node', 'from RPC', 'forwards', 'retries', 'landed', 'lost', 'waiting'], totals),
       recent.length
         ? table('Recent forwards', ['slot', 'from', 'to leader', 'for slot', 'transactions'], recent)
-        : remark(['Nothing has been forwarded.', source.isLive && [' Send a transfer with ', h('code', {}, 'sundog trace'), '.']]),
+        : remark('Nothing has been forwarded.'),
     ],
+    events: forwardEvents(context, known),
   };
 }

@@ -6,7 +6,7 @@ const KEPT_MS = 30 * 60_000;
 /** The part of the state that a link holds. */
 const LINKED = ['view', 'at', 'slot', 'shred', 'signature', 'address', 'node', 'commitment', 'outcome', 'program', 'before', 'skip', 'votes'];
 /** The part that is about one page, and ends with it. */
-const PASSING = ['searchProblem', 'heldFeed', 'airdrop', 'fix'];
+const PASSING = ['searchProblem', 'heldFeed', 'airdrop', 'fix', 'followsTransfer', 'showsAllEvents'];
 
 /** `at` is the moment that is shown; without it, the newest. */
 const ui = { view: 'time', plays: true, page: 0, link: [0, 1], oneWay: false, failures: 'all' };
@@ -15,6 +15,7 @@ const packed = document.getElementById('recording').textContent;
 const source = packed ? await Recording.unpack(packed) : new Server(redraw);
 let past = new Past();
 let isDue = false;
+let revealedTab;
 
 const within = (at) => Math.min(past.last, Math.max(past.first, at));
 const go = (at) => set({ at: within(at), plays: false, hint: undefined, done: undefined });
@@ -54,6 +55,14 @@ function nameWindow() {
   if (document.title !== title) document.title = title;
 }
 
+/** On a phone, the tabs scroll sideways. */
+function revealTab(width) {
+  const tab = root.querySelector('nav [aria-current=true]');
+  if (!tab || revealedTab === `${ui.view} ${width}`) return;
+  revealedTab = `${ui.view} ${width}`;
+  tab.parentElement.scrollLeft = tab.offsetLeft + tab.offsetWidth - width;
+}
+
 function redraw() {
   if (isDue) return;
   isDue = true;
@@ -66,6 +75,7 @@ function redraw() {
     prepareLinks({ node: ui.node, commitment: ui.commitment, at: source.isLive ? undefined : ui.at }, past.nodes);
     patch(root, frame({ past, moment, source, width, ui, set, go, open: openPlace }));
     nameWindow();
+    revealTab(width);
   });
 }
 
@@ -83,6 +93,7 @@ async function follow(next) {
     batch = await source.notes(next);
     if (batch.about.began !== past.about.began) past = new Past();
     past.take(batch);
+    setNumbering(batch.numbering);
     if (!batch.more) past.diagnoses.add({ at: past.last, ...(await source.diagnosis()) });
     past.forget(past.last - KEPT_MS);
     ui.trouble = undefined;
@@ -93,6 +104,7 @@ async function follow(next) {
   setTimeout(() => follow(batch?.next ?? next), batch ? (batch.more ? 0 : TICK_MS) : 10 * TICK_MS);
 }
 
+setNumbering(source.numbering);
 if (source.isLive) follow(0);
 else past.take(source.batch);
 for (const [at, diagnosis] of source.diagnoses ?? []) past.diagnoses.add({ at, ...diagnosis });

@@ -49,7 +49,7 @@ class Moment {
   /** The vote whose lockout keeps a node off the heaviest fork, as the node itself reports it. */
   lockout(node) {
     const [state, vote] = [node.state, votesOf(node)].map((series) => series.last(this.at));
-    const [, slot, until] = state?.why?.match(/the vote for (\d+) is locked out until (\d+)/)?.map(Number) ?? [];
+    const [, slot, until] = state?.why?.match(/the vote for (\d+) is locked out until (\d+)/)?.map(Number).map(ledgerSlot) ?? [];
     // A node notes a vote just before the state that follows from it.
     const isOver = slot === undefined || this.halted(node) || vote?.block[0] > until;
     return isOver ? undefined : { slot, until };
@@ -79,6 +79,12 @@ class Moment {
     const faults = links.filter(({ from, to }) => from === one.place && to === other.place);
     const fault = faults.map((link) => link.fault).join('; ');
     return fault ? { blocked: faults.some((link) => link.blocked), fault } : undefined;
+  }
+
+  /** Whether a link is cut for one protocol. Such a fault is noted as `blocked (gossip, votes)`. */
+  isCut(one, other, protocol) {
+    const { blocked, fault = '' } = this.fault(one, other) ?? {};
+    return blocked || fault.split('; ').some((words) => words.startsWith('blocked') && words.includes(protocol));
   }
 
   versions(slot) {

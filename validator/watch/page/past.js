@@ -91,7 +91,7 @@ class Past {
     this.isAlpenglow ||= kind === 'round';
     if (this.isAlpenglow) this.protocol = 'Alpenglow';
     else if (kind === 'vote' && facts.tower.length) this.protocol = 'Tower BFT';
-    if (kind === 'event') this.#event(at, node, facts.replace(/ \[[a-z_]+\]$/, ''));
+    if (kind === 'event') this.#event(at, node, facts);
     else if (kind === 'broken') this.events.add((this.broken = { at, words: `Invariant violated: ${facts}` }));
     else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));
     else if (kind === 'block') this.#block({ at, ...facts });
@@ -100,10 +100,10 @@ class Past {
     else node?.[kind]?.add({ at, ...facts });
   }
 
-  /** Events of a node have the same `pattern` if they differ only in slots and other numbers. */
-  #event(at, node, words) {
-    const pattern = node && `${node.name} ${words.replace(/(?<!node-)\b\d+/g, '#')}`;
-    this.events.add({ at, words: node ? `${node.name} ${words}` : words, pattern });
+  #event(at, node, text) {
+    const [, words = text, code] = text.match(/^(.*) \[([a-z_]+)\]$/s) ?? [];
+    if (node) this.events.add({ ...nodeEvent(at, `${node.name} ${words}`), code });
+    else this.events.add({ at, words, code: words.startsWith('the machine is ') ? 'overloaded_machine' : undefined });
   }
 
   /** Whether a vote entered the node's tower but was never sent. */

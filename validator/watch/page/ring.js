@@ -1,6 +1,6 @@
 // Nodes in a ring, with an arrow for each direction of a link.
 
-/** `arrow(from, to)` gives the `kind` of a link's arrow and what a click does, or nothing if there is no arrow. */
+/** `arrow(from, to)` gives the `kind` of a link's arrow, the `marks` along it and what a click does, or nothing. */
 function ringPicture(about, { moment, nodes, width }, arrow) {
   const size = Math.min(width, Math.max(400, Math.min(800, 48 * nodes.length)));
   // In a crowded ring, the discs shrink and show only the node's number.
@@ -17,13 +17,15 @@ function ringPicture(about, { moment, nodes, width }, arrow) {
     const length = Math.hypot(toX - x, toY - y);
     const [dx, dy] = [(toX - x) / length, (toY - y) / length];
     const at = (along, aside = radius / 5) => [x + dx * along - dy * aside, y + dy * along + dx * aside];
-    return [{ ...drawn, at, end: length - gap }];
+    return [{ ...drawn, from, at, end: length - gap }];
   }));
   const target = ({ at, end, onclick, isChosen }) =>
     onclick && h('path', { d: `M${at(gap, 12)}L${at(end, 12)}`, class: isChosen ? 'target chosen' : 'target', onclick });
-  const shaft = ({ at, end, kind }) => h('g', { class: kind, 'pointer-events': 'none' },
+  const shaft = ({ at, end, kind }) => kind && h('g', { class: kind, 'pointer-events': 'none' },
     line([at(gap), at(end - radius / 4)], nodes.length > NODES_SHOWN ? 'line thin' : 'line'),
     line([at(end), at(end - radius / 3, radius / 30), at(end - radius / 3, (11 * radius) / 30)]));
+  const marked = ({ from, at, end, marks = [] }) => marks.map((mark, index) =>
+    mark && h('g', { class: `mark ${from.colour}` }, mark(at(gap + ((end - gap) * (index + 0.6)) / (marks.length + 1)))));
   const disc = (node) => {
     const [[cx, cy], halted] = [place(node), moment.halted(node)];
     const text = halted ? 'middle' : 'middle inverse';
@@ -34,5 +36,5 @@ function ringPicture(about, { moment, nodes, width }, arrow) {
         : [label(cx, cy - 6, node.name, text), label(cx, cy + 9, halted ?? `${figure(node.share)} %`, `${text} small`)]);
   };
   const height = Math.max(0, ...nodes.map((node) => place(node)[1])) + 40;
-  return picture(about, size, height, [links.map(target), links.map(shaft), nodes.map(disc)].map((parts) => h('g', {}, parts)));
+  return picture(about, size, height, [links.map(target), links.map(shaft), links.map(marked), nodes.map(disc)].map((parts) => h('g', {}, parts)));
 }

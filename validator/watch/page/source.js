@@ -3,7 +3,11 @@
 /** How long an answer of the server is shown before it is asked for again. */
 const FRESH_MS = 1000;
 /** Answers that are large, expensive or constant stay for longer. */
-const FRESH_MS_BY_PATH = [['shreds/', 15_000], ['explore/poh/', 15_000], ['explore/abilities', 15_000], ['explore/holdings/', 3000]];
+const FRESH_MS_BY_PATH = [
+  ['shreds/', 15_000], ['explore/poh/', 15_000], ['explore/abilities', 15_000], ['explore/holdings/', 3000],
+  // Asking again could only lose the messages that have been evicted since.
+  ['explore/gossip?until', Infinity],
+];
 const PATIENCE_MS = 70_000;
 /** Questions whose answers are kept: more than one view asks at once. The least recently asked is evicted. */
 const ASKED_MAX = 32;
@@ -46,10 +50,13 @@ class Server {
     return this.#fetch('diagnosis');
   }
 
-  /** The answers to a question (src/question.rs) or a lookup (validator/net/src/page/lookup.rs), or nothing until they are here. */
-  ask(path) {
+  /**
+   * The answers to a question (src/question.rs) or a lookup (validator/net/src/page/lookup.rs), or nothing until they are here.
+   * With `isChanging`, even those that are usually constant are refreshed every second.
+   */
+  ask(path, isChanging = false) {
     const [, freshMs] = FRESH_MS_BY_PATH.find(([start]) => path.startsWith(start)) ?? [path, FRESH_MS];
-    return this.#ask(path, ({ answers }) => (answers?.length ? freshMs : FRESH_MS));
+    return this.#ask(path, ({ answers }) => (answers?.length && !isChanging ? freshMs : FRESH_MS));
   }
 
   /** Like `ask`, for the rows of a list: one at a time and rarely, so that they leave the connections to the notes. */

@@ -43,7 +43,7 @@ function timeView({ moment, nodes, width, open }) {
     h('g', {}, ['confirmed', 'finalized'].map((fate, row) => wave(fate, moment[fate], x, top + 10 + row * 20))),
     nodes.map((node, row) => voteRow(moment, node, { x, y: top + 62 + row * 24, width })));
   return {
-    main: [timeLegend(moment.past), drawn, moment.clock > slots.at(-1) && remark(`No block has been built since slot ${moment.tree.at(-1).slot}.`)],
+    main: [timeLegend(moment.past), drawn, moment.clock > slots.at(-1) && remark(`No block has been built since slot ${rpcSlot(moment.tree.at(-1).slot)}.`)],
     tables: [validatorTable(moment, nodes), h('div', {}, rivals.length > 1 && forkTable(rivals)), slotTable(moment, slots)],
   };
 }
@@ -107,7 +107,7 @@ function layLanes(forks, first) {
 function forkWeight({ base, tip }, first, x) {
   const [weight, y] = [`${figure(base.share)} %`, laneY(tip.lane)];
   return tip.slot < first
-    ? label(MARGIN, y, `← ${tip.slot}: ${weight}`, 'weight strong')
+    ? label(MARGIN, y, `← ${rpcSlot(tip.slot)}: ${weight}`, 'weight strong')
     : label(x(tip.slot) + 14, y, weight, 'weight strong');
 }
 
@@ -119,11 +119,11 @@ function leaderBand(moment, slots, x) {
       box([left + 1, 24], length * COLUMN - 2, 24),
       label(left + (length * COLUMN) / 2, 36, length > 2 ? leader.name : leader.short, 'inverse middle'));
   };
-  const every = slots.at(-1) < 1000 ? 1 : 4;
+  const every = rpcSlot(slots.at(-1)) < 1000 ? 1 : 4;
   return [
     label(0, 11, 'slot', 'grey'),
     label(0, 36, 'leader', 'grey'),
-    slots.filter((slot) => slot % every === 0).map((slot) => label(x(slot), 11, slot, 'grey middle small')),
+    slots.filter((slot) => slot % every === 0).map((slot) => label(x(slot), 11, rpcSlot(slot), 'grey middle small')),
     slots.filter((slot, index) => index === 0 || slot % 4 === 0).map(turn),
   ];
 }
@@ -137,8 +137,8 @@ function branches(moment, slots, x, open) {
     const bend = parent[0] < slots[0] ? y : laneY(below?.lane ?? lane);
     return line([[from, bend], [from + COLUMN / 2, y], [x(slot), y]], fate === 'abandoned' ? 'line bad dotted' : 'line grey');
   };
-  const mark = ({ slot, lane, fate, share, transactions }) => h('g', { class: 'opens', onclick: () => open({ view: 'block', slot }) },
-    h('title', {}, `slot ${slot}: ${fateName(fate)}, ${transactions} transactions, ${figure(share)} % of the stake behind it`),
+  const mark = ({ slot, lane, fate, share, transactions }) => h('g', { class: 'opens', onclick: () => open({ view: 'block', slot: rpcSlot(slot) }) },
+    h('title', {}, `slot ${rpcSlot(slot)}: ${fateName(fate)}, ${transactions} transactions, ${figure(share)} % of the stake behind it`),
     blockMark([x(slot), laneY(lane)], fate));
   const skipped = slots.filter((slot) => isSkipped(moment, slot)).map((slot) => box([x(slot) - 6, 54], 12, 3, 'bad'));
   return [blocks.map(edge), blocks.map(mark), skipped, brokenMark(moment, x)].map((parts) => h('g', {}, parts));
@@ -155,7 +155,7 @@ function wave(fate, slot, x, y) {
   return h('g', { class: FATES[fate].colour },
     label(0, y, fate),
     box([MARGIN, y - 3], end - MARGIN, 6, fate === 'confirmed' && 'soft'),
-    label(end + 5, y, end > MARGIN ? slot : `← ${slot}`));
+    label(end + 5, y, end > MARGIN ? rpcSlot(slot) : `← ${rpcSlot(slot)}`));
 }
 
 function voteRow(moment, node, { x, y, width }) {
@@ -163,11 +163,11 @@ function voteRow(moment, node, { x, y, width }) {
   const dot = (vote) => {
     const [[slot], block] = [vote.block, moment.block(vote.block)];
     if (moment.past.isWithheld(node, vote)) {
-      return h('g', {}, h('title', {}, `${node.name} withheld its vote for ${slot}`), withheldMark([x(slot), y]));
+      return h('g', {}, h('title', {}, `${node.name} withheld its vote for ${rpcSlot(slot)}`), withheldMark([x(slot), y]));
     }
     const late = arrived.has(slot) && block ? `, seen ${Math.max(0, arrived.get(slot) - block.at)} ms after the block` : '';
     return h('g', {},
-      h('title', {}, `${node.name} voted for ${slot}${late}`),
+      h('title', {}, `${node.name} voted for ${rpcSlot(slot)}${late}`),
       voteMark([x(slot), y], block ? forkName(block.lane) : '?', block?.lane > 0));
   };
   const votes = votesOf(node).latest(moment.at, 60).filter(({ block }) => x(block[0]) > MARGIN);
@@ -182,7 +182,8 @@ function voteRow(moment, node, { x, y, width }) {
 
 /** Circles the blocking vote and draws its lockout. The label starts at `free`, where the row has no more votes. */
 function lockoutMark({ slot, until }, { x, y, width }, free) {
-  const choices = [`locked out until ${until} by its vote for ${slot}`, `locked out until ${until}`, `until ${until}`];
+  const expiry = `until ${rpcSlot(until)}`;
+  const choices = [`locked out ${expiry} by its vote for ${rpcSlot(slot)}`, `locked out ${expiry}`, expiry];
   const words = choices.find(({ length }) => free + LETTER * length <= width) ?? '';
   const end = Math.min(width, x(until));
   const spans = [[x(slot), Math.min(end, free - 4)], [free + LETTER * words.length, end]].filter(([from, to]) => from < to);
@@ -207,16 +208,16 @@ function validatorTable(moment, nodes) {
     const isWithheld = vote && moment.past.isWithheld(node, vote);
     const block = arrival && !isWithheld ? moment.block(arrival.block) : undefined;
     const late = block && `${figure(Math.max(0, arrival.at - block.at))} ms`;
-    const voted = isWithheld ? `${vote.block[0]}, withheld` : vote?.block[0];
+    const voted = isWithheld ? `${rpcSlot(vote.block[0])}, withheld` : rpcSlot(vote?.block[0]);
     const [brief, lockout] = [nodeCondition(moment, node), moment.lockout(node)];
-    const condition = moment.condition(node) === 'locked out' ? [brief, ` until ${lockout.until} by its vote for ${lockout.slot}`] : brief;
-    return [nodeName(node), condition, `${figure(node.share)} %`, state?.tip, voted, late, vote?.root];
+    const condition = moment.condition(node) === 'locked out' ? [brief, ` until ${rpcSlot(lockout.until)} by its vote for ${rpcSlot(lockout.slot)}`] : brief;
+    return [nodeName(node), condition, `${figure(node.share)} %`, rpcSlot(state?.tip), voted, late, rpcSlot(vote?.root)];
   };
   return table('Validators', ['validator', 'state', 'stake', 'slot', 'last vote', 'vote latency', 'root'], nodes.map(row));
 }
 
 function forkTable(forks) {
-  const row = ({ base, tip }) => [`fork ${forkName(tip.lane)}`, `${figure(base.share)} %`, base.parent[0], tip.slot];
+  const row = ({ base, tip }) => [`fork ${forkName(tip.lane)}`, `${figure(base.share)} %`, rpcSlot(base.parent[0]), rpcSlot(tip.slot)];
   return table('Forks', ['fork', 'stake', 'branches at', 'tip'], forks.map(row));
 }
 
@@ -229,10 +230,10 @@ function slotTable(moment, slots) {
       const names = [...new Set(voters.get(block)?.map(({ voter }) => moment.past.node(voter).name))];
       const votes = names.length > 8 ? `${names.length} validators` : names.join(', ');
       const counts = [`${figure(block.share)} %`, figure(block.transactions)];
-      return [slotLink(slot), leader, fateName(block.fate), forkName(block.lane), block.parent[0], votes, ...counts];
+      return [slotLink(rpcSlot(slot)), leader, fateName(block.fate), forkName(block.lane), rpcSlot(block.parent[0]), votes, ...counts];
     };
     const empty = isSkipped(moment, slot) ? 'skipped' : slot > moment.clock ? 'upcoming' : 'no block';
-    return moment.versions(slot).length ? moment.versions(slot).map(row) : [[slot, leader, empty, '', '', '', '', '']];
+    return moment.versions(slot).length ? moment.versions(slot).map(row) : [[rpcSlot(slot), leader, empty, '', '', '', '', '']];
   });
   return table('Slots', ['slot', 'leader', 'block', 'fork', 'parent', 'voters', 'stake', 'transactions'], rows);
 }

@@ -47,21 +47,21 @@ function votingWords(moment, node) {
   if (withholdsVotes(moment.network, node)) return 'It withholds its votes: they enter its tower, but no peer sees them.';
   if (state?.why) return `It ${state.why.replaceAll('\n', '. It ')}.`;
   if (!vote) return 'It has not voted yet.';
-  return state ? `It voted for ${vote.block[0]} and is waiting for a newer block.` : `Its last known vote is for ${vote.block[0]}.`;
+  return state ? `It voted for ${rpcSlot(vote.block[0])} and is waiting for a newer block.` : `Its last known vote is for ${rpcSlot(vote.block[0])}.`;
 }
 
 function towerPicture(moment, node, width) {
   const floors = floorsOf(moment, node);
-  const [left, bottom] = [54, TOWER_VOTES * FLOOR];
+  const [left, bottom] = [Math.max(54, 6 + LETTER * String(rpcSlot(moment.clock)).length), TOWER_VOTES * FLOOR];
   const x = (confirmations) => left + (confirmations * (width - left - 14)) / TOWER_VOTES;
   const bar = ({ slot, confirmations, until, status }, depth) => {
     const y = bottom - (floors.length - depth - 0.5) * FLOOR;
-    const words = status === 'locked out' ? `until ${figure(until)}` : `until ${figure(until)}: ${status}`;
+    const words = status === 'locked out' ? `until ${figure(rpcSlot(until))}` : `until ${figure(rpcSlot(until))}: ${status}`;
     const [colour, shape] = VOTE_STYLES[status] ?? [node.colour, ''];
     const isInside = x(confirmations) + 6 * words.length > width - 4 || confirmations > 16;
     const emphasis = status === 'blocks voting' ? 'small strong' : 'small';
     return h('g', { class: colour },
-      label(left - 6, y, slot, status === 'blocks voting' ? 'end small strong' : 'grey end small'),
+      label(left - 6, y, rpcSlot(slot), status === 'blocks voting' ? 'end small strong' : 'grey end small'),
       box([left, y - 5], x(confirmations) - left, FLOOR - 1, shape),
       isInside ? label(left + 4, y, words, shape ? 'small' : 'small inverse') : label(x(confirmations) + 4, y, words, emphasis));
   };
@@ -71,7 +71,7 @@ function towerPicture(moment, node, width) {
   ];
   return picture(`The tower of ${node.name}, ${floors.length} votes high`, width, bottom + 38,
     [[1, '2'], [8, '256'], [16, '65,536'], [24, '2²⁴'], [31, '2³¹']].map(tick),
-    label(0, bottom + 30, `root ${votesOf(node).last(moment.at)?.root ?? '–'}`),
+    label(0, bottom + 30, `root ${rpcSlot(votesOf(node).last(moment.at)?.root) ?? '–'}`),
     label(width, bottom + 30, 'lockout in slots', 'grey end'),
     floors.map(bar));
 }
@@ -83,7 +83,7 @@ function towersView({ moment, nodes, width, ui, set }) {
     towerPicture(moment, node, tileWidth(width, 320, Math.max(3, nodes.length))));
   const chosen = nodes.find(({ name }) => name === ui.tower) ?? nodes[0];
   const choice = ({ name }) => button(name, () => set({ tower: name }), { 'aria-pressed': String(name === chosen.name) });
-  const row = ({ slot, confirmations, until, status }) => [slot, confirmations, figure(2 ** confirmations), figure(until), status];
+  const row = ({ slot, confirmations, until, status }) => [rpcSlot(slot), confirmations, figure(2 ** confirmations), figure(rpcSlot(until)), status];
   return {
     main: [
       legend(

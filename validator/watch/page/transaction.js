@@ -1,7 +1,6 @@
 // A transaction: its outcome, why it failed, and its way from the wallet to finality or to where it was dropped.
 
 const FAILURES_SHOWN = 20;
-const TONE_COLOURS = { plain: 'grey', good: 'good', waiting: 'warn', bad: 'bad' };
 const OUTCOMES = {
   succeeded: { colour: 'good', title: '✓ Succeeded' },
   processed: { colour: 'grey', title: 'Processed, not confirmed' },
@@ -24,16 +23,17 @@ function traceOf(past, answers) {
   const steps = answers.flatMap(({ node, facts }) => facts.steps.map((step) => ({ ...step, words: `${past.node(node).name} ${step.words}` })));
   const rejections = answers.filter(({ facts }) => facts.rejection)
     .map(({ node, facts }) => ({ ...facts.rejection, words: `${past.node(node).name} rejected it in preflight` }));
-  return { blocks, steps, rejections: rejections.sort((a, b) => a.at - b.at) };
+  const bundle = answers.find(({ facts }) => facts.bundle)?.facts.bundle;
+  const isPurged = answers.some(({ facts }) => facts.is_purged);
+  return { blocks, steps, bundle, isPurged, rejections: rejections.sort((a, b) => a.at - b.at) };
 }
 
 /** The `kind` of outcome, the same in `words`, and the execution that decided it, if there was one. */
-function outcomeOf({ blocks, steps, rejections }, node) {
+function outcomeOf({ blocks, steps, rejections, isPurged }, node) {
   const landed = blocks.find(({ fate }) => fate !== 'abandoned');
   if (landed) {
-    const { slot, fate, error, explanation, details, app_slot: appSlot } = landed;
-    const place = ['It is in ', slotLink(slot, `slot ${slot}`), appSlot && ` (${appSlot} for apps, after time travel)`,
-      `, which is ${fate === 'open' ? 'not confirmed yet' : fate}.`];
+    const { slot, fate, error, explanation, details } = landed;
+    const place = ['It is in ', slotLink(slot, `slot ${slot}`), `, which is ${fate === 'open' ? 'not confirmed yet' : fate}.`];
     if (error) return { kind: 'failed', words: [place, ' It paid its fee, and its instructions had no effect.'], explanation, details };
     return { kind: fate === 'open' ? 'processed' : 'succeeded', words: place, explanation, details };
   }
@@ -41,6 +41,7 @@ function outcomeOf({ blocks, steps, rejections }, node) {
     const [{ slot, explanation, details }] = blocks;
     return { kind: 'abandoned', words: ['It has not landed: its block, ', slotLink(slot, `slot ${slot}`), ', was abandoned.'], explanation, details };
   }
+  if (isPurged) return { kind: 'unknown', words: 'Its block has been purged, or was undone by a network reset.' };
   // Among equally good reasons, the later ones come from retries.
   const [dropped] = steps.filter(({ blame }) => blame).sort((a, b) => b.blame - a.blame || a.at - b.at);
   const hasReason = ({ explanation }) => !isExpiry(explanation.error?.text);
@@ -55,14 +56,15 @@ function outcomeOf({ blocks, steps, rejections }, node) {
   return { kind: 'unknown', words: 'No node has a record of it. It was not sent here, was malformed, or has been purged.' };
 }
 
-function outcomeBanner({ kind, words, explanation }) {
+function outcomeBanner({ kind, words, explanation }, bundle) {
   const { colour, title } = OUTCOMES[kind];
   const error = explanation?.error;
   const code = Number.isInteger(error?.code) && h('span', { class: 'grey' }, ` (error ${error.code}, 0x${error.code.toString(16)})`);
   return h('div', { id: 'outcome', role: 'status', class: `banner ${colour}` },
     h('h3', {}, title, error && `: ${error.name ?? error.message ?? error.text}`),
     error?.name && h('p', {}, linked(error.message ?? error.text), code),
-    h('p', {}, words));
+    h('p', {}, words),
+    bundle && h('p', {}, 'It was sent in the bundle ', h('code', {}, bundle.id), `, which ${bundle.status === 'pending' ? 'is pending' : bundle.status}.`));
 }
 
 /** Before, after and change, from integers of the smallest unit. */
@@ -110,24 +112,6 @@ function executionColumns({ kind, details, explanation: { instructions, logs, co
   ];
 }
 
-/** The steps that `sundog trace` prints (validator/telemetry/src/trace). */
-function timelineCard(context, signature, blocks) {
-  const { source, open } = context;
-  const chosen = chosenNode(context);
-  const step = ({ ms, text, detail, tone }) => h('li', { class: TONE_COLOURS[tone] },
-    h('time', {}, ms !== null && `${figure(ms)} ms`), h('span', {}, text, detail && h('small', {}, detail)));
-  const section = ({ heading: [name, purpose], steps }) => {
-    const known = steps.filter(({ nodes }) => !chosen || nodes.includes(chosen.id));
-    return known.length ? [h('h4', {}, name, h('span', { class: 'grey' }, ` ${purpose}`)), h('ol', { class: 'steps' }, known.map(step))] : [];
-  };
-  const links = ({ slot, shred }) => shred !== null && [
-    button(`Entries of slot ${slot}`, () => open({ view: 'poh', slot })),
-    button(`Follow shred ${shred} of slot ${slot}`, () => open({ view: 'turbine', slot, shred: `data ${shred}` })),
-  ];
-  const sections = source.ask(`trace/${signature}`)?.[0]?.facts.flatMap(section) ?? [];
-  return sections.length > 0 && card('Timeline', h('h3', {}, 'Timeline'), sections, h('div', { class: 'row' }, blocks.map(links)));
-}
-
 function transactionStory(context, signature, answers) {
   const { past } = context;
   const chosen = chosenAnswers(context, answers);
@@ -138,9 +122,13 @@ function transactionStory(context, signature, answers) {
   const timeline = timelineCard(context, signature, trace.blocks);
   const [ran, changed] = outcome.explanation ? executionColumns(outcome) : [];
   const fork = trace.blocks.find((block) => block.fork)?.fork;
-  return [outcomeBanner(outcome), h('div', { class: 'columns story' },
-    h('div', {}, ran ?? timeline),
-    h('div', {}, compared, fork && lostForkCard(context, fork), changed, ran && timeline))];
+  const lost = fork && lostForkCard(context, fork);
+  const columns = ran ? [ran, [compared, lost, changed]] : [compared, lost];
+  return [
+    outcomeBanner(outcome, trace.bundle),
+    h('div', {}, timeline),
+    h('div', { class: 'columns story' }, columns.map((cards) => h('div', {}, cards))),
+  ];
 }
 
 /** One report for each transaction, newest first. Failing in a block says more than any node's drop or rejection. */

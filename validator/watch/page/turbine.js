@@ -7,6 +7,7 @@ const WAYS = {
   repair: { colour: 'warn', shape: '', words: 'repaired' },
   synced: { colour: 'warn', shape: 'soft', words: 'by bulk sync' },
   stored: { colour: 'grey', shape: 'soft', words: 'from disk' },
+  padding: { colour: 'grey', shape: 'pale', words: 'padding' },
 };
 const ROUTES_MAX = 40;
 const spreads = new WeakMap();
@@ -96,15 +97,36 @@ function turbineTables({ routes }, rows, hops, set) {
   ];
 }
 
+/** When a node began to repair the block that is shown, and when it had all of it. */
+function shredEvents(slot, { node, arrivals, first_unix_ms: first, complete_ms: complete }) {
+  const repaired = arrivals.filter(({ how }) => how === 'repair');
+  const verb = arrivals[0]?.how === 'own' ? 'broadcast the last shred of' : 'had every data shred of';
+  return [
+    repaired.length > 0 && nodeEvent(first + repaired[0].at_ms, `${node.name} repaired ${counted(repaired.length, 'shred')} of slot ${slot}`),
+    complete !== null && nodeEvent(first + complete, `${node.name} ${verb} slot ${slot}`),
+  ].filter(Boolean);
+}
+
+function turbineRemark({ nodes }) {
+  const padding = Math.max(...nodes.map((node) => node.padding_shreds));
+  return remark([
+    nodes.every(({ direct }) => direct)
+      ? 'On an instant chain, the leader sends every shred straight to every node, so there is no tree.'
+      : 'Each shred travels down its own tree, and any 32 of an FEC set’s 64 shreds recover the rest.',
+    padding > 0 && ` This block is padded with ${counted(padding, 'empty data shred')}; rebuilding those is no sign of loss.`,
+  ]);
+}
+
 function turbineView({ past, moment, source, nodes, width, ui, set }) {
-  const show = (slot) => set({ slot: String(slot).replace(/[\s,_']/g, ''), shred: undefined });
-  const newest = moment.tree.findLast(({ slot }) => slot < moment.confirmed)?.slot;
-  if (!ui.slot && newest) show(newest);
+  const show = (slot) => set({ slot: String(slot).replace(/[\s,_']/g, ''), shred: undefined, followsTransfer: false });
+  const newest = rpcSlot(moment.tree.findLast(({ slot }) => slot < moment.confirmed)?.slot);
+  if (!ui.slot && newest) set({ slot: String(newest) });
   const slot = ui.slot ?? '0';
   const head = question('Slot', slot, show, button('Newest', () => show(newest ?? 0)));
   const say = (words) => ({ main: [head, h('p', {}, words)] });
   if (!/^\d{1,15}$/.test(slot)) return say('The slot must be a whole number, such as 40.');
-  const answers = source.ask(`shreds/${Number(slot)}`);
+  const isSpreading = nodes.some((node) => !moment.halted(node) && rpcSlot(node.state.last(past.last - 2 * FRESH_MS)?.tip) < Number(slot));
+  const answers = source.ask(`shreds/${Number(slot)}`, isSpreading);
   if (!answers) return say('Querying the nodes…');
   if (!answers.length) {
     return say(source.isLive ? `No running node has shreds for slot ${slot}. It was skipped, is in the future, or was purged.`
@@ -122,5 +144,5 @@ function turbineView({ past, moment, source, nodes, width, ui, set }) {
     h('section', {},
       h('div', { class: 'row' }, h('h3', { class: 'wide' }, `The path of ${shred?.replace(' ', ' shred ')}`), step('Previous', -1), step('Next', 1)),
       treePicture(spread.leader, hops, half)));
-  return { main: [head, key, tiles], tables: turbineTables(spread, rows, hops, set) };
+  return { main: [head, turbineRemark(spread), key, tiles], tables: turbineTables(spread, rows, hops, set), events: rows.flatMap((row) => shredEvents(slot, row)) };
 }

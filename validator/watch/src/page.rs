@@ -11,6 +11,8 @@ const STYLE: &str = include_str!("../page/style.css");
 /// These files make one module, and share its names. Their `import` lines are for the type checker.
 const SOURCES: &str = concat!(
     include_str!("../page/elements.js"),
+    include_str!("../page/numbering.js"),
+    include_str!("../page/events.js"),
     include_str!("../page/past.js"),
     include_str!("../page/moment.js"),
     include_str!("../page/source.js"),
@@ -21,6 +23,7 @@ const SOURCES: &str = concat!(
     include_str!("../page/poh.js"),
     include_str!("../page/gulfstream.js"),
     include_str!("../page/ring.js"),
+    include_str!("../page/messages.js"),
     include_str!("../page/gossip.js"),
     include_str!("../page/network.js"),
     include_str!("../page/explorer/links.js"),
@@ -35,6 +38,8 @@ const SOURCES: &str = concat!(
     include_str!("../page/explorer/holdings.js"),
     include_str!("../page/explorer/actions.js"),
     include_str!("../page/explorer/account.js"),
+    include_str!("../page/timeline.js"),
+    include_str!("../page/transfer.js"),
     include_str!("../page/transaction.js"),
     include_str!("../page/numbers.js"),
     include_str!("../page/frame.js"),

@@ -1,6 +1,7 @@
 // A block's page.
 
 import { badge, figure, h, remark, table } from '../elements.js';
+import { rpcSlot } from '../numbering.js';
 import { lostForkCard } from './fork.js';
 import { addressLink, hrefOf, isSlot, queryOf, shortAddressLink, signatureLink, slotLink } from './links.js';
 import { PAGE_ROWS, STANDING_NAMES, mergedRows, standingRank, transactionTable } from './rows.js';
@@ -32,7 +33,7 @@ function blockComparison(context, slot, answers) {
 
 /** @param {Context} context @param {Answer<SlotFacts>} answer @returns {Content} */
 function blockOverview({ past }, { node, facts }) {
-  const { slot, block, standing, leader, absence = 'missing', app_slot: appSlot, namesake_slot: namesake } = facts;
+  const { slot, block, standing, leader, absence = 'missing', ledger_slot: inLedger, namesake_slot: namesake } = facts;
   const state = standing ? badge(STANDING_NAMES[standing], reaches(standing, 'confirmed') ? 'good' : 'warn') : badge(ABSENCES[absence][0], 'grey');
   return card('Overview',
     h('div', { class: 'row' }, h('h3', {}, 'Overview'), state, h('span', { class: 'grey' }, `on ${past.node(node).name}`)),
@@ -43,7 +44,7 @@ function blockOverview({ past }, { node, facts }) {
       })
       : h('p', {}, ABSENCES[absence][1]),
     factList([
-      ['slot for apps', appSlot && `${appSlot}, after time travel`],
+      ['ledger slot', inLedger !== null && inLedger !== slot && `${inLedger}, as the logs count it`],
       ['leader', leader && shortAddressLink(leader)],
       ['parent', block && slot > 0 && slotLink(block.parent)],
       ['time', block && new Date(block.time * 1000).toLocaleString()],
@@ -52,7 +53,7 @@ function blockOverview({ past }, { node, facts }) {
       ['bank hash', block && h('code', {}, block.bank_hash)],
       ['shreds', block && slot > 0 && h('a', { href: hrefOf({ view: 'turbine', slot }) }, 'their paths through Turbine')],
     ]),
-    namesake !== null && remark([`After time travel, apps use the number ${slot} for another block: ledger slot `, slotLink(namesake), '.']));
+    namesake !== null && remark([`After time travel, the logs use the number ${slot} for another block: slot `, slotLink(namesake), '.']));
 }
 
 /**
@@ -78,6 +79,18 @@ function blockTransactions(context, { slot, skip, votes }, answer, block) {
       skip + rows.length < total && link('Next', { skip: skip + PAGE_ROWS })));
 }
 
+/**
+ * The leader of an invalid block still has it, so any node's objection counts unless the block was confirmed.
+ * @param {number} slot @param {Answer<SlotFacts>[]} answers @returns {Content}
+ */
+function invalidBanner(slot, answers) {
+  const invalid = answers.find(({ facts }) => facts.invalid)?.facts.invalid;
+  if (!invalid || answers.some(({ facts }) => !facts.invalid && reaches(facts.standing, 'confirmed'))) return undefined;
+  return h('div', { id: 'invalid', class: 'banner bad' },
+    h('h3', {}, `✕ This block is invalid: ${invalid.why}`),
+    h('p', {}, h('a', { href: hrefOf({ view: 'poh', slot }) }, 'See its entries')));
+}
+
 /** @param {Block} block @returns {Content} */
 function blockRewards({ rewards, reward_count: count }) {
   const rows = rewards.map(({ address, kind, lamports }) => [addressLink(address), kind, sol(lamports)]);
@@ -87,12 +100,12 @@ function blockRewards({ rewards, reward_count: count }) {
 
 /** @param {Context} context @param {number} slot @returns {Content} What the events of a recording say about a block. */
 function recordedBlock({ past, moment }, slot) {
-  const block = past.blocks.between(0, Infinity).findLast(({ key }) => key[0] === slot);
+  const block = past.blocks.between(0, Infinity).findLast(({ key }) => rpcSlot(key[0]) === slot);
   return card('Overview',
     remark('A block’s hashes, its transactions and each node’s view need a running cluster. This is a recording.'),
     block ? factList([
-      ['leader', moment.leader(slot)?.name],
-      ['parent', slotLink(block.parent[0])],
+      ['leader', moment.leader(block.key[0])?.name],
+      ['parent', slotLink(rpcSlot(block.parent[0]))],
       ['transactions', figure(block.transactions)],
       ['the last one', block.last && signatureLink(block.last)],
       ['shreds', h('a', { href: hrefOf({ view: 'turbine', slot }) }, 'their paths through Turbine')],
@@ -120,6 +133,7 @@ export function blockPage(context) {
   const { block, fork } = answer?.facts ?? {};
   return [
     title,
+    h('div', {}, invalidBanner(slot, chosen)),
     h('div', { class: 'columns' }, overview, h('div', {}, answers && blockComparison(context, slot, answers), fork && lostForkCard(context, fork))),
     answer && block && [blockTransactions(context, { slot, ...page }, answer, block), blockRewards(block)],
   ];

@@ -1,6 +1,8 @@
 // The live feed of transactions other than votes.
 
 import { button, figure, h, remark, table } from '../elements.js';
+import { rpcSlot } from '../numbering.js';
+import { transferButton } from '../transfer.js';
 import { abbreviated, hrefOf, isAddress, knownName, queryOf, signatureLink, slotLink } from './links.js';
 import { PAGE_ROWS, mergedRows, transactionTable, withoutRetries } from './rows.js';
 import { counted } from './values.js';
@@ -59,7 +61,7 @@ function feedCoverage(answers, rows) {
 /** @param {Context} context @returns {Content} */
 function recordedFeed({ past, moment }) {
   const blocks = past.blocks.between(0, moment.at).filter(({ last }) => last).slice(-RECORDED_BLOCKS_SHOWN).reverse();
-  const rows = blocks.map(({ key, transactions, last }) => [slotLink(key[0]), figure(transactions), last && signatureLink(last)]);
+  const rows = blocks.map(({ key, transactions, last }) => [slotLink(rpcSlot(key[0])), figure(transactions), last && signatureLink(last)]);
   return [
     remark('The live feed needs a running cluster. A recording keeps the recent failures and the last transaction of each block.'),
     rows.length ? table('Recent blocks with transactions', ['slot', 'transactions', 'the last one'], rows) : remark('All blocks so far contain only votes.'),
@@ -76,7 +78,7 @@ export function feedPage(context) {
   /** @type {Answer<Feed>[] | undefined} */
   const answers = ui.heldFeed ?? source.ask(`explore/feed?${query}`);
   const place = { view: 'transaction', ...filter };
-  const title = pageTitle('Transactions', undefined, viewpointControls(context, place, true));
+  const title = pageTitle('Transactions', undefined, [transferButton(context), viewpointControls(context, place, true)]);
   const filters = feedFilters(context, filter, answers ?? []);
   if (!answers?.length) return [title, card('Feed', filters, silenceRemark(context, answers))];
   const merged = mergedRows(answers);

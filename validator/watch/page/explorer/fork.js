@@ -1,6 +1,7 @@
 // The fork that a rolled-back block was on, beside the fork that won.
 
 import { box, h, label, line, picture } from '../elements.js';
+import { ledgerSlot } from '../numbering.js';
 import { slotLink } from './links.js';
 import { card } from './viewpoint.js';
 /** @import { Content, Context, LostFork } from './types.js' */
@@ -29,7 +30,7 @@ function forkPicture({ base, lost, won }, width) {
 export function lostForkCard({ moment, width }, fork) {
   const { base, lost, won } = fork;
   const slot = lost[lost.length - 1];
-  const leader = moment.leader(slot)?.name;
+  const leader = moment.leader(ledgerSlot(slot))?.name;
   return card('Abandoned fork',
     h('h3', {}, 'Abandoned fork'),
     forkPicture(fork, Math.min(width, 450)),

@@ -12,18 +12,24 @@ export type Place = Record<string, string | number | undefined>;
 export interface Member { id: number; name: string; short: string; colour: string; identity: string; share: number; place: number }
 export interface Answer<Facts> { node: number; facts: Facts }
 export interface Result { ok: boolean; message: string }
-export interface NotedBlock { key: [number, number]; parent: [number, number]; transactions: number; last: string | null }
+export interface ClusterEvent { at: number; words: string; pattern?: string; code?: string }
+export interface NotedBlock { at: number; key: [number, number]; parent: [number, number]; transactions: number; last: string | null }
 
 export interface Context {
   past: {
     nodes: Member[];
     node(id: number): Member;
-    about: { acts?: boolean };
+    about: { acts?: boolean; began: number };
+    first: number;
+    last: number;
+    events: { items: ClusterEvent[] };
+    broken?: ClusterEvent;
     blocks: { between(after: number, at: number): NotedBlock[] };
   };
   moment: {
     at: number;
     clock: number;
+    finalized: number;
     tree: { slot: number; transactions: number }[];
     halted(node: Member): string | undefined;
     leader(slot: number): Member | undefined;
@@ -31,7 +37,7 @@ export interface Context {
   source: {
     isLive: boolean;
     token?: string | null;
-    ask<Facts>(path: string): Answer<Facts>[] | undefined;
+    ask<Facts>(path: string, isChanging?: boolean): Answer<Facts>[] | undefined;
     act(order: object): Promise<Result>;
   };
   /** The nodes on the current page of a large cluster. */
@@ -42,7 +48,15 @@ export interface Context {
     heldFeed?: Answer<Feed>[];
     airdrop?: Result;
     fix?: Result;
+    at?: number;
+    openEvents?: string;
+    showsAllEvents?: boolean;
+    messageKind?: string;
+    transfer?: { isSending?: boolean; signature?: string; problem?: string };
+    followsTransfer?: boolean;
   };
+  /** Pauses at a moment. */
+  go(at: number): void;
   /** Changes the state. */
   set(changes: object): void;
   /** Goes to another page, with an entry in the browser's history. */
@@ -61,7 +75,7 @@ export interface Explanation {
 export interface LostFork { base: number; lost: number[]; won: number[] }
 export interface Trace {
   steps: { blame: number }[];
-  blocks: { slot: number; standing: Standing; error: string | null; fork: LostFork | null }[];
+  blocks: { slot: number; shred: number | null; standing: Standing; error: string | null; fork: LostFork | null }[];
   rejection: object | null;
 }
 
@@ -70,6 +84,7 @@ export interface Rows { rows?: Row[]; first_slot?: number }
 export interface Feed extends Rows { matching: number; older: number; first_slot: number; last_slot: number; is_loading: boolean; programs: string[] }
 export interface History extends Rows { has_older: boolean }
 
+export interface Invalid { why: string; entry: number | null }
 export interface Block {
   parent: number; blockhash: string; bank_hash: string; height: number; time: number;
   transactions: number; votes: number; failed: number; fees: Integer; compute_units: Integer;
@@ -78,8 +93,9 @@ export interface Block {
 }
 export interface SlotFacts extends Rows {
   slot: number;
-  app_slot: Integer | null;
-  /** The block that RPC clients know by this slot's number, after time travel. */
+  ledger_slot: number | null;
+  invalid: Invalid | null;
+  /** The block that the logs know by this slot's number, after time travel. */
   namesake_slot: number | null;
   leader: string | null;
   absence?: 'dead' | 'purged' | 'skipped' | 'incomplete' | 'future' | 'missing';
@@ -114,12 +130,27 @@ export interface Holdings {
 }
 
 /** What a tab shows. */
-export interface View { main: unknown; tables?: unknown }
+export interface View { main: unknown; tables?: unknown; events?: ClusterEvent[] }
+
+export interface Step {
+  mechanism: string; at: number | null; ms: number | null; text: string; detail: string; nodes: number[]; retry: boolean;
+  tone: 'plain' | 'good' | 'waiting' | 'bad';
+}
+export interface Section { heading: [name: string, purpose: string]; steps: Step[]; fork: { outcome: 'won' | 'lost' | 'open' } | null }
+
+export interface GossipMessage { at: number; kind: string; from: string; text: string }
+export interface GossipTraffic { totals: Record<string, number>; messages: GossipMessage[] }
 
 export interface PohEntry { index: number; tick: number; num_hashes: number; hash_count: number; hash: string; transactions: number; votes: number }
-export interface PohBlock { slot: number; parent: number; leader: string | null; keeps_time: boolean; ticks: number; entries: PohEntry[] }
+export interface PohBlock {
+  slot: number; skipped_slots: number; leader: string | null; keeps_time: boolean; ticks: number; entries: PohEntry[];
+  invalid: Invalid | null; rejected_by: number[]; standing: Standing | null; is_partial: boolean;
+}
 
-export interface Forwards { at: number; slot: number; to: string; leader_slot: number | null; transactions: number }
+export interface Forwards {
+  at: number; slot: number; to: string; leader_slot: number | null; transactions: number;
+  ledger_slot: number; ledger_leader_slot: number | null;
+}
 export interface Forwarding {
   forwards: Forwards[];
   totals: Record<'submitted' | 'forwarded' | 'retried' | 'landed' | 'lost' | 'waiting', number>;

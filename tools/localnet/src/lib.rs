@@ -34,6 +34,7 @@ mod start;
 pub mod supervisor;
 #[cfg(test)]
 mod tests;
+pub mod transfer;
 
 pub use directory::{
     cluster::{Cluster, ClusterNode},

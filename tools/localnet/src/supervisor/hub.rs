@@ -5,6 +5,7 @@ use crate::{
     Cluster, Layout,
     directory::{gateway::GatewayInfo, roster::Roster, urls::Urls},
     genesis::workspace,
+    transfer,
 };
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -175,6 +176,12 @@ impl Hub {
         if order["verb"] == "airdrop" {
             let cluster = lock(&self.gathered).cluster.clone();
             return Airdrop::deserialize(order).map_err(invalid)?.run(&cluster);
+        }
+        if order["verb"] == "transfer" {
+            anyhow::ensure!(order == json!({"verb": "transfer"}), "invalid command: `transfer` takes no other fields");
+            let cluster = lock(&self.gathered).cluster.clone();
+            let (signature, node) = transfer::send(&self.layout, &cluster, None)?;
+            return Ok(format!("sent a transfer to {node}: {signature}"));
         }
         control::ask(&self.layout, &serde_json::from_value(order).map_err(invalid)?)
     }

@@ -1,16 +1,18 @@
 //! `sundog trace`: follows one transaction through all five mechanisms.
 
-mod transfer;
-
 use crate::{
     commands::explain,
     printer::{OVERDUE, Printer, printable},
-    query::nodes::{Nodes, Target},
+    query::{
+        member,
+        nodes::{Nodes, Target},
+    },
 };
 use anyhow::ensure;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use std::time::{Duration, Instant};
+use sundog_localnet::{Cluster, transfer};
 use sundog_terminal::{progress::Spinner, say, say_json, style};
 use sundog_types::Signature;
 use sundog_watch::{
@@ -70,7 +72,10 @@ pub fn run(args: &TraceArgs) -> anyhow::Result<()> {
     let signature = match args.signature {
         Some(signature) => signature,
         None => {
-            let (signature, node) = transfer::send(&target.layout(), args.node.as_deref())?;
+            let layout = target.layout();
+            let cluster = Cluster::read(&layout.cluster())?;
+            let node = args.node.as_deref().map(|node| member::awake(&cluster, &layout.dir, node)).transpose()?;
+            let (signature, node) = transfer::send(&layout, &cluster, node)?;
             if !target.json {
                 say(format_args!("Sent a transfer to {node}\n{}\n", style::dim(&signature.to_string())));
             }

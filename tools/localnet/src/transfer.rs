@@ -1,6 +1,6 @@
-//! The transfer that `sundog trace` sends when it is given no signature.
+//! The transfer that `sundog trace` and the dashboard's button send, so that there is something to watch.
 
-use crate::query::member;
+use crate::{Cluster, ClusterNode, Layout, directory::gateway::GatewayInfo};
 use anyhow::{Context as _, ensure};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
@@ -8,7 +8,6 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{cmp::Reverse, time::Duration};
 use sundog_faults::Fault;
-use sundog_localnet::{Cluster, ClusterNode, Layout, directory::gateway::GatewayInfo};
 use sundog_net::client::{CallError, Client};
 use sundog_storage::files;
 use sundog_types::{Signature, payments, transaction::encode_transaction};
@@ -21,15 +20,13 @@ const CURRENT_SLOTS: u64 = 4;
 const SLOT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Pays a new address its minimum balance from the faucet. Returns the signature, and the node that got the transfer.
-pub(super) fn send(layout: &Layout, node: Option<&str>) -> anyhow::Result<(Signature, String)> {
-    let cluster = Cluster::read(&layout.cluster())?;
-    let node = match node {
-        Some(node) => member::awake(&cluster, &layout.dir, node)?,
-        None => {
-            entry_node(layout, &cluster).context("no Sundog node is running; `sundog status` shows how to start one")?
-        }
-    };
-    ensure!(node.client.is_none(), "{} runs Agave, which records no trace; choose another --node", node.name);
+///
+/// # Errors
+/// If no Sundog node is running, or the node refuses the transfer.
+pub fn send(layout: &Layout, cluster: &Cluster, node: Option<&ClusterNode>) -> anyhow::Result<(Signature, String)> {
+    let node = node.or_else(|| entry_node(layout, cluster));
+    let node = node.context("no Sundog node is running; `sundog status` shows how to start one")?;
+    ensure!(node.client.is_none(), "{} runs Agave, which records no trace; choose another node", node.name);
 
     let client = Client::new(&node.rpc);
     let lamports: u64 = client.call_as("getMinimumBalanceForRentExemption", &json!([0]))?;

@@ -1,6 +1,7 @@
 //! Metrics, events and diagnostic pages. Nothing here changes the node.
 
 pub mod delivery;
+mod delta;
 pub mod explain;
 pub(crate) mod explorer;
 pub(crate) mod exposition;

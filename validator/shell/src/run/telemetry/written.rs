@@ -1,5 +1,6 @@
 //! Which accounts the last blocks wrote, by which two nodes with different states find out what differs.
 
+use super::delta::Delta;
 use crate::run::policies::Policies;
 use arc_swap::ArcSwapOption;
 use serde::{Deserialize, Serialize};
@@ -65,6 +66,8 @@ struct Block {
     bank_hash: Hash,
     parent_hash: Hash,
     accounts: Vec<Short>,
+    /// This sysvar has 128 KiB and changes in every slot, so it is hashed only on request.
+    slot_history: Option<Delta>,
     left_out: usize,
 }
 
@@ -93,7 +96,8 @@ impl Recent {
             if lock(&self.0).get(&slot).is_some_and(|known| known.bank_hash == bank.hash()) {
                 return;
             }
-            self.insert(slot, Block::of(&bank));
+            let similar = lock(&self.0).values().rev().find_map(|block| block.slot_history.clone());
+            self.insert(slot, Block::of(&bank, similar.as_ref()));
             next = bank.parent();
         }
     }
@@ -120,7 +124,7 @@ impl Recent {
             owner: short.owner.to_string(),
             executable: short.executable,
             data_length: short.data_length,
-            data_hash: Hash::new_from_array(short.data_hash).to_string(),
+            data_hash: block.data_hash(short).to_string(),
         };
         Some(Written {
             slot,
@@ -139,31 +143,46 @@ impl Recent {
 }
 
 fn bytes_of(blocks: &BTreeMap<u64, Block>) -> usize {
-    blocks.values().map(|block| size_of_val(&block.accounts[..])).sum()
+    blocks.values().map(Block::memory_bytes).sum()
 }
 
 impl Block {
-    fn of(bank: &Bank) -> Self {
+    fn of(bank: &Bank, similar: Option<&Delta>) -> Self {
         let mut changed: Vec<(&Pubkey, &AccountSharedData)> = bank.changed_accounts().collect();
         if !Policies::of(bank).traces_slot_sysvars {
             // These follow from the earlier blocks.
             changed.retain(|(address, _)| ![sysvar::slot_history::ID, sysvar::slot_hashes::ID].contains(address));
         }
         changed.sort_unstable_by_key(|(address, _)| **address);
+
+        let is_history = sysvar::slot_history::check_id;
+        let history = changed.iter().find(|(address, _)| is_history(address));
         let short = |(address, account): &(&Pubkey, &AccountSharedData)| Short {
             address: **address,
             lamports: account.lamports(),
             owner: *account.owner(),
             executable: account.executable(),
             data_length: account.data().len(),
-            data_hash: Sha256::digest(account.data()).into(),
+            data_hash: if is_history(address) { [0; 32] } else { Sha256::digest(account.data()).into() },
         };
         Self {
             bank_hash: bank.hash(),
             parent_hash: bank.parent_hash(),
             accounts: changed.iter().take(ACCOUNTS_MAX).map(short).collect(),
+            slot_history: history.map(|(_, account)| Delta::new(account.data(), similar)),
             left_out: changed.len().saturating_sub(ACCOUNTS_MAX),
         }
+    }
+
+    fn data_hash(&self, account: &Short) -> Hash {
+        Hash::new_from_array(match &self.slot_history {
+            Some(history) if account.address == sysvar::slot_history::ID => Sha256::digest(history.to_vec()).into(),
+            _ => account.data_hash,
+        })
+    }
+
+    fn memory_bytes(&self) -> usize {
+        size_of_val(&self.accounts[..]) + self.slot_history.as_ref().map_or(0, Delta::memory_bytes)
     }
 }
 
@@ -201,5 +220,13 @@ mod tests {
         let clock = written.accounts.iter().find(|account| account.address.starts_with("SysvarC1ock"));
         assert!(clock.is_some_and(|clock| clock.data_length == 40), "{written:?}");
         assert!(recent.at(newest + 1).is_none());
+
+        let parent = view.processed.parent().expect("it is not the root");
+        let written = recent.at(parent.slot().get()).expect("it is remembered");
+        assert!(written.accounts.iter().any(|account| account.address == sysvar::slot_history::ID.to_string()));
+        for (address, account) in parent.changed_accounts() {
+            let kept = written.accounts.iter().find(|kept| kept.address == address.to_string()).expect("it is listed");
+            assert_eq!(kept.data_hash, Hash::new_from_array(Sha256::digest(account.data()).into()).to_string());
+        }
     }
 }

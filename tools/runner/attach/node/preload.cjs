@@ -14,7 +14,7 @@ function attach() {
     if (LOADER_FLAG.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)) process.setSourceMapsEnabled(true);
 
     const { guarded } = require('./patch.cjs');
-    const parts = ['flows', 'idle', 'ports', 'transports', 'node-test', 'mocha', 'jest', 'vitest', 'ava', 'tape'];
+    const parts = ['optimizer', 'flows', 'idle', 'ports', 'transports', 'node-test', 'mocha', 'jest', 'vitest', 'ava', 'tape'];
     for (const part of parts) guarded(() => require(`./${part}.cjs`).install());
 }
 

@@ -29,6 +29,7 @@ const FILES: &[(&str, &str)] = embed![
     "node/mocha.cjs",
     "node/node-test.cjs",
     "node/origin.cjs",
+    "node/optimizer.cjs",
     "node/outcomes.cjs",
     "node/patch.cjs",
     "node/ports.cjs",
@@ -150,6 +151,10 @@ impl Attachment {
         if is_quick {
             // The calm run has checked the types.
             environment.push(("TS_NODE_TRANSPILE_ONLY", "true".to_owned()));
+            // Node 22 and later keep their compiled modules there for the job's next run.
+            if std::env::var_os("NODE_COMPILE_CACHE").is_none() {
+                environment.push(("NODE_COMPILE_CACHE", self.directory.join("compiled").display().to_string()));
+            }
         }
         if self.is_enabled {
             environment.extend([

@@ -124,7 +124,8 @@ impl<'a> Run<'a> {
                 let (ready, is_ready) = sync_channel(1);
                 let held = run.lease_default()?;
                 scope.spawn(move || run.host_default(&held, &|_| ready.send(()).unwrap_or_default()));
-                ensure!(is_ready.recv().is_ok(), "interrupted");
+                // An instant chain starts while the app loads. Its ports are open, so an early request only waits.
+                ensure!(run.speed == Speed::Instant || is_ready.recv().is_ok(), "interrupted");
             }
             scope.spawn(|| run.listen(scope));
             app(&run.clusters.environment, &|| {

@@ -13,7 +13,7 @@ const IDLE_SLOT_MS: u64 = 200;
 pub(crate) enum Speed {
     #[default]
     RealTime,
-    /// The usual cluster. The app's idle time is skipped once its transaction has expired.
+    /// Real slots, on as few validators as the faults allow. The app's idle time is skipped once its transaction has expired.
     Skipping,
     /// One validator that confirms at once, and whose chain is moved through the app's idle time.
     Instant,
@@ -31,6 +31,11 @@ pub(super) fn add_flags(flags: &mut FlagLine, speed: Speed, plan: &Plan) -> anyh
     // Such chains may refuse cheatcodes.
     if flags.has("agave") || flags.has("rules") {
         return Ok(None);
+    }
+
+    let needs_leaders = plan.kinds().iter().any(|kind| matches!(kind, Kind::Fork | Kind::Skip));
+    if speed == Speed::Skipping && !needs_leaders {
+        flags.merge(&FlagLine::parse(&["--validators=1".to_owned()])?);
     }
 
     let is_instant = speed == Speed::Instant && !flags.has("clock") && !flags.has("reads");
@@ -71,6 +76,8 @@ mod tests {
     fn a_run_in_real_time_gets_only_what_its_fault_needs_and_the_users_stakes_always_stay() {
         assert_eq!(added("--fast", Speed::RealTime, "drop"), [false; 3]);
         assert_eq!(added("--fast", Speed::RealTime, "fail-on-chain"), [true, false, false]);
+        assert_eq!(added("--fast", Speed::Skipping, "congestion-170"), [false, false, true]);
+        assert_eq!(added("--fast", Speed::Skipping, "fork-24"), [false; 3]);
         assert_eq!(added("--fast", Speed::Instant, "drop"), [true; 3]);
         assert_eq!(added("--stakes=2,1", Speed::Instant, "drop"), [true, true, false]);
     }

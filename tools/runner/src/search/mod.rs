@@ -35,6 +35,7 @@ use leads::{Lead, Leads};
 use outcome::Outcome;
 use planner::Planner;
 use queue::Queue;
+use rehearsal::Rehearsal;
 use std::{
     thread::ScopedJoinHandle,
     time::{Duration, Instant},
@@ -63,7 +64,7 @@ pub(crate) struct Search<'a, 'b> {
     judged: usize,
     /// Until then, a test may fail only because of a shortcut.
     is_rehearsed: bool,
-    /// One costly run can starve all others, so cheap ones go first until only this much time is left.
+    /// A costly run holds up a single job, so cheap ones go first there until only this much time is left.
     costly_time: Duration,
 }
 
@@ -160,25 +161,26 @@ impl<'a, 'b> Search<'a, 'b> {
         self.queue.extend(experiments);
     }
 
-    /// Tries the likeliest faults before any time goes into finding out which shortcuts work.
-    fn open(&mut self, job: &mut Trials<'a>) -> anyhow::Result<()> {
+    /// Tries the likeliest faults before it is known which shortcuts work.
+    fn open(&mut self, job: &mut Trials<'a>, rehearsal: &mut Rehearsal<'a, 'b>) -> anyhow::Result<()> {
         let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) else { return Ok(()) };
         show_progress(&batch.experiments[0].label());
-        // The user's flags may not allow an instant chain. Any other error comes up again in a later run.
-        let trial = job.run(&self.suite.setup(&batch, job)).unwrap_or_default();
+        let setup = self.suite.setup(&batch, job);
+        let trial = rehearsal.accompany(&self.suite, job, &setup);
         self.review(&batch, &trial)
     }
 
     fn explore(&mut self, first: &mut Trials<'a>) -> anyhow::Result<()> {
-        self.open(first)?;
+        let mut rehearsal = Rehearsal::new(&self.suite, first)?;
+        self.open(first, &mut rehearsal)?;
 
-        let mut others = Vec::new();
+        let (mut rehearsal, mut others) = (Some(rehearsal), Vec::new());
         let deadline = self.suite.deadline;
         let overtime = Duration::from_secs(self.suite.args.reduce_seconds);
         loop {
             self.suite.deadline = deadline;
-            if !self.is_rehearsed && !self.queue.is_empty() && self.next_lead(false).is_none() {
-                others = rehearsal::rehearse(&mut self.suite, first)?;
+            if let Some(rehearsal) = rehearsal.take_if(|_| !self.queue.is_empty() && self.next_lead(false).is_none()) {
+                others = rehearsal.finish(&mut self.suite, first);
                 self.is_rehearsed = true;
             }
             self.screen(others.iter_mut().chain([&mut *first]).collect())?;
@@ -233,7 +235,8 @@ impl<'a, 'b> Search<'a, 'b> {
         let is_held_up = running.iter().any(|batch| batch.experiments[0].is_costly());
         let has_lead = self.next_lead(false).is_some();
 
-        let is_early = self.suite.has_time_for(self.costly_time);
+        // Beside two cheap runs, one job tries the costly kinds from the start.
+        let is_early = running.len() < 2 && self.suite.has_time_for(self.costly_time);
         let cheap =
             if is_held_up || is_early && !has_lead { Batch::pack(&mut self.queue, &self.suite, false) } else { None };
         if cheap.is_some() || has_lead { cheap } else { Batch::pack(&mut self.queue, &self.suite, true) }

@@ -1,61 +1,88 @@
 //! Finds out, without faults, which shortcuts a suite can bear.
 
 use super::suite::Suite;
-use crate::{clusters::Speed, logbook::show_progress, report::count, trial::Trials};
-use std::{num::NonZero, time::Duration};
+use crate::{
+    clusters::Speed,
+    logbook::show_progress,
+    report::count,
+    trial::{Setup, Trial, Trials},
+};
+use std::{collections::BTreeSet, num::NonZero, time::Duration};
 use sundog_terminal::tell;
 
 /// By default there is one job more than there are cores, because runs often wait. Each needs memory for a cluster.
 const DEFAULT_JOBS_MAX: usize = 6;
 
-/// Narrows the suite's quick tests, and returns the further jobs that can run beside `first`.
-pub(super) fn rehearse<'a>(suite: &mut Suite<'_>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Trials<'a>>> {
-    if !suite.has_time_for(Duration::ZERO) {
-        return Ok(Vec::new());
+pub(super) struct Rehearsal<'a, 'b> {
+    /// The jobs apart from the first.
+    others: Vec<Trials<'a>>,
+    /// The tests that passed a calm run beside another run.
+    side_by_side: Option<BTreeSet<&'b str>>,
+}
+
+impl<'a, 'b> Rehearsal<'a, 'b> {
+    pub fn new(suite: &Suite<'b>, first: &Trials<'a>) -> anyhow::Result<Self> {
+        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+        let jobs = suite.args.jobs.map_or(DEFAULT_JOBS_MAX.min(cores + 1), usize::from);
+        let mut others = Vec::new();
+        if first.can_have_siblings() {
+            for _ in 1..jobs {
+                others.push(first.sibling()?);
+            }
+        } else if jobs > 1 {
+            tell("the suite starts its own validator, so it gets one job");
+        }
+        Ok(Self { others, side_by_side: None })
     }
 
-    let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-    let jobs = suite.args.jobs.map_or(DEFAULT_JOBS_MAX.min(cores + 1), usize::from);
-    let mut others = Vec::new();
-    if first.can_have_siblings() {
-        for _ in 1..jobs {
-            others.push(first.sibling()?);
-        }
-    } else if jobs > 1 {
-        tell("the suite starts its own validator, so it gets one job");
+    /// Makes a run on the first job, and a calm one beside it if there is a second job.
+    pub fn accompany(&mut self, suite: &Suite<'b>, first: &mut Trials<'a>, setup: &Setup) -> Trial {
+        let calm = suite.calm_setup(&suite.quick_tests, Speed::Instant);
+        let (own, beside) = std::thread::scope(|scope| {
+            let beside = self.others.first_mut().map(|second| scope.spawn(|| attempt(second, &calm)));
+            (attempt(first, setup), beside.map(|thread| thread.join().expect("a job does not panic")))
+        });
+
+        // The calm run proves nothing if it won a fight over a port or a file, and so kept the other run from its faults.
+        let is_fair = own.record.faults().len() >= setup.watched.len() || setup.plan.kinds().is_empty();
+        self.side_by_side = beside.filter(|_| is_fair).map(|trial| suite.unchanged_in(&trial));
+        own
     }
 
-    show_progress("quick");
-    let all = suite.quick_tests.clone();
-    let setup = suite.calm_setup(&all, Speed::Instant);
-    // If an instant chain cannot start, no test passes on it.
-    let passing = |job: &mut Trials<'_>| job.run(&setup).map(|trial| suite.unchanged_in(&trial)).unwrap_or_default();
-    let mut passed = std::thread::scope(|scope| {
-        let beside = others.first_mut().map(|second| scope.spawn(|| passing(second)));
-        let own = passing(first);
-        match beside {
-            Some(thread) => &own & &thread.join().expect("a job does not panic"),
-            None => own,
+    /// Narrows the suite's quick tests, and returns the further jobs that can run beside `first`.
+    pub fn finish(mut self, suite: &mut Suite<'b>, first: &mut Trials<'a>) -> Vec<Trials<'a>> {
+        show_progress("quick");
+        let all = suite.quick_tests.clone();
+        let calm = suite.calm_setup(&all, Speed::Instant);
+        let mut passed = all.clone();
+        if self.side_by_side.is_none() && suite.has_time_for(Duration::ZERO) {
+            passed = suite.unchanged_in(&self.accompany(suite, first, &calm));
         }
-    });
+        if let Some(side_by_side) = &self.side_by_side {
+            passed = &passed & side_by_side;
+        }
 
-    if !suite.has_time_for(Duration::ZERO) {
-        return Ok(Vec::new());
-    }
-    if passed != all && !others.is_empty() {
-        let alone = passing(first);
-        if alone.len() > passed.len() || alone.is_empty() {
-            tell("the tests do not pass side by side, so they get one job");
-            others.clear();
-            passed = alone;
+        if !suite.has_time_for(Duration::ZERO) {
+            return Vec::new();
         }
+        if passed != all && !self.others.is_empty() {
+            let alone = suite.unchanged_in(&attempt(first, &calm));
+            if alone.len() > passed.len() || alone.is_empty() {
+                tell("the tests do not pass side by side, so they get one job");
+                self.others.clear();
+                passed = alone;
+            }
+        }
+        if passed != all {
+            let tests = count(all.len() - passed.len(), "test");
+            tell(format_args!("{tests} did not pass on an instant chain, and will run in real time"));
+        }
+        suite.quick_tests = passed;
+        self.others
     }
-    if passed != all {
-        tell(format_args!(
-            "{} did not pass on an instant chain, and will run in real time",
-            count(all.len() - passed.len(), "test")
-        ));
-    }
-    suite.quick_tests = passed;
-    Ok(others)
+}
+
+/// The user's flags may not allow an instant chain, and then no test passes on it. Any other error recurs in a later run.
+fn attempt(job: &mut Trials<'_>, setup: &Setup) -> Trial {
+    job.run(setup).unwrap_or_default()
 }

@@ -52,6 +52,11 @@ pub(super) fn reservation(result: &CallResult) -> Option<String> {
     Some(format!("{path} was {token}"))
 }
 
+/// Whether a result hands over a signature, without a flag that says more.
+pub(super) fn is_receipt(result: &CallResult) -> bool {
+    !result.signatures.is_empty() && result.shape.values().all(|token| token != "true")
+}
+
 pub(super) fn has_longer_list(result: &CallResult, calm: &CallResult) -> bool {
     let length = |of: &CallResult, path: &String| of.shape.get(path)?.strip_prefix("list of ")?.parse::<usize>().ok();
     calm.shape.keys().any(|path| length(result, path) > length(calm, path))

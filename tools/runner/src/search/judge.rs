@@ -175,6 +175,9 @@ impl<'a> Hit<'a, '_> {
             (Verdict::FalseSuccess, Kind::Fork)
             | (Verdict::FalseFailure, Kind::Stale | Kind::Silence | Kind::Disconnect) => None,
             (Verdict::FalseSuccess, Kind::FrontRun | Kind::FailOnChain) => Some(fix(self.request, Kind::FailOnChain)),
+            (Verdict::FalseSuccess, Kind::Stale) if self.faulted.len() > 1 => Some(
+                "a lagging node's old state, such as an earlier nonce, can look like a change; check the signature",
+            ),
             (Verdict::FalseSuccess, _) if self.call.last_send().is_some() => {
                 Some("report success only once getSignatureStatuses shows `confirmed` and no `err`")
             }
@@ -333,8 +336,16 @@ impl<'a> Hit<'a, '_> {
         match (change, reservation) {
             (Some((Change::Withdrawn, how)), _) => (Verdict::TruthfulError, format!("{what}, and {how}")),
             (Some((_, how)), _) | (None, Some(how)) => (Verdict::Unclear, format!("{what}, and {how}")),
+            (None, None) if self.is_relay() => {
+                (Verdict::Unclear, format!("{what}, and the call only submitted it and returned its signature"))
+            }
             (None, None) => (Verdict::FalseSuccess, format!("the call succeeded without its {effect}: {what}")),
         }
+    }
+
+    /// Whether the call is a bare `sendTransaction`, whose caller is meant to confirm the signature.
+    fn is_relay(&self) -> bool {
+        self.is_getter() && self.call.result.is_some_and(claim::is_receipt)
     }
 
     /// An effect of the calm run that neither this call nor another one had.

@@ -306,6 +306,25 @@ fn lead(calm: &str, faulted: &str) -> Lead {
 }
 
 #[test]
+fn a_bare_send_that_returns_its_signature_claims_no_success() {
+    for (before, flag, verdict) in
+        [("", "", Unclear), ("", " result.paid=true", FalseSuccess), ("read, ", "", FalseSuccess)]
+    {
+        let steps = |fault| format!("{before}pay 5{fault}, return signature=s0.1{flag}, pass");
+        check(&steps(""), &steps(" drop lost"), Some(verdict));
+    }
+}
+
+#[test]
+fn trusting_an_old_state_is_another_bug_than_ignoring_an_expiry() {
+    let mut findings = Findings::default();
+    for faulted in ["pay 5 drop lost, status, return, pass", "pay 5 drop lost, read stale, return, pass"] {
+        findings.add(lead(PAYS, faulted).finding.expect(faulted));
+    }
+    assert_eq!(findings.counts(), (2, 0));
+}
+
+#[test]
 fn money_comes_first_and_a_stock_clients_weakness_is_listed_once_and_last() {
     let mut findings = Findings::default();
     for faulted in [

@@ -212,6 +212,10 @@ impl<'a> Trials<'a> {
         })
     }
 
+    pub fn is_interrupted(&self) -> bool {
+        self.interrupt.is_asked()
+    }
+
     pub const fn can_have_siblings(&self) -> bool {
         !self.clusters.has_own_validators()
     }

@@ -166,7 +166,7 @@ impl<'a, 'b> Search<'a, 'b> {
         let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) else { return Ok(()) };
         show_progress(&batch.experiments[0].label());
         let setup = self.suite.setup(&batch, job);
-        let trial = rehearsal.accompany(&self.suite, job, &setup);
+        let trial = rehearsal.accompany(&self.suite, job, &setup)?;
         self.review(&batch, &trial)
     }
 
@@ -180,7 +180,7 @@ impl<'a, 'b> Search<'a, 'b> {
         loop {
             self.suite.deadline = deadline;
             if let Some(rehearsal) = rehearsal.take_if(|_| !self.queue.is_empty() && self.next_lead(false).is_none()) {
-                others = rehearsal.finish(&mut self.suite, first);
+                others = rehearsal.finish(&mut self.suite, first)?;
                 self.is_rehearsed = true;
             }
             self.screen(others.iter_mut().chain([&mut *first]).collect())?;

@@ -36,37 +36,38 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
     }
 
     /// Makes a run on the first job, and a calm one beside it if there is a second job.
-    pub fn accompany(&mut self, suite: &Suite<'b>, first: &mut Trials<'a>, setup: &Setup) -> Trial {
+    pub fn accompany(&mut self, suite: &Suite<'b>, first: &mut Trials<'a>, setup: &Setup) -> anyhow::Result<Trial> {
         let calm = suite.calm_setup(&suite.quick_tests, Speed::Instant);
         let (own, beside) = std::thread::scope(|scope| {
             let beside = self.others.first_mut().map(|second| scope.spawn(|| attempt(second, &calm)));
             (attempt(first, setup), beside.map(|thread| thread.join().expect("a job does not panic")))
         });
+        let (own, beside) = (own?, beside.transpose()?);
 
         // The calm run proves nothing if it won a fight over a port or a file, and so kept the other run from its faults.
         let is_fair = own.record.faults().len() >= setup.watched.len() || setup.plan.kinds().is_empty();
         self.side_by_side = beside.filter(|_| is_fair).map(|trial| suite.unchanged_in(&trial));
-        own
+        Ok(own)
     }
 
     /// Narrows the suite's quick tests, and returns the further jobs that can run beside `first`.
-    pub fn finish(mut self, suite: &mut Suite<'b>, first: &mut Trials<'a>) -> Vec<Trials<'a>> {
+    pub fn finish(mut self, suite: &mut Suite<'b>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Trials<'a>>> {
         show_progress("quick");
         let all = suite.quick_tests.clone();
         let calm = suite.calm_setup(&all, Speed::Instant);
         let mut passed = all.clone();
         if self.side_by_side.is_none() && suite.has_time_for(Duration::ZERO) {
-            passed = suite.unchanged_in(&self.accompany(suite, first, &calm));
+            passed = suite.unchanged_in(&self.accompany(suite, first, &calm)?);
         }
         if let Some(side_by_side) = &self.side_by_side {
             passed = &passed & side_by_side;
         }
 
         if !suite.has_time_for(Duration::ZERO) {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         if passed != all && !self.others.is_empty() {
-            let alone = suite.unchanged_in(&attempt(first, &calm));
+            let alone = suite.unchanged_in(&attempt(first, &calm)?);
             if alone.len() > passed.len() || alone.is_empty() {
                 tell("the tests do not pass side by side, so they get one job");
                 self.others.clear();
@@ -78,11 +79,12 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
             tell(format_args!("{tests} did not pass on an instant chain, and will run in real time"));
         }
         suite.quick_tests = passed;
-        self.others
+        Ok(self.others)
     }
 }
 
 /// The user's flags may not allow an instant chain, and then no test passes on it. Any other error recurs in a later run.
-fn attempt(job: &mut Trials<'_>, setup: &Setup) -> Trial {
-    job.run(setup).unwrap_or_default()
+fn attempt(job: &mut Trials<'_>, setup: &Setup) -> anyhow::Result<Trial> {
+    let trial = job.run(setup);
+    if job.is_interrupted() { trial } else { Ok(trial.unwrap_or_default()) }
 }

@@ -30,7 +30,7 @@ use std::{
     io,
     time::{Duration, Instant},
 };
-use sundog_net::client::Client;
+use sundog_net::{client::Client, page::fetch_numbering};
 use sundog_platform::kernel::process::{self, Signal};
 
 const NAME_CHARS_MAX: usize = 64;
@@ -73,6 +73,12 @@ fn clients(registry: &Registry) -> Vec<Client> {
     registry.cluster.own_awake().map(|node| Client::patient(&node.rpc, ASK_TIMEOUT)).collect()
 }
 
+/// The number that RPC gives a confirmed slot of the ledger.
+fn number_of(slot: u64, clients: &[Client]) -> u64 {
+    let informed = clients.iter().find(|client| client.slot("confirmed").is_ok_and(|confirmed| confirmed >= slot));
+    informed.map_or(slot, |client| fetch_numbering(client).number(slot))
+}
+
 fn suspend(registry: &Registry) -> anyhow::Result<Suspended> {
     let suspended = Suspended(registry.cluster.own_awake().filter_map(|node| node.pid).collect());
     for pid in &suspended.0 {
@@ -103,7 +109,8 @@ pub(crate) fn save(Localnet { registry, interrupt, .. }: &Localnet, name: &str) 
     store.commit_save(name, manifest)?;
     drop(suspended);
     store.clean_up()?;
-    Ok(format!("saved {name} at slot {confirmed}; `sundog localnet restore {name}` returns to it"))
+    let slot = number_of(confirmed, &clients);
+    Ok(format!("saved {name} at slot {slot}; `sundog localnet restore {name}` returns to it"))
 }
 
 /// Rolls all nodes back to a save.
@@ -135,7 +142,8 @@ pub(crate) fn restore(localnet: &mut Localnet, name: &str) -> anyhow::Result<Str
     let cleaned = store.clean_up();
     started.and(cleaned)?;
     wait_beyond(localnet, &manifest)?;
-    Ok(format!("restored {name}; the cluster continues from slot {}", manifest.confirmed))
+    let slot = number_of(manifest.confirmed, &clients(&localnet.registry));
+    Ok(format!("restored {name}; the cluster continues from slot {slot}"))
 }
 
 /// Waits until every node shows all that the saved cluster did, and has confirmed a new block.

@@ -57,6 +57,17 @@ class Rpc:
     def slot(self):
         return self.call("getSlot", CONFIRMED)
 
+    def slots_traveled(self) -> int:
+        """How far RPC's slot numbers are ahead of the ledger's."""
+
+        def same_block() -> list[int]:
+            shown, real = (call("getLatestBlockhash", CONFIRMED) for call in (self.call, self.ledger_call))
+            is_same = shown["value"]["blockhash"] == real["value"]["blockhash"]
+            return [shown["context"]["slot"], real["context"]["slot"]] if is_same else []
+
+        number, slot = until("both views of RPC show one chain", same_block)
+        return number - slot
+
     def balance(self, wallet):
         return self.call("getBalance", address(wallet), CONFIRMED)["value"]
 

@@ -19,7 +19,14 @@ INDEPENDENT_FEATURES = {
 ENVIRONMENT_LIMITS = {"env-slots", "env-mib"}
 LIMITS = {"limit", *ENVIRONMENT_LIMITS}
 # Likewise, each of these is inserted once into its share of the plans.
-INDEPENDENT_STEPS = {"add-validator": 0.4, "fail-over": 0.3, "take-over": 0.25}
+INDEPENDENT_STEPS = {
+    "add-validator": 0.4,
+    "fail-over": 0.3,
+    "take-over": 0.25,
+    "spoil hash": 0.2,
+    "spoil ticks": 0.1,
+    "spoil transaction": 0.1,
+}
 BUNDLE_SHARE = 0.3
 STEPS = 16
 NODES = (0, 1, 2)
@@ -99,6 +106,7 @@ OPERATIONS = {
     "kill": Operation(2, lambda now, _: now.running, changes=ended),
     "power-cut": Operation(4, lambda now, _: True, ("", "after-journal"), ended),
     "resume": Operation(16, lambda now, _: not now.running, changes=lambda now, _: {"running": True}),
+    "spoil": Operation(0, lambda now, _: now.whole, ("hash", "ticks", "transaction")),
     "add-validator": Operation(0, lambda now, _: now.whole),
     "fail-over": Operation(0, lambda now, _: now.whole),
     "take-over": Operation(0, lambda now, _: now.whole, is_watched=False),

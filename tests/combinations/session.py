@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import shutil
 import sys
 import time
@@ -31,11 +32,14 @@ from solders.system_program import transfer
 from solders.transaction import Transaction
 from source import system_account
 from validators import Delegation, Validators, wait_for_new_vote
+from views import Views
 
 # Long enough for each side to lead, and so to build its own fork.
 PARTITION_S = 2.5
 TIP = 1_000
 ADDED_SOL = 50
+# How far a leader may be from the slot that node 0 has confirmed. Every time travel goes further.
+LEAD_SLOTS_MAX = 128
 
 
 class Session:
@@ -120,6 +124,19 @@ class Session:
     def current_nodes(self):
         return [self.localnet.node(number) for number in self.now.current_nodes]
 
+    def views(self) -> Views:
+        return Views(self.localnet, self.now.current_nodes)
+
+    def check_views(self) -> None:
+        """Each step asks about one payment that the chain holds and one that it lacks, and the steps take turns."""
+        payments = self.model.state.payments
+        if payments:
+            self.views().check_payment(payments[self.steps_taken % len(payments)], is_new=False)
+
+        landed = {payment.signature for payment in payments}
+        if absent := [signature for signature in self.model.signatures if signature not in landed]:
+            self.views().check_absent(absent[self.steps_taken % len(absent)])
+
     def check(self):
         for node in self.current_nodes():
             check_state(node, self.model.state, self.model.signatures)
@@ -129,6 +146,7 @@ class Session:
 
         if self.now.running:
             self.validators.check_identities(self.localnet, self.now.killed)
+            self.check_views()
         if self.now.confirms:
             self.validators.check_delegations(self.node)
         # Only Linux lists a process's threads by name.
@@ -249,6 +267,7 @@ class Session:
 
         slot = until("payments are confirmed", confirmed_status)["slot"]
         self.confirmed(self.model.state.paid(Payment(signature, slot, payer, payee, lamports)))
+        self.views().check_payment(self.model.state.payments[-1], is_new=True)
 
         if "trace" in self.now.features:
             code, output = self.localnet.run("trace", signature, "--until", "confirmed")
@@ -259,10 +278,16 @@ class Session:
         payer, payee = wallets.split(">")
         lamports = SOL // 4 + self.steps_taken
         self.send_refused_bundles(payer)
-        self.send_bundle(payer, payee, [3 * lamports, 10_000 * lamports], "Failed")
+        began = self.node.slot()
+        failed = self.send_bundle(payer, payee, [3 * lamports, 10_000 * lamports], "Failed")
+        self.views().check_failed_bundle(
+            failed[0].signature, range(began - LEAD_SLOTS_MAX, self.node.slot() + LEAD_SLOTS_MAX)
+        )
+
         first, second = self.send_bundle(payer, payee, [lamports, 2 * lamports], "Landed")
         # The model has no state between the two, so no crash may leave one.
         self.confirmed(self.model.state.paid(first).paid(second))
+        self.views().check_payment(second, is_new=True)
 
     def cheat(self, wallet):
         lamports = 50 * SOL + self.steps_taken
@@ -330,6 +355,17 @@ class Session:
         self.pay("a>b")
         self.check()
         self.heal("")
+
+    def spoil(self, flaw: str) -> None:
+        """Has node 2 sign invalid blocks until node 0 rejects one."""
+        log = self.localnet.directory / self.localnet.cluster()["nodes"][0]["log"]
+        earlier = log.stat().st_size
+        self.localnet.order("spoil", 2, flaw)
+        dead = until(
+            "invalid blocks are rejected", lambda: re.search(rb"\bdead slot=(\d+)", log.read_bytes()[earlier:])
+        )
+        self.heal("")
+        self.views().check_invalid_block(int(dead[1]) + self.node.slots_traveled(), flaw)
 
     def kill_node(self, node):
         self.localnet.order("kill", node)

@@ -72,10 +72,12 @@ impl FromIterator<u64> for Sample {
 }
 
 impl Sample {
+    /// How many amounts were sampled.
     pub fn count(&self) -> usize {
         self.0.len()
     }
 
+    /// The average, or `None` for an empty sample.
     pub fn mean(&self) -> Option<f64> {
         let sum: f64 = self.0.iter().map(|amount| *amount as f64).sum();
         (self.count() > 0).then(|| sum / self.count() as f64)

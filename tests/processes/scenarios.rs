@@ -10,7 +10,7 @@ const ON_PROCESSES: [&str; 2] = [
      2022-03-28-rpc-nodes-fork-off 2022-06-01-failed-nonce losing-duplicate 2024-02-06-block-that-cannot-run \
      2026-01-16-broken-proofs 2026-01-16-forged-votes 2026-09-09-restart",
     "corrupt-ledger full-disk slow-disk tower-deleted wrong-clocks gossip-flood forwarding no_voting oc_bad_signatures \
-     foreign-genesis restart_node future_tower_master_slave restarts-in-a-partition",
+     foreign-genesis restart_node future_tower_master_slave restarts-in-a-partition two_unbalanced_stakes",
 ];
 
 fn scenario(line: &str, paths: &[&std::path::Path]) -> Ended {
@@ -116,7 +116,7 @@ step = [{ do = "spoil 1", expect = "node-0 reports dead_slot" }]"#;
     let mut groups: Vec<&str> =
         list.lines().filter(|line| !line.starts_with(' ')).filter_map(|name| name.split('/').next()).collect();
     groups.dedup();
-    assert_eq!(groups, ["apps", "outages", "faults", "agave"]);
+    assert_eq!(groups, ["apps", "outages", "faults", "halts", "agave"]);
 }
 
 #[test]

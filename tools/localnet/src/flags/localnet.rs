@@ -118,6 +118,10 @@ pub struct StartArgs {
     /// gateway takes --rpc-port, and the nodes get free ports. Implies --faults.
     #[arg(long, value_name = "PROFILE")]
     pub(crate) conditions: Option<String>,
+    /// Replace programs and their IDLs when they are rebuilt. It watches the workspace's programs in DIR, by default
+    /// target/deploy, and those of --bpf-program and --upgradeable-program. Implies --cheatcodes.
+    #[arg(long, value_name = "DIR")]
+    pub(crate) watch: Option<Option<PathBuf>>,
     /// Record each node's inputs for `sundog replay`, up to this many MiB for each of its last four runs. With no
     /// value: 256.
     #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]
@@ -202,6 +206,6 @@ impl StartArgs {
     }
 
     pub(crate) const fn wants_cheatcodes(&self) -> bool {
-        self.settings.cheatcodes || self.fork.fork.is_some()
+        self.settings.cheatcodes || self.fork.fork.is_some() || self.watch.is_some()
     }
 }

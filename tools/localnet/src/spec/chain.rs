@@ -9,6 +9,7 @@ use crate::{
     genesis::{
         accounts::{Brought, Console, SourceFacts, wallet},
         plan::Plan,
+        workspace::Builds,
     },
 };
 use anyhow::{bail, ensure};
@@ -21,6 +22,7 @@ pub struct ChainResolver<'a> {
     pub layout: &'a Layout,
     /// What a forked cluster said about itself.
     pub source: SourceFacts,
+    pub watched: Option<&'a Builds>,
     pub progress: Console,
     pub notify: &'a dyn Fn(&str),
 }
@@ -56,6 +58,9 @@ impl ChainResolver<'_> {
         args.settings.check_reads(args.wants_cheatcodes())?;
 
         let mut brought = args.accounts.read_for_fork(&plan.features, source.first_slot(), &self.progress)?;
+        if let Some(builds) = self.watched {
+            brought.add_builds(builds, &plan.features);
+        }
         brought.slots_per_epoch = source.slots_per_epoch().filter(|_| args.slots_per_epoch.is_none());
         brought.epoch_warmup = source.warmup && brought.slots_per_epoch.is_some();
         brought.source = source.clone();
@@ -99,7 +104,8 @@ impl ChainResolver<'_> {
         } else if args.wants_cheatcodes() {
             let mut problem = Problem::new(Code::CheatcodesOff).text(format!("{place} was created without cheatcodes"));
             if !args.settings.cheatcodes {
-                problem = problem.text(", which ").flag(Flag::Fork).text(" needs");
+                let flag = if args.watch.is_some() { Flag::Watch } else { Flag::Fork };
+                problem = problem.text(", which ").flag(flag).text(" needs");
             }
             bail!(problem.text("; ").advise_reset());
         }

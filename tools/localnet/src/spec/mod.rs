@@ -13,15 +13,15 @@ use crate::{
     Interrupt, Layout, StartArgs,
     directory::{self, ChainSpec},
     events::{self, Problem},
-    flags::{Flag, environment::Environment, line::Fingerprints, no_op, table::Resume},
+    flags::{Flag, Persona, environment::Environment, line::Fingerprints, no_op, table::Resume},
     genesis::{
         accounts::{Console, Fork},
-        workspace,
+        workspace::{self, Builds},
     },
     ports::PortSpec,
     supervisor::control,
 };
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use chain::ChainResolver;
 use remembered::RunSettings;
 use std::{
@@ -56,6 +56,8 @@ pub(crate) struct RunSpec {
     /// How many unstaked nodes serve stale reads.
     pub lagging_nodes: usize,
     pub record_mib: Option<u32>,
+    /// The programs of `--watch`.
+    pub watched: Option<Builds>,
     /// What a later `start` compares its own options with.
     pub fingerprints: Fingerprints,
     /// Lines for standard error, about options that have no effect.
@@ -104,7 +106,9 @@ impl LocalnetSpec {
 
         let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
         let progress = Console { quiet: args.quiet || args.awaited, interrupt: interrupt.clone() };
-        let chain = ChainResolver { args: &args, layout: &layout, source, progress, notify }.resolve(environment)?;
+        let watched = run.watched.as_ref();
+        let chain =
+            ChainResolver { args: &args, layout: &layout, source, watched, progress, notify }.resolve(environment)?;
         run.notices.extend(lines.take());
         run.notices.extend(settings.notices(args.quiet));
 
@@ -142,11 +146,36 @@ impl RunSpec {
             lagging_nodes: conditions.as_ref().map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
             conditions,
             record_mib: args.record,
+            watched: watched(args, &mut notices)?,
             fingerprints: unmet::run_fingerprints(&args.given, settings, has_faults),
             warnings,
             notices,
         })
     }
+}
+
+fn watched(args: &StartArgs, notices: &mut Vec<String>) -> anyhow::Result<Option<Builds>> {
+    let Some(directory) = &args.watch else { return Ok(None) };
+    let directory = directory.as_deref().map(meant);
+    let is_file = directory.as_deref().is_some_and(Path::is_file);
+    ensure!(!is_file, Problem::invalid(Flag::Watch, " takes a directory; name a single file with --bpf-program"));
+
+    let named = args.accounts.builds().context(Problem::invalid(Flag::Watch, ""))?;
+    let builds = Builds::new(workspace::root(), directory, named);
+    let (programs, left_out) = builds.programs();
+    // `surfpool start` has read the workspace and said this already.
+    if args.persona != Persona::Surfpool {
+        notices.extend(left_out);
+    }
+    if !args.quiet {
+        for (address, build) in &programs {
+            notices.push(format!("watching {} for program {address}", build.file.display()));
+        }
+    }
+    if programs.is_empty() {
+        notices.push(format!("--watch is waiting for the first program in {}", builds.deploy_dir.display()));
+    }
+    Ok(Some(builds))
 }
 
 fn without_effect_on_agave(args: &StartArgs) -> Vec<String> {

@@ -26,9 +26,15 @@ fn is_recorded_for_run(flag: Flag) -> bool {
     matches!(flag.row().resume, Resume::Kept | Resume::OneRun) && flag != Flag::RpcPort
 }
 
+/// With `--watch`, the programs belong to the run instead of the genesis.
+fn given_for_run(given: &FlagLine) -> Fingerprints {
+    let is_watched = |flag| given.sets(Flag::Watch) && matches!(flag, Flag::BpfProgram | Flag::UpgradeableProgram);
+    given.fingerprints(|flag| is_recorded_for_run(flag) || is_watched(flag))
+}
+
 /// What to record for a localnet that starts. The live view enables faults without the flag.
 pub(super) fn run_fingerprints(given: &FlagLine, run: &RunSettings, has_faults: bool) -> Fingerprints {
-    let mut fingerprints = given.fingerprints(is_recorded_for_run);
+    let mut fingerprints = given_for_run(given);
     let cache = run.fork.fork_cache.as_deref().map(absolute);
     for (flag, value) in [(Flag::Fork, &run.fork.fork), (Flag::ForkCache, &cache), (Flag::Conditions, &run.conditions)]
     {
@@ -56,7 +62,9 @@ pub(super) fn by_genesis(
     genesis: &GenesisConfig,
 ) -> anyhow::Result<Vec<String>> {
     let faucet = files::read_keypair(&layout.faucet())?.pubkey();
-    let mut flags = args.accounts.unmet(genesis, &faucet)?;
+    // Watched programs reach an existing chain too.
+    let accounts = if args.watch.is_some() { &args.accounts.without_programs() } else { &args.accounts };
+    let mut flags = accounts.unmet(genesis, &faucet)?;
     flags.extend(args.settings.unmet(ChainSettings::of(genesis)?));
     flags.extend(inflation::unmet(args, plan.inflation, &genesis.inflation));
     flags.extend(args.likeness.unmet(genesis));
@@ -94,7 +102,7 @@ fn by_running(args: &StartArgs, layout: &Layout, plan: &Plan, genesis: &GenesisC
     let mut flags = by_plan(args, plan)?;
     flags.extend(by_genesis(args, layout, plan, genesis)?);
     let running = control::run_flags(layout)?;
-    flags.extend(changed(args.given.fingerprints(is_recorded_for_run), &running));
+    flags.extend(changed(given_for_run(&args.given), &running));
     flags.retain(|flag| flag != "--faults" || !running.contains_key(flag));
     if args.forget.iter().any(|flag| remembered::is_set(*flag, plan)) {
         flags.push("--forget".to_owned());
@@ -111,7 +119,7 @@ fn by_running(args: &StartArgs, layout: &Layout, plan: &Plan, genesis: &GenesisC
 fn needs_reset(flag: Flag, genesis: &GenesisConfig) -> bool {
     let has_cheatcodes = genesis.accounts.contains_key(&sundog_cheats::PROGRAM);
     match flag {
-        Flag::Fork => !has_cheatcodes,
+        Flag::Fork | Flag::Watch => !has_cheatcodes,
         Flag::Agave => {
             has_cheatcodes
                 || !ChainSettings::of(genesis).is_ok_and(|kept| chain_settings::check_agave_can_join(kept).is_ok())

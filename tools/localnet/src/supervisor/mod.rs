@@ -33,6 +33,7 @@ mod orders;
 mod power_cut;
 mod processes;
 pub(crate) mod registry;
+mod reload;
 pub(crate) mod session;
 mod slow_stake;
 pub mod terminal;

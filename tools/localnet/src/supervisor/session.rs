@@ -12,6 +12,7 @@ use super::{
     interrupt::Interrupt,
     launcher::Boot,
     localnet::Localnet,
+    reload::Reloads,
     terminal::Terminal,
     watch::Watch,
 };
@@ -57,6 +58,7 @@ pub struct Session<'a> {
     advisories: Advisories,
     registrar: Registrar,
     disk: DiskGuard,
+    reloads: Option<Reloads>,
 }
 
 impl<'a> Session<'a> {
@@ -90,6 +92,7 @@ impl<'a> Session<'a> {
             advisories: Advisories::new(localnet.registry.settings.clock_catches_up),
             registrar: Registrar::default(),
             disk: DiskGuard::default(),
+            reloads: None,
             localnet,
         })
     }
@@ -185,6 +188,11 @@ impl<'a> Session<'a> {
         if let Some(conditions) = self.conditions.as_mut().filter(|_| self.watch.ready) {
             conditions.poll(self.localnet, self.terminal)?;
             self.unwritten |= conditions.keep_lags(self.localnet, self.terminal);
+        }
+        match (&self.reloads, &self.run.watched) {
+            (Some(reloads), _) => reloads.report(self.terminal),
+            (None, Some(builds)) if self.watch.ready => self.reloads = Some(Reloads::start(builds, &self.run.layout)?),
+            (None, _) => {}
         }
         if self.watch.ready && std::mem::take(&mut self.owes_ready) {
             Event::Ready.emit();

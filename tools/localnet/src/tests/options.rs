@@ -55,6 +55,7 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::DashboardBindAddress => ["0.0.0.0", "", "dashboard 0.0.0.0:"],
         Flag::BindAddress => ["0.0.0.0", "", "--bind-address 0.0.0.0"],
         Flag::Record => ["9", "", "--record-mib=9"],
+        Flag::Watch => ["$DIR/built", "--cheatcodes", "deploy_dir: $DIR/built"],
 
         Flag::Fork => ["$SOURCE", "--cheatcodes", "SUNDOG_FORK_SOURCE="],
         Flag::ForkCache => ["$DIR/pinned.jsonl", "--fork $SOURCE", "pinned.jsonl"],
@@ -239,7 +240,7 @@ impl Rig {
         shown += &format!("{:?}", (genesis, registry.settings, &registry.cluster, registry.overview.lines()));
         shown += &format!("{:?}", (launcher.command(&registry, 0, Boot::Normal)?, &launcher.fork_cache));
         shown += &format!("dashboard {} waits {waits:?}", run.ports.dashboard()?.local_addr()?);
-        shown += &format!("{:?}", (run.output, run.time_limit, &run.ports));
+        shown += &format!("{:?}", (run.output, run.time_limit, &run.ports, &run.watched));
         self.run = Some(run);
         Ok(shown.replace('"', ""))
     }

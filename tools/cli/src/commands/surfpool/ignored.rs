@@ -5,8 +5,7 @@ use clap::{Arg, Args, Command};
 use std::ffi::OsString;
 
 /// Surfpool's flags that a user may miss: the long and short name, and what to do instead.
-const ADVICE: [(&str, &str, &str); 5] = [
-    ("--watch", "", "restart after a build"),
+const ADVICE: [(&str, &str, &str); 4] = [
     ("--db", "", "`sundog localnet` resumes a chain"),
     ("--geyser-plugin-config", "-g", "each node serves Yellowstone gRPC"),
     ("--log-path", "", "see `sundog localnet logs 0`"),

@@ -87,6 +87,9 @@ pub struct Start {
     /// Do not load the workspace's programs.
     #[arg(long)]
     no_deploy: bool,
+    /// Replace the workspace's programs and their IDLs when they are rebuilt.
+    #[arg(long)]
+    watch: bool,
     /// The directory with the programs' .so files. Default: deploy in Cargo's target directory.
     #[arg(long, value_name = "DIR")]
     artifacts_path: Option<PathBuf>,
@@ -162,7 +165,10 @@ impl Start {
         let mut without_effect = self.without_effect();
         without_effect.extend(self.add_features(&mut line.flags));
         let workspace = Workspace::read(root)?;
-        if self.artifacts_path.is_some() && workspace.is_none() {
+        if self.watch && !self.no_deploy {
+            let directory = self.artifacts_path.as_ref().map(|path| format!("={}", path.display()));
+            line.flags.push(format!("--watch{}", directory.unwrap_or_default()));
+        } else if self.artifacts_path.is_some() && workspace.is_none() {
             without_effect.push("--artifacts-path (there is no Anchor.toml)".to_owned());
         }
         self.add_workspace(workspace.as_ref(), &mut line)?;
@@ -289,6 +295,9 @@ impl Start {
         let mut options = self.ignored.without_effect(self.disable_instruction_profiling);
         if self.block_production_mode.as_deref() == Some("manual") {
             options.push("--block-production-mode manual (blocks follow the clock)".to_owned());
+        }
+        if self.watch && self.no_deploy {
+            options.push("--watch (--no-deploy loads no programs)".to_owned());
         }
         if self.log_level.is_some() && !self.has_log_level("none") && !self.has_log_level("info") {
             options.push("--log-level (see `sundog localnet logs 0`)".to_owned());

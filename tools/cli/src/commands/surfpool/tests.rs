@@ -142,10 +142,20 @@ fn the_source_is_none_offline_then_the_flags_then_the_variables_then_mainnet() {
 }
 
 #[test]
+fn watch_follows_the_programs_that_are_deployed() {
+    let root = workspace_with(&[]);
+    let watch = |flags| translated(root.path(), &format!("--offline --watch {flags}")).expect("accepted");
+    assert_eq!(watch(""), ("--watch".to_owned(), String::new()));
+    assert_eq!(watch("--artifacts-path out"), ("--watch=out".to_owned(), String::new()));
+    let (flags, notice) = watch("--no-deploy");
+    assert!(flags.is_empty() && notice.contains("no effect here: --watch"), "{notice}");
+}
+
+#[test]
 fn other_flags_get_one_notice_without_their_values() {
     let root = workspace_with(&[]);
-    let line = "--watch --db SECRET --offline --brand-new=SECRET -s 1 -iSECRET --list a b --list c --no-tui -f nothing";
-    let notice = "these options have no effect here: --watch (restart after a build), --db (`sundog localnet` resumes a \
+    let line = "--db SECRET --offline --brand-new=SECRET -s 1 -iSECRET --list a b --list c --no-tui -f nothing";
+    let notice = "these options have no effect here: --db (`sundog localnet` resumes a \
         chain), --brand-new, -s, -i, --list, --feature nothing (see `sundog features`)";
     assert_eq!(translated(root.path(), line), Ok(("--no-tui".to_owned(), notice.to_owned())));
     let (flags, notices) = translated(root.path(), "--offline -k missing.json").expect("accepted");

@@ -19,7 +19,10 @@ pub use remote::{Console, Progress};
 #[cfg(test)]
 pub use {download::Download, fork::Source, lookup_table::tests::table, remote::Remote};
 
-use super::lamports;
+use super::{
+    lamports,
+    workspace::{Build, Builds},
+};
 use crate::{
     events::{self, Code, Problem},
     flags::feature_choice::FeatureChoice,
@@ -36,7 +39,7 @@ use std::{
 use sundog_runtime::{
     Rules,
     bank::missing_syscalls,
-    genesis::{GenesisConfig, Inflation, deployed_in_slot_zero},
+    genesis::{GenesisConfig, Inflation, deployed_in_slot_zero, program_accounts},
     rules::{Support, slot_time_gates},
 };
 use sundog_terminal::{invocation::meant, tell};
@@ -191,6 +194,21 @@ impl AccountArgs {
         Ok(brought)
     }
 
+    /// The programs that the flags name.
+    pub(crate) fn builds(&self) -> anyhow::Result<BTreeMap<Address, Build>> {
+        let mut builds = BTreeMap::new();
+        for words in self.programs.chunks_exact(2).chain(self.upgradeable.chunks_exact(3)) {
+            let authority = program::upgrade_authority(words.get(2).map_or("none", String::as_str))?;
+            builds.insert(address(&words[0])?, Build { file: named(&words[1]), authority });
+        }
+        Ok(builds)
+    }
+
+    /// The same flags without the programs.
+    pub(crate) fn without_programs(&self) -> Self {
+        Self { programs: Vec::new(), upgradeable: Vec::new(), ..self.clone() }
+    }
+
     /// Whether the address that starts with SOL was given.
     pub const fn has_mint(&self) -> bool {
         self.mint.is_some()
@@ -229,6 +247,16 @@ impl Brought {
         let account = || Account { lamports: MINT_LAMPORTS, ..Account::default() };
         if let Some(mint) = mint {
             self.accounts.entry(mint).or_insert_with(account);
+        }
+    }
+
+    /// Adds the watched programs, so that they work from the first block. The supervisor reports those that are invalid.
+    pub(crate) fn add_builds(&mut self, builds: &Builds, features: &FeatureChoice) {
+        let (rules, deactivated) = features.for_genesis(Duration::MAX, self);
+        for (address, build) in builds.programs().0 {
+            if let Ok(elf) = program::read_finished(&build.file, &|gate| rules.activates(gate, &deactivated)) {
+                self.accounts.extend(program_accounts(address, &elf, build.authority));
+            }
         }
     }
 

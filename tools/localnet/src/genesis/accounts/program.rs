@@ -4,25 +4,56 @@ use super::{address, named};
 use anyhow::{anyhow, bail};
 use solana_account::Account;
 use solana_address::Address;
+use std::path::Path;
 use sundog_runtime::genesis::{check_program_for, program_accounts};
 use sundog_storage::files::read_bytes;
 
-/// The largest program: its account also holds 45 bytes about its deployment.
-const PROGRAM_BYTES_MAX: u64 = (10 << 20) - 45;
+/// What a program's data account holds about its deployment, before the code.
+pub(crate) const HEADER_BYTES: usize = 45;
+const PROGRAM_BYTES_MAX: u64 = (10 << 20) - HEADER_BYTES as u64;
 /// Where the header of an ELF file names the processor.
 const MACHINE: std::ops::Range<usize> = 18..20;
+/// Where it has the position and the length of the section table.
+const SECTION_TABLE_OFFSET: usize = 40;
+const SECTION_COUNT: usize = 60;
+const SECTION_HEADER_BYTES: u64 = 64;
 /// The processors for which Solana's programs are compiled: BPF, and Solana's own kind of it.
 const MACHINES: [u16; 2] = [247, 263];
 
 /// The accounts of a program from its file, at an address; `none` can upgrade it, or an authority.
 pub fn read(at: &str, file: &str, authority: &str) -> anyhow::Result<[(Address, Account); 2]> {
-    let authority = if authority.trim() == "none" { None } else { Some(address(authority)?) };
-    let path = named(file);
-    let elf = read_bytes(&path, PROGRAM_BYTES_MAX)?;
+    let authority = upgrade_authority(authority)?;
+    let elf = read_elf(&named(file))?;
+    Ok(program_accounts(address(at)?, &elf, authority))
+}
+
+pub(super) fn upgrade_authority(given: &str) -> anyhow::Result<Option<Address>> {
+    if given.trim() == "none" { Ok(None) } else { address(given).map(Some) }
+}
+
+fn read_elf(path: &Path) -> anyhow::Result<Vec<u8>> {
+    let elf = read_bytes(path, PROGRAM_BYTES_MAX)?;
     if let Err(why) = check(&elf) {
         bail!("{} is not a compiled Solana program: {why}", path.display());
     }
-    Ok(program_accounts(address(at)?, &elf, authority))
+    Ok(elf)
+}
+
+/// Reads a file that a build may still be writing. Fails unless it is complete and the SVM loads it.
+pub(crate) fn read_finished(path: &Path, is_active: &dyn Fn(&Address) -> bool) -> anyhow::Result<Vec<u8>> {
+    let elf = read_elf(path)?;
+    if section_table_end(&elf).is_none_or(|end| end > elf.len() as u64) {
+        bail!("{} is incomplete; rebuild it", path.display());
+    }
+    check_program_for(&elf, is_active).map_err(|why| anyhow!("{} cannot be loaded: {why}", path.display()))?;
+    Ok(elf)
+}
+
+/// Linkers put this table last. The loader of SBPF v3 ignores it, and so accepts a truncated file.
+fn section_table_end(elf: &[u8]) -> Option<u64> {
+    let offset = u64::from_le_bytes(*elf.get(SECTION_TABLE_OFFSET..)?.first_chunk()?);
+    let count = u16::from_le_bytes(*elf.get(SECTION_COUNT..)?.first_chunk()?);
+    offset.checked_add(u64::from(count) * SECTION_HEADER_BYTES)
 }
 
 /// Fails if the SVM cannot load the program in a file, so that every call to it would fail.

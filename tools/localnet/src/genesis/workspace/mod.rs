@@ -1,8 +1,10 @@
 //! Reads an Anchor workspace: its programs, wallet, fixtures and IDLs.
 
+mod builds;
 mod idl;
 mod manifest;
 
+pub(crate) use builds::{Build, Builds};
 pub use idl::{idl_warning, idl_warnings};
 pub use idl::{idls, read_json};
 pub use manifest::Fixtures;
@@ -11,7 +13,7 @@ use manifest::Manifest;
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ffi::OsString,
+    ffi::{OsStr, OsString},
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
@@ -43,6 +45,26 @@ fn files_in(directory: &Path, extension: &str) -> Vec<PathBuf> {
     entries_of(directory).into_iter().filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
 }
 
+fn moved_target() -> Option<OsString> {
+    std::env::var_os(TARGET_VARIABLE).filter(|path| !path.is_empty())
+}
+
+/// Where a workspace is built. Like Anchor, it asks Cargo, which has several settings for that.
+fn cargo_target_dir(root: &Path, moved: Option<&OsStr>) -> PathBuf {
+    if let Some(moved) = moved {
+        return root.join(moved);
+    }
+    let ask_cargo = || {
+        let mut cargo = Command::new("cargo");
+        cargo.args(["metadata", "--no-deps", "--offline", "--format-version=1"]).current_dir(root);
+        cargo.env_remove(TARGET_VARIABLE);
+        // A toolchain file must not make this download a compiler.
+        let output = cargo.env("RUSTUP_AUTO_INSTALL", "0").stdin(Stdio::null()).output().ok()?;
+        serde_json::from_slice::<Value>(&output.stdout).ok()?["target_directory"].as_str().map(PathBuf::from)
+    };
+    root.join("Cargo.toml").exists().then(ask_cargo).flatten().unwrap_or_else(|| root.join("target"))
+}
+
 /// A directory with an `Anchor.toml`.
 pub struct Workspace {
     root: PathBuf,
@@ -58,8 +80,7 @@ impl Workspace {
         if !path.exists() {
             return Ok(None);
         }
-        let moved_target = std::env::var_os(TARGET_VARIABLE).filter(|path| !path.is_empty());
-        Ok(Some(Self { root: root.to_owned(), manifest: Manifest::read(&path)?, moved_target }))
+        Ok(Some(Self { root: root.to_owned(), manifest: Manifest::read(&path)?, moved_target: moved_target() }))
     }
 
     pub const fn manifest(&self) -> &Manifest {
@@ -72,20 +93,8 @@ impl Workspace {
         path.exists().then(|| path.to_string_lossy().into_owned())
     }
 
-    /// Where the workspace is built. Like Anchor, it asks Cargo, which has several settings for that.
     fn target_dir(&self) -> PathBuf {
-        if let Some(moved) = &self.moved_target {
-            return self.root.join(moved);
-        }
-        let ask_cargo = || {
-            let mut cargo = Command::new("cargo");
-            cargo.args(["metadata", "--no-deps", "--offline", "--format-version=1"]).current_dir(&self.root);
-            cargo.env_remove(TARGET_VARIABLE);
-            // A toolchain file must not make this download a compiler.
-            let output = cargo.env("RUSTUP_AUTO_INSTALL", "0").stdin(Stdio::null()).output().ok()?;
-            serde_json::from_slice::<Value>(&output.stdout).ok()?["target_directory"].as_str().map(PathBuf::from)
-        };
-        self.root.join("Cargo.toml").exists().then(ask_cargo).flatten().unwrap_or_else(|| self.root.join("target"))
+        cargo_target_dir(&self.root, self.moved_target.as_deref())
     }
 
     /// The addresses under `[programs.localnet]`, by library name. Anchor reads a cluster's name in any case.

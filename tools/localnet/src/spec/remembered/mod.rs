@@ -139,7 +139,10 @@ impl RunSettings {
 
         for (flag, value) in &before.last_run {
             if !Flag::named(flag).is_some_and(|flag| args.given.sets(flag)) {
-                self.leave_out(&format!("{flag} {value}"), "it applies to one run; pass it again if you need it");
+                self.leave_out(
+                    format!("{flag} {value}").trim_end(),
+                    "it applies to one run; pass it again if you need it",
+                );
             }
         }
     }

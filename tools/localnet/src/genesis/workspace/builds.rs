@@ -1,0 +1,140 @@
+//! The programs that `--watch` follows, and the files that a build writes for them.
+
+use super::{Fixtures, MANIFEST, Workspace, cargo_target_dir, entries_of, files_in, moved_target};
+use crate::genesis::accounts::address;
+use solana_address::Address;
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+
+/// The most programs that are taken from the deploy directory. The rest, by file name, are left out with a notice.
+const PROGRAMS_MAX: usize = 256;
+
+/// A program's compiled file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Build {
+    pub file: PathBuf,
+    /// Who may upgrade the program, if the chain does not have it yet.
+    pub authority: Option<Address>,
+}
+
+/// Where to look for builds.
+#[derive(Clone, Debug)]
+pub(crate) struct Builds {
+    root: PathBuf,
+    pub deploy_dir: PathBuf,
+    idl_dir: PathBuf,
+    /// The programs on the command line, which win over the workspace's.
+    named: BTreeMap<Address, Build>,
+}
+
+impl Builds {
+    pub fn new(root: PathBuf, deploy_dir: Option<PathBuf>, named: BTreeMap<Address, Build>) -> Self {
+        let target = cargo_target_dir(&root, moved_target().as_deref());
+        let deploy_dir = deploy_dir.unwrap_or_else(|| target.join("deploy"));
+        Self { root, deploy_dir, idl_dir: target.join("idl"), named }
+    }
+
+    /// Every file whose change can matter.
+    pub fn files(&self) -> Vec<PathBuf> {
+        let mut files = vec![self.root.join(MANIFEST)];
+        files.extend(entries_of(&self.deploy_dir));
+        files.extend(entries_of(&self.idl_dir));
+        files.extend(self.named.values().map(|build| build.file.clone()));
+        files
+    }
+
+    /// Where Anchor writes a program's IDL.
+    pub fn idl_of(&self, build: &Build) -> PathBuf {
+        self.idl_dir.join(build.file.with_extension("json").file_name().unwrap_or_default())
+    }
+
+    /// The programs as they are now, and a notice for each file that is left out.
+    pub fn programs(&self) -> (BTreeMap<Address, Build>, Vec<String>) {
+        let (mut programs, mut notices) = (self.named.clone(), Vec::new());
+        if let Err(error) = self.add_workspace(&mut programs, &mut notices) {
+            notices.push(format!("the workspace's programs are not watched: {error:#}"));
+        }
+        (programs, notices)
+    }
+
+    fn add_workspace(&self, programs: &mut BTreeMap<Address, Build>, notices: &mut Vec<String>) -> anyhow::Result<()> {
+        let workspace = Workspace::read(&self.root)?;
+        let authority = workspace.as_ref().and_then(Workspace::wallet).map(|file| address(&file)).transpose()?;
+        let found = match &workspace {
+            Some(workspace) => {
+                let fixtures = Fixtures::read(Some(workspace.manifest()), &[])?;
+                workspace.programs(Some(self.deploy_dir.clone()), &fixtures, &mut |notice| notices.push(notice))
+            }
+            None => self.beside_keypairs(),
+        };
+        if found.len() > PROGRAMS_MAX {
+            notices
+                .push(format!("only the first {PROGRAMS_MAX} programs in {} are watched", self.deploy_dir.display()));
+        }
+
+        for (given, file) in found.into_iter().take(PROGRAMS_MAX) {
+            if self.is_named(Path::new(&file)) {
+                continue;
+            }
+            match address(&given) {
+                Ok(address) => _ = programs.entry(address).or_insert(Build { file: file.into(), authority }),
+                Err(_) => notices.push(format!("{file} has no address in {given}; pass it with --bpf-program")),
+            }
+        }
+        Ok(())
+    }
+
+    /// Each program's keypair file and compiled file, as `cargo build-sbf` names them.
+    fn beside_keypairs(&self) -> Vec<(String, String)> {
+        let mut found = Vec::new();
+        for file in files_in(&self.deploy_dir, "so") {
+            found.push((format!("{}-keypair.json", file.with_extension("").display()), file.display().to_string()));
+        }
+        found
+    }
+
+    fn is_named(&self, file: &Path) -> bool {
+        let Ok(file) = file.canonicalize() else { return false };
+        self.named.values().any(|build| build.file.canonicalize().is_ok_and(|named| named == file))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use solana_keypair::Keypair;
+    use solana_signer::Signer as _;
+
+    fn build(directory: &Path, name: &str) -> Address {
+        let keypair = Keypair::new();
+        std::fs::write(directory.join(format!("{name}.so")), "").unwrap();
+        std::fs::write(directory.join(format!("{name}-keypair.json")), format!("{:?}", keypair.to_bytes())).unwrap();
+        keypair.pubkey()
+    }
+
+    #[test]
+    fn a_program_has_the_address_on_the_command_line_or_else_that_of_its_keypair() {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path();
+        let [found, _] = ["found", "named"].map(|name| build(root, name));
+        std::fs::write(root.join("stray.so"), "").unwrap();
+        let named = [(Address::default(), Build { file: root.join("./named.so"), authority: None })];
+
+        let (programs, notices) = Builds::new(root.into(), Some(root.into()), named.into()).programs();
+        assert_eq!(Vec::from_iter(programs.into_keys()), [Address::default(), found]);
+        assert!(matches!(&notices[..], [stray] if stray.contains("stray.so has no address")), "{notices:?}");
+    }
+
+    #[test]
+    fn programs_beyond_the_limit_get_a_notice() {
+        let directory = tempfile::tempdir().unwrap();
+        let root = directory.path();
+        for number in 0..=PROGRAMS_MAX {
+            build(root, &number.to_string());
+        }
+        let (programs, notices) = Builds::new(root.into(), Some(root.into()), BTreeMap::new()).programs();
+        assert_eq!((programs.len(), notices.len()), (PROGRAMS_MAX, 1));
+    }
+}

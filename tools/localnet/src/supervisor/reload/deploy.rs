@@ -1,0 +1,110 @@
+//! Checks a build and writes it with a cheatcode, so that every node switches to it in the same block.
+
+use crate::{
+    Layout,
+    genesis::{
+        accounts::{decode, program},
+        workspace::{Build, read_json},
+    },
+};
+use anyhow::{Context as _, anyhow};
+use serde_json::{Value, json};
+use solana_account::Account;
+use solana_address::Address;
+use std::{collections::BTreeSet, path::Path, time::Duration};
+use sundog_idl::Idl;
+use sundog_storage::files;
+
+/// The largest program takes many blocks. A node gives up much sooner if the cluster has halted.
+const TIMEOUT: Duration = Duration::from_secs(300);
+/// Room for the largest program in base64, or the largest IDL.
+const RESPONSE_BYTES_MAX: u64 = 64 << 20;
+const INVALID_PARAMS: i64 = -32_602;
+
+pub enum Failure {
+    /// Only another file can help.
+    Invalid(anyhow::Error),
+    /// The same file may succeed later, or on another node.
+    Unconfirmed(String),
+}
+
+impl From<anyhow::Error> for Failure {
+    fn from(why: anyhow::Error) -> Self {
+        Self::Invalid(why)
+    }
+}
+
+pub struct Deployer {
+    /// The chain's feature gates, which decide what its SVM loads.
+    gates: BTreeSet<Address>,
+}
+
+impl Deployer {
+    pub fn new(layout: &Layout) -> anyhow::Result<Self> {
+        let mut accounts = files::read_genesis(&layout.genesis())?.accounts;
+        accounts.retain(|_, account| account.owner == solana_sdk_ids::feature::ID);
+        Ok(Self { gates: accounts.into_keys().collect() })
+    }
+
+    /// Gives the program this build's code, and returns whether that changed it. It keeps its upgrade authority.
+    pub fn program(&self, rpc: &str, address: &Address, build: &Build) -> Result<bool, Failure> {
+        let mut elf = program::read_finished(&build.file, &|gate| self.gates.contains(gate))?;
+        let deployed = deployed_code(rpc, address)?;
+
+        // As in an upgrade, zeros replace the end of a longer program.
+        elf.resize(elf.len().max(deployed.len()), 0);
+        if elf == deployed {
+            return Ok(false);
+        }
+
+        let authority = build.authority.filter(|_| deployed.is_empty()).map(|authority| authority.to_string());
+        call(rpc, "surfnet_writeProgram", &json!([address.to_string(), sundog_cheats::to_hex(elf), 0, authority]))?;
+        Ok(true)
+    }
+}
+
+/// Registers the IDL in this file for a program, and returns whether it is new.
+pub fn idl(rpc: &str, address: &Address, file: &Path) -> Result<bool, Failure> {
+    let mut json = read_json(file).map_err(|why| invalid_idl(file, why.root_cause()))?;
+    if let Some(fields) = json.as_object_mut() {
+        fields.insert("address".to_owned(), address.to_string().into());
+    }
+    let parsed = Idl::parse_strict(json.clone()).map_err(|why| invalid_idl(file, &why))?;
+
+    if call(rpc, "surfnet_getActiveIdl", &json!([address.to_string()]))?["value"] == json!(parsed.to_json()) {
+        return Ok(false);
+    }
+    call(rpc, "surfnet_registerIdl", &json!([json]))?;
+    Ok(true)
+}
+
+fn invalid_idl(file: &Path, why: &dyn std::error::Error) -> anyhow::Error {
+    anyhow!("{} is not a valid IDL ({why}); rebuild it with `anchor build`", file.display())
+}
+
+/// Empty if there is no upgradeable program at this address.
+fn deployed_code(rpc: &str, address: &Address) -> Result<Vec<u8>, Failure> {
+    let Some(data) = sundog_cheats::program::data_address(&account(rpc, address)?) else { return Ok(Vec::new()) };
+    Ok(account(rpc, &data)?.data.get(program::HEADER_BYTES..).unwrap_or_default().to_vec())
+}
+
+fn account(rpc: &str, address: &Address) -> Result<Account, Failure> {
+    let params = json!([address.to_string(), {"encoding": "base64", "commitment": "confirmed"}]);
+    match call(rpc, "getAccountInfo", &params)?["value"].take() {
+        Value::Null => Ok(Account::default()),
+        value => Ok(decode(value).map_err(anyhow::Error::msg).context("the node's response is invalid")?),
+    }
+}
+
+/// The shared client drops an error's code, which tells a refusal from a halt.
+fn call(rpc: &str, method: &str, params: &Value) -> Result<Value, Failure> {
+    let unconfirmed = |why: ureq::Error| Failure::Unconfirmed(why.to_string());
+    let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
+    let sent = ureq::post(rpc).config().proxy(None).timeout_global(Some(TIMEOUT)).build().send_json(body);
+    let reader = sent.map_err(unconfirmed)?.into_body().into_with_config().limit(RESPONSE_BYTES_MAX);
+    let response: Value = reader.read_json().map_err(unconfirmed)?;
+
+    let Some(error) = response.get("error") else { return Ok(response["result"].clone()) };
+    let why = error["data"].as_str().or(error["message"].as_str()).unwrap_or_default().to_owned();
+    Err(if error["code"] == INVALID_PARAMS { Failure::Invalid(anyhow!(why)) } else { Failure::Unconfirmed(why) })
+}

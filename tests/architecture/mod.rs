@@ -35,6 +35,12 @@ fn crates_depend_on_types_and_on_no_sibling() {
 }
 
 #[test]
+fn the_rust_client_depends_on_no_solana_crate() {
+    let manifest = Manifest::new("clients/rust", &tree::read("clients/rust/Cargo.toml"));
+    assert_eq!(Vec::from_iter(manifest.dependencies), ["serde_json", "tempfile", "ureq"]);
+}
+
+#[test]
 fn protocol_code_knows_no_world() {
     holds(&rules::purity(tree::files()));
 }

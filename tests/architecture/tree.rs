@@ -75,7 +75,8 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("tools/cli", Io::Yes, "protocols chain/ api/ validator/ tools/"),
     ("tools/cluster", Io::Yes, "tools/localnet tools/cli"),
     ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),
-    ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/"),
+    ("clients/rust", Io::Yes, ""),
+    ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/ clients/"),
 ];
 
 /// What `protocols` stands for in [`CRATES`].
@@ -86,6 +87,7 @@ pub fn folder_of(package: &str) -> Option<&'static str> {
     let last = match package.strip_prefix("sundog-")? {
         "platform" => "os",
         "os" => "compat",
+        "harness" => "rust",
         name => name,
     };
     CRATES.iter().map(|(folder, ..)| *folder).find(|folder| folder.rsplit('/').next() == Some(last))

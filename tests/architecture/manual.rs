@@ -3,11 +3,12 @@
 use super::tree;
 use std::path::{Path, PathBuf};
 
-/// The most words in the README, the guides, the reference pages and the crates' READMEs together. Only ever lower it.
-const MANUAL_WORDS_MAX: usize = 23_200;
+/// The most words of prose in the README, the tutorials, the guides, the reference pages and the crates' READMEs
+/// together. Tables count, but code blocks do not, so that no example is left out to save words. Only ever lower it.
+const MANUAL_WORDS_MAX: usize = 22_750;
 
 /// The folders whose pages make up the manual, along with the README.
-const MANUAL_FOLDERS: [&str; 3] = ["docs", "docs/guides", "docs/reference"];
+const MANUAL_FOLDERS: [&str; 4] = ["docs", "docs/tutorials", "docs/guides", "docs/reference"];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository")
@@ -78,7 +79,7 @@ fn broken_links(page: &Path) -> Vec<String> {
 }
 
 fn words(text: &str) -> usize {
-    text.replace('|', "").split_whitespace().count()
+    prose(text).join("\n").replace('|', "").split_whitespace().count()
 }
 
 #[test]
@@ -108,6 +109,7 @@ fn a_missing_page_image_or_heading_is_found() {
 #[test]
 fn the_manual_stays_short() {
     assert_eq!(words("| a b | c |\n"), 3, "table bars are not words");
+    assert_eq!(words("a\n```sh\nb c\n```\nd\n"), 2, "examples and output are not prose");
     let mut pages = Vec::new();
     find_pages(&root().join("docs"), &mut pages);
     pages.retain(|page| MANUAL_FOLDERS.iter().any(|folder| page.parent() == Some(&root().join(folder))));
@@ -118,6 +120,6 @@ fn the_manual_stays_short() {
     let total: usize = pages.iter().map(|page| words(&std::fs::read_to_string(page).expect("a text"))).sum();
     assert!(
         total <= MANUAL_WORDS_MAX,
-        "the manual has {total} words and may have {MANUAL_WORDS_MAX}; cut repetition instead of moving text"
+        "the manual has {total} words of prose and may have {MANUAL_WORDS_MAX}; cut repetition instead of moving text"
     );
 }

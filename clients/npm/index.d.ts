@@ -273,7 +273,7 @@ export class Localnet {
   /** Adds an unstaked node, such as an RPC node, and returns it. It catches up by itself, which may take seconds. */
   add(): Promise<LocalnetNode>;
 
-  /** Kills a node at once, as in a power failure. */
+  /** Kills a node at once, as in a crash. */
   kill(node: number, options?: FaultOptions): Promise<void>;
 
   /** Stops one node cleanly. */

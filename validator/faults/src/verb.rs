@@ -26,7 +26,7 @@ pub enum Verb {
 /// An action on a node's process or files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Subcommand)]
 pub enum Act {
-    /// Kill a node immediately, as in a power failure.
+    /// Kill a node immediately, as in a crash.
     Kill,
     /// Stop a node cleanly.
     Stop,

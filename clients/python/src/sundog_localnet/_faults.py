@@ -26,7 +26,7 @@ class FaultCommands(ABC):
         """Runs a `sundog localnet` command."""
 
     def kill(self, node: int, *, duration: str | None = None) -> None:
-        """Kills a node at once, as in a power failure."""
+        """Kills a node at once, as in a crash."""
         self._run("kill", node, duration=duration)
 
     def stop_node(self, node: int, *, duration: str | None = None) -> None:

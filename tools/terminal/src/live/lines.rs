@@ -30,7 +30,7 @@ const HEAD: [Column; 11] = [
 
 const HELP: &str = "\
 up, down, 0-9  select a node
-k  kill it, as in a power failure
+k  kill it, as in a crash
 r  restart it
 p  pause or resume it
 /  partition it from the others, or heal the network

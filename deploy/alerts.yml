@@ -49,7 +49,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has a slow disk. See docs/guides/safety.md."
+          summary: "{{ $labels.instance }} has a slow disk. See docs/reference/validator.md."
       - alert: SundogDeadBlocks
         expr: increase(sundog_dead_blocks_total[5m]) > 0
         labels: { severity: warning }

@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn the_guide_documents_every_rate() {
-        let guide = include_str!("../../../docs/guides/conditions.md");
+        let guide = include_str!("../../../docs/reference/conditions.md");
         for (kind, columns) in RATES {
             let mut cells = String::new();
             for (percent, lengths) in columns {

@@ -1,4 +1,4 @@
-//! What a scenario file holds. docs/guides/scenarios.md describes each key.
+//! What a scenario file holds. docs/reference/scenarios.md describes each key.
 
 use crate::{
     Consensus, Deed, Rule,

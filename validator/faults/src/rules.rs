@@ -114,7 +114,7 @@ pub enum RulesError {
     #[error("fault injection is off; start the node with --faults true")]
     Off,
     /// The text does not hold rules.
-    #[error("invalid fault rules: {0}; see docs/guides/faults.md for examples")]
+    #[error("invalid fault rules: {0}; see docs/reference/faults.md for examples")]
     Form(String),
     /// Too many of something.
     #[error("the fault rules list more than {most} {what}; list fewer")]

@@ -1,4 +1,4 @@
-//! The two methods that are this project's own: their shapes are documented in `docs/guides/tower.md`, and stay.
+//! Sundog's two methods for towers and forks keep the shapes that `docs/reference/diagnosis.md` documents.
 
 use crate::fake::{Fake, hash, key};
 use serde_json::json;

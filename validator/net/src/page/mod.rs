@@ -1,4 +1,4 @@
-//! The page over HTTP, and who may read it and give orders (docs/guides/watch.md).
+//! The page over HTTP, and who may read it and give orders (docs/reference/dashboard.md).
 
 mod idls;
 mod lookup;

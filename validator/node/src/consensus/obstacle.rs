@@ -1,4 +1,4 @@
-//! Why this node does not vote or lead, for the log and the cluster's diagnosis (docs/guides/tower.md).
+//! Why this node does not vote or lead, for the log and the cluster's diagnosis (docs/reference/diagnosis.md).
 
 use sundog_telemetry::{Cause, Hold};
 use sundog_types::Slot;

@@ -1,4 +1,4 @@
-//! Cheatcodes, with the names and shapes of Surfpool's methods (guides/cheatcodes.md).
+//! Cheatcodes, with the names and shapes of Surfpool's methods (reference/cheatcodes.md).
 //!
 //! The faucet signs and pays for each cheat. A write of up to 10 MiB takes effect atomically, and a new account without
 //! `lamports` gets the rent-exempt minimum. If the cluster confirms nothing for 10 seconds and 25 slots, the call fails,

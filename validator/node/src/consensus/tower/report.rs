@@ -211,7 +211,7 @@ mod tests {
     use super::*;
     use sundog_tower::Reset;
 
-    const PAGE: &str = include_str!("../../../../../docs/guides/tower.md");
+    const PAGE: &str = include_str!("../../../../../docs/reference/diagnosis.md");
 
     /// The place of a reason in [`every_reason`].
     fn place(why: &Abstain) -> usize {
@@ -252,7 +252,7 @@ mod tests {
     fn every_reason_is_said_with_its_facts_and_documented() {
         for (number, why) in every_reason().iter().enumerate() {
             assert_eq!(place(why), number, "each kind once");
-            assert!(PAGE.contains(&format!("`{}`", why.name())), "docs/guides/tower.md lacks {}", why.name());
+            assert!(PAGE.contains(&format!("`{}`", why.name())), "docs/reference/diagnosis.md lacks {}", why.name());
         }
         let said = every_reason().map(|why| reason(&why));
         assert_eq!(said[1], "the vote for 2 is locked out until 3, and this block does not descend from 2");
@@ -268,7 +268,7 @@ mod tests {
     #[test]
     fn every_place_to_build_on_is_documented() {
         for name in Reset::ALL.iter().map(|reset| reset.name()) {
-            assert!(PAGE.contains(&format!("`{name}`")), "docs/guides/tower.md lacks {name}");
+            assert!(PAGE.contains(&format!("`{name}`")), "docs/reference/diagnosis.md lacks {name}");
         }
     }
 

@@ -402,6 +402,11 @@ pub trait BankView: Send + Sync {
     fn load_addresses(&self, lookups: &[MessageAddressTableLookup]) -> Result<LoadedAddresses, AddressLoaderError>;
     /// What a transaction would do if it landed now. Signatures are not checked.
     fn simulate(&self, transaction: &VersionedTransaction) -> Simulation;
+    /// The same for the server's own purposes. No client asked for it, so it is not kept for traces or coverage.
+    #[doc(hidden)]
+    fn simulate_internally(&self, transaction: &VersionedTransaction) -> Simulation {
+        self.simulate(transaction)
+    }
     /// The same for several transactions, each on the writes of those before it. `None` if the bank cannot do that.
     #[doc(hidden)]
     fn simulate_bundle(&self, _transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {

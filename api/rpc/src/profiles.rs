@@ -191,7 +191,7 @@ fn profile_instructions(
         let mut step = if index + 1 == instructions.len() {
             Step::of_simulation(whole, &before)
         } else {
-            Step::of_simulation(&bank.simulate(&prefix(transaction, index + 1)), &before)
+            Step::of_simulation(&bank.simulate_internally(&prefix(transaction, index + 1)), &before)
         };
         if step.error == Some(TransactionError::AlreadyProcessed) {
             // This prefix has landed as a transaction of its own, so the bank does not run it.
@@ -278,7 +278,7 @@ impl Profiles {
 
     /// Profiles a sanitized transaction that a client has sent. `preflight` is its simulation, if it had one.
     pub(crate) fn keep_sent(&self, subject: Subject<'_>, preflight: Option<Simulation>) {
-        let simulation = preflight.unwrap_or_else(|| subject.bank.simulate(subject.transaction));
+        let simulation = preflight.unwrap_or_else(|| subject.bank.simulate_internally(subject.transaction));
         if simulation.outcome.is_ok() {
             let profile = Profile::new(subject.transaction.signatures[0].to_string(), subject, &simulation);
             lock(&self.sent).push(String::new(), Arc::new(profile));

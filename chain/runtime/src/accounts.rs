@@ -5,6 +5,7 @@
 use crate::{
     layers::{Layer, Seeded},
     owners::Owners,
+    retained::Retained,
 };
 use bytes::{BufMut, Bytes, BytesMut};
 use indexmap::IndexMap;
@@ -40,6 +41,8 @@ pub struct RootedAccounts {
     cache: RwLock<Cache>,
     capacity: usize,
     owners: Mutex<Owners>,
+    /// Kept here because this is what all banks of a node share.
+    pub(crate) retained: Retained,
 }
 
 type Kept = IndexMap<Pubkey, Option<Stored>, Seeded>;
@@ -79,7 +82,7 @@ impl RootedAccounts {
     /// Reads from `store`, with a cache of `capacity` bytes.
     #[must_use]
     pub fn with_capacity(store: Arc<dyn Store>, capacity: usize) -> Self {
-        Self { store, cache: RwLock::default(), capacity, owners: Mutex::default() }
+        Self { store, cache: RwLock::default(), capacity, owners: Mutex::default(), retained: Retained::default() }
     }
 
     /// The underlying store.

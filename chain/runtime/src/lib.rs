@@ -52,6 +52,7 @@ pub mod lattice;
 mod layers;
 mod owners;
 mod precompiles;
+mod retained;
 pub mod rules;
 mod runs;
 mod slot_history;

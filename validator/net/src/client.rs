@@ -161,7 +161,13 @@ impl Client {
         let unreachable = |e: ureq::Error| CallError::unreachable(url, &e);
         let request = self.agent.get(url).config().proxy(proxy::for_url(url)).build();
         let mut response = request.call().map_err(unreachable)?;
-        let text = response.body_mut().read_to_string().map_err(unreachable)?;
+        let text = response
+            .body_mut()
+            .with_config()
+            .limit(ANSWER_BYTES_MAX)
+            .lossy_utf8(true)
+            .read_to_string()
+            .map_err(unreachable)?;
         Ok((response.status().as_u16(), text))
     }
 

@@ -131,7 +131,8 @@ impl SendRequest {
         let simulated = if self.config.skip_preflight { None } else { self.preflight(chain)? };
         let Self { decoded, config, bank, signature, loaded, .. } = self;
         // A transaction that no block can hold is not waited for.
-        let can_land = || chain.is_signed(&decoded.transaction) && bank.simulate(&decoded.transaction).outcome.is_ok();
+        let can_land =
+            || chain.is_signed(&decoded.transaction) && bank.simulate_internally(&decoded.transaction).outcome.is_ok();
         let confirms =
             landing(chain).filter(|landing| landing.confirms_sends() && (!config.skip_preflight || can_land()));
 

@@ -2,7 +2,12 @@
 //!
 //! Executing a batch does not change the bank, so a bundle needs no rollback: the leader commits the batch or drops it.
 
-use super::{Bank, Executed, Simulation, execute::Item, groups::ExecuteOptions};
+use super::{
+    Bank, Executed, Simulation,
+    execute::Item,
+    groups::ExecuteOptions,
+    retained::{self, Kind},
+};
 use crate::genesis::minimum_lamports;
 use solana_account::Account;
 use solana_transaction::versioned::VersionedTransaction;
@@ -86,6 +91,10 @@ pub fn outcome(executed: &Executed) -> Result<Success, Failure> {
 /// Executes transactions in order, each on the writes of those before it, and discards the result.
 #[must_use]
 pub fn simulate(bank: &Bank, transactions: Vec<VersionedTransaction>) -> Vec<Simulation> {
-    let executed = bank.execute_with(transactions, &[], ExecuteOptions::SIMULATION);
+    let options = ExecuteOptions { retains: Some(Kind::Simulation), ..ExecuteOptions::SIMULATION };
+    let mut executed = bank.execute_with(transactions, &[], options);
+    for execution in executed.items.iter_mut().filter_map(|item| item.result.as_mut().ok()?.retained.take()) {
+        retained::of(bank).push(execution);
+    }
     executed.items.into_iter().map(Item::into_simulation).collect()
 }

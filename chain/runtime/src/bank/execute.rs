@@ -7,6 +7,7 @@ use super::{
     Bank,
     cost_tracker::CostTracker,
     groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready},
+    retained,
 };
 use crate::{
     layers::Seeded,
@@ -315,6 +316,9 @@ impl Bank {
             self.cheats.commit(&transaction);
         }
         self.svm.learn(outcome.programs);
+        if let Some(execution) = outcome.retained {
+            retained::of(self).push(execution);
+        }
         Some(ExecutedTransaction { transaction, meta })
     }
 
@@ -383,7 +387,12 @@ impl Bank {
 
         groups::retain_independent(transactions, &mut ready, Seeded::new(&self.state.position.parent_hash));
         for (index, result) in groups::run(self, transactions, &hashes, ready, options).into_iter().flatten() {
-            answers[index] = Some(result.is_ok_and(|outcome| outcome.meta.status.is_ok()));
+            let success = result.ok().filter(|outcome| outcome.meta.status.is_ok());
+            answers[index] = Some(success.is_some());
+            // A failure is simulated again for its logs, and retained then.
+            if let Some(execution) = success.and_then(|outcome| outcome.retained) {
+                retained::of(self).push(execution);
+            }
         }
         answers
     }

@@ -8,7 +8,13 @@
 //! since each call of it costs as much as a few transactions. A transfer overtakes those that wait unless they share an
 //! account with it.
 
-use super::{Bank, clock_offset::ClockView, gates::upcoming_gates, svm_queue::SvmQueue};
+use super::{
+    Bank,
+    clock_offset::ClockView,
+    gates::upcoming_gates,
+    retained::{self, Execution, Kind},
+    svm_queue::SvmQueue,
+};
 use crate::{
     accounts::Stored,
     layers::Seeded,
@@ -19,7 +25,11 @@ use rayon::prelude::*;
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
-use std::{cell::RefCell, ops::Range, sync::OnceLock};
+use std::{
+    cell::RefCell,
+    ops::Range,
+    sync::{Arc, OnceLock},
+};
 use sundog_types::{Hash, Pubkey};
 
 /// The least work for which waking a thread is worthwhile, about a millisecond, in requested compute units: eight
@@ -43,12 +53,15 @@ pub(super) struct ExecuteOptions {
     pub(super) fast: bool,
     /// The least work that gets a thread of its own, in requested compute units.
     pub(super) chunk_units_min: u64,
+    /// As what outcomes carry their inputs, if the node retains executions.
+    pub(super) retains: Option<Kind>,
 }
 
 impl ExecuteOptions {
-    pub(super) const BLOCK: Self = Self { after: false, records: true, fast: true, chunk_units_min: CHUNK_UNITS_MIN };
-    pub(super) const SIMULATION: Self = Self { after: true, ..Self::BLOCK };
-    pub(super) const PREFLIGHT: Self = Self { records: false, ..Self::BLOCK };
+    pub(super) const BLOCK: Self =
+        Self { after: false, records: true, fast: true, chunk_units_min: CHUNK_UNITS_MIN, retains: Some(Kind::Block) };
+    pub(super) const SIMULATION: Self = Self { after: true, retains: None, ..Self::BLOCK };
+    pub(super) const PREFLIGHT: Self = Self { records: false, retains: Some(Kind::Simulation), ..Self::BLOCK };
 }
 
 /// A transaction that passed its checks.
@@ -227,8 +240,22 @@ impl<'a, 'b> Group<'a, 'b> {
         let environment = self.batch.environment.get_or_init(|| environment(self.batch.bank, self.batch.options));
         let (transactions, checks) = (&queue.transactions[range.clone()], &queue.checks[range.clone()]);
         let results = svm.execute(&*self, environment, transactions, checks);
-        for (index, result) in queue.indexes[range].iter().zip(results) {
-            self.done(*index, result);
+
+        let Batch { bank, message_hashes, options, .. } = *self.batch;
+        let kind = options.retains.filter(|_| retained::is_active(bank));
+        for (position, mut result) in range.zip(results) {
+            let (index, tx) = (queue.indexes[position], &queue.transactions[position]);
+            // At this point, the group has the writes of exactly the transactions before this one.
+            if let (Some(kind), Ok(outcome)) = (kind, &mut result)
+                && retained::is_traceable(tx, outcome, self)
+            {
+                let subject = (tx, &queue.checks[position], message_hashes[index]);
+                let mut execution =
+                    Execution::new(kind, retained::setting(bank, svm, environment), environment, subject, outcome);
+                execution.read_inputs(self, tx, outcome);
+                outcome.retained = Some(Arc::new(execution));
+            }
+            self.done(index, result);
         }
     }
 

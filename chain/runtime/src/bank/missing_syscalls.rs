@@ -1,15 +1,14 @@
 //! Tells users which syscall a program lacks (protocol/banks.md#missing-syscalls). Blocks never depend on this.
 
 use super::Bank;
-use crate::{rules::Features, svm::syscalls};
-use solana_account::{Account, ReadableAccount};
-use solana_sdk_ids::{bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable};
+use crate::{
+    rules::Features,
+    svm::{elf_in, syscalls},
+};
+use solana_account::Account;
 use std::{cell::LazyCell, collections::BTreeMap};
 use sundog_cheats::program::data_address;
 use sundog_types::{Pubkey, executed::StatusMeta};
-
-/// The upgradeable loader's state, which precedes the ELF file.
-const HEADER_BYTES: usize = 45;
 
 /// A sentence for each of these programs that calls a missing syscall, on a chain with these gates.
 #[must_use]
@@ -48,12 +47,4 @@ pub fn behind_failure(bank: &Bank, meta: &StatusMeta) -> Option<String> {
 fn failure_in(line: &str) -> Option<(Pubkey, &str)> {
     let (program, error) = line.strip_prefix("Program ")?.split_once(" failed: ")?;
     Some((program.parse().ok()?, error))
-}
-
-fn elf_in(account: &impl ReadableAccount) -> Option<&[u8]> {
-    match *account.owner() {
-        bpf_loader_upgradeable::ID => account.data().get(HEADER_BYTES..),
-        bpf_loader::ID | bpf_loader_deprecated::ID => Some(account.data()),
-        _ => None,
-    }
 }

@@ -39,6 +39,8 @@ mod parameters;
 mod prepared;
 mod reads;
 mod recent_blocks;
+#[doc(hidden)]
+pub mod retained;
 mod rooting;
 pub mod snapshot;
 mod state;

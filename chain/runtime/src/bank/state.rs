@@ -208,6 +208,12 @@ impl BankState {
         Epoch::new(self.parameters.epoch_schedule.get_epoch(slot.get()))
     }
 
+    /// The stakes in effect now are those that the next epoch will count with.
+    pub(super) fn effective_stakes(&self) -> &Arc<EpochStakes> {
+        let next = self.epoch_stakes.get(&(self.position.epoch + 1));
+        next.unwrap_or_else(|| &self.epoch_stakes[&self.position.epoch])
+    }
+
     /// The terms that a vote account had when an epoch's stakes were fixed.
     pub(super) fn terms(&self, epoch: u64, vote_account: &Pubkey) -> Option<&Terms> {
         self.epoch_terms.get(&epoch)?.get(vote_account)
@@ -219,10 +225,8 @@ impl Source for BankState {
         self.lookup(key).filter(|(account, _)| account.lamports() > 0)
     }
 
-    /// The stakes in effect now are those that the next epoch will count with.
     fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
-        let next = self.epoch_stakes.get(&(self.position.epoch + 1));
-        let stakes = next.unwrap_or_else(|| &self.epoch_stakes[&self.position.epoch]);
+        let stakes = self.effective_stakes();
         vote_account.map_or_else(|| stakes.total(), |key| stakes.of_vote_account(key))
     }
 }

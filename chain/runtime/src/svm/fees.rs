@@ -11,7 +11,7 @@ use sundog_types::{Pubkey, cost::LAMPORTS_PER_SIGNATURE, transaction::Requested}
 /// What the checks before execution found out about a transaction.
 pub(crate) struct Checked {
     /// The nonce account that replaces its blockhash.
-    pub(super) nonce: Option<Pubkey>,
+    pub(crate) nonce: Option<Pubkey>,
     pub(super) budget: Budget,
     pub(super) fees: FeeDetails,
 }

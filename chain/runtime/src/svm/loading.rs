@@ -1,8 +1,13 @@
 //! Whether the SVM can load a compiled program.
 
 use crate::rules::{Features, Rules};
+use solana_account::ReadableAccount;
+use solana_sdk_ids::{bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable};
 use std::ops::Range;
 use sundog_types::Pubkey;
+
+/// The upgradeable loader's state, which precedes the ELF file.
+const HEADER_BYTES: usize = 45;
 
 /// Where an ELF header names the machine, and where its flags hold the SBPF version.
 const MACHINE: Range<usize> = 18..20;
@@ -41,6 +46,15 @@ pub fn check_program_for(elf: &[u8], is_active: &dyn Fn(&Pubkey) -> bool) -> Res
     let is_v3 = elf.get(MACHINE) == Some(&BPF) && elf.get(FLAGS) == Some(&3_u32.to_le_bytes());
     let is_too_new = is_v3 && features.rules == Rules::V3_1;
     features.engine.load(elf).map_err(|why| if is_too_new { LoadError::SbpfV3 } else { LoadError::Rejected(why) })
+}
+
+/// The ELF file in a loader's account.
+pub(crate) fn elf_in(account: &impl ReadableAccount) -> Option<&[u8]> {
+    match *account.owner() {
+        bpf_loader_upgradeable::ID => account.data().get(HEADER_BYTES..),
+        bpf_loader::ID | bpf_loader_deprecated::ID => Some(account.data()),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

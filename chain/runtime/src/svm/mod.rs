@@ -10,7 +10,9 @@ mod fees;
 mod forks;
 mod loading;
 mod outcome;
+pub(crate) mod recording;
 pub(crate) mod syscalls;
+pub(crate) mod trace;
 mod v3;
 mod v4;
 mod view;
@@ -19,6 +21,7 @@ pub(crate) use engine::{Engine, Source};
 pub(crate) use fast_transfer::{FastPath, FastTransfer};
 pub use fees::Quote;
 pub(crate) use fees::{Checked, check, quote};
+pub(crate) use loading::elf_in;
 pub use loading::{LoadError, check_program, check_program_for};
 pub(crate) use outcome::Outcome;
 pub(crate) use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
@@ -26,14 +29,30 @@ pub(crate) use view::TransactionView;
 
 use crate::{
     genesis::ChainSettings,
+    retained::Setting,
     rules::{Active, Features, Rules},
 };
 use engine::{Processor, Program};
 use forks::Forks;
+use solana_account::AccountSharedData;
 use solana_rent::Rent;
+use solana_sdk_ids::sysvar;
 use solana_transaction_error::TransactionError;
-use std::sync::{Arc, RwLock};
-use sundog_types::Hash;
+use std::sync::{Arc, Mutex, RwLock};
+use sundog_types::{Hash, Pubkey};
+
+/// The sysvars that the SVM caches for programs.
+const SYSVARS: [Pubkey; 9] = [
+    sysvar::clock::ID,
+    sysvar::epoch_rewards::ID,
+    sysvar::epoch_schedule::ID,
+    sysvar::fees::ID,
+    sysvar::last_restart_slot::ID,
+    sysvar::recent_blockhashes::ID,
+    sysvar::rent::ID,
+    sysvar::slot_hashes::ID,
+    sysvar::stake_history::ID,
+];
 
 /// The SVM for these rules and gates.
 pub(crate) fn engine(rules: Rules, active: &Active) -> Arc<dyn Engine> {
@@ -48,6 +67,14 @@ pub(crate) struct Svm {
     processor: Box<dyn Processor>,
     forks: Arc<RwLock<Forks>>,
     slot: u64,
+    seen: Mutex<Seen>,
+}
+
+/// The sysvars as an SVM last read them. Their accounts may have changed since.
+#[derive(Default)]
+struct Seen {
+    sysvars: Vec<(Pubkey, AccountSharedData)>,
+    setting: Option<Arc<Setting>>,
 }
 
 /// What all transactions of a batch share.
@@ -71,7 +98,7 @@ impl Svm {
     pub(crate) fn new(slot: u64, epoch: u64, features: &Features) -> Self {
         let forks = Arc::new(RwLock::new(Forks { root: slot, ..Forks::default() }));
         let processor = Arc::clone(&features.engine).processor(slot, epoch, &forks);
-        Self { processor, forks, slot }
+        Self { processor, forks, slot, seen: Mutex::default() }
     }
 
     /// The SVM of a child of this bank.
@@ -82,17 +109,35 @@ impl Svm {
             // version.
             self.processor.forget_deployments(slot);
         }
-        Self { processor: self.processor.child(slot, epoch), forks: Arc::clone(&self.forks), slot }
+        Self {
+            processor: self.processor.child(slot, epoch),
+            forks: Arc::clone(&self.forks),
+            slot,
+            seen: Mutex::default(),
+        }
     }
 
     /// Another SVM for the same bank, which can be given other sysvars.
     pub(crate) fn sibling(&self, epoch: u64) -> Self {
-        Self { processor: self.processor.child(self.slot, epoch), forks: Arc::clone(&self.forks), slot: self.slot }
+        Self {
+            processor: self.processor.child(self.slot, epoch),
+            forks: Arc::clone(&self.forks),
+            slot: self.slot,
+            seen: Mutex::default(),
+        }
     }
 
     /// Reads the sysvars that programs ask for, once per bank, before its first transaction.
     pub(crate) fn read_sysvars(&self, source: &dyn Source) {
         self.processor.read_sysvars(source);
+        let sysvars = SYSVARS.iter().filter_map(|key| Some((*key, source.account(key)?.0))).collect();
+        *self.seen.lock().expect("no panic while locked") = Seen { sysvars, setting: None };
+    }
+
+    /// What its retained executions share. For the first of them, `make` gets this SVM's slot and sysvars.
+    pub(crate) fn setting(&self, make: impl FnOnce(u64, &[(Pubkey, AccountSharedData)]) -> Setting) -> Arc<Setting> {
+        let Seen { sysvars, setting } = &mut *self.seen.lock().expect("no panic while locked");
+        Arc::clone(setting.get_or_insert_with(|| Arc::new(make(self.slot, sysvars))))
     }
 
     /// Forgets compiled programs of other forks.

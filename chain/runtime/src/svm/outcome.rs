@@ -4,8 +4,10 @@ use super::{
     Cost, Environment, TransactionView, cost,
     engine::{Execution, Processed, Program},
 };
+use crate::retained;
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_svm_transaction::svm_message::SVMMessage as _;
+use std::sync::Arc;
 use sundog_types::{
     Pubkey,
     executed::{InnerInstructions, StatusMeta},
@@ -33,6 +35,8 @@ pub(crate) struct Outcome {
     /// For simulation: all accounts after the transaction, if it was executed and succeeded.
     pub(crate) after: Vec<(Pubkey, AccountSharedData)>,
     pub(crate) programs: Vec<Program>,
+    /// Its inputs, to be retained if it is committed.
+    pub(crate) retained: Option<Arc<retained::Execution>>,
 }
 
 pub(super) fn outcome(processed: Processed, tx: &TransactionView<'_>, environment: &Environment<'_>) -> Outcome {

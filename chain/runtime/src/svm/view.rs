@@ -89,6 +89,10 @@ impl<'a> TransactionView<'a> {
         }
     }
 
+    pub(crate) const fn transaction(&self) -> &'a VersionedTransaction {
+        self.transaction
+    }
+
     pub(crate) const fn message(&self) -> &'a VersionedMessage {
         &self.transaction.message
     }

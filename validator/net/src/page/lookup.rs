@@ -39,6 +39,21 @@ pub enum Subject {
     GulfStream,
     /// The newest `limit` gossip messages of each kind that had arrived by a Unix time.
     Gossip { until_ms: u64, limit: usize },
+    /// The executions of a transaction whose state a node retains.
+    #[doc(hidden)]
+    Executions(Signature),
+    /// The retained executions from an ID on.
+    #[doc(hidden)]
+    ExecutionsFrom(u64),
+    /// The state that the execution with this ID saw.
+    #[doc(hidden)]
+    Recording(u64),
+    /// The transaction that last changed an account before an execution.
+    #[doc(hidden)]
+    Writer { execution: u64, account: Pubkey },
+    /// A transaction's call stack and profile, preferably in the block of `slot`. Only a localnet answers.
+    #[doc(hidden)]
+    Debug { signature: Signature, slot: Option<u64> },
 }
 
 /// Which transactions a feed lists.
@@ -65,6 +80,7 @@ pub enum FeedOutcome {
 /// Gossip messages of each kind that a node reports by default: a few seconds of pushes.
 const GOSSIP_LIMIT: usize = 64;
 
+const NOT_ID: &str = "an execution's ID must be a whole number";
 const NOT_ADDRESS: &str = "an address must be 32 bytes in base58";
 
 /// The parameters of a query that have not been read yet.
@@ -110,6 +126,7 @@ impl FromStr for Lookup {
         let pairs = query.split('&').filter(|pair| !pair.is_empty());
         let mut parameters = Parameters(pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect());
         let address = |text: &str| text.parse().or(Err(NOT_ADDRESS));
+        let signature = |text: &str| text.parse().or(Err("a signature must be 64 bytes in base58"));
         let subject = match name.split_once('/').unwrap_or((name, "")) {
             ("feed", "") => Subject::Feed(parameters.feed_filter()?),
             ("block", slot) => Subject::Block {
@@ -129,10 +146,21 @@ impl FromStr for Lookup {
                 until_ms: parameters.take("until", "`until` must be a Unix time in milliseconds")?.unwrap_or(u64::MAX),
                 limit: parameters.take("limit", "`limit` must be a whole number")?.unwrap_or(GOSSIP_LIMIT),
             },
+            ("executions", "") => Subject::ExecutionsFrom(parameters.take("from", NOT_ID)?.unwrap_or(0)),
+            ("executions", text) => Subject::Executions(signature(text)?),
+            ("recording", id) => Subject::Recording(id.parse().or(Err(NOT_ID))?),
+            ("writer", id) => Subject::Writer {
+                execution: id.parse().or(Err(NOT_ID))?,
+                account: parameters.take("account", NOT_ADDRESS)?.ok_or("`account` is required")?,
+            },
+            ("debug", text) => Subject::Debug {
+                signature: signature(text)?,
+                slot: parameters.take("slot", "the slot must be a whole number")?,
+            },
             ("abilities", "") => Subject::Abilities,
             _ => {
                 return Err("ask for feed, block/SLOT, account/ADDRESS, history/ADDRESS, holdings/ADDRESS, poh/SLOT, \
-                     gulfstream, gossip or abilities");
+                     debug/SIGNATURE, gulfstream, gossip or abilities");
             }
         };
         let node = parameters.take("node", "`node` must be a member's id")?.map(Who);

@@ -2,6 +2,7 @@
 
 mod heaps;
 mod processor;
+pub(super) mod tracer;
 
 use super::{
     TransactionView,
@@ -67,6 +68,8 @@ pub(super) struct Release {
     budget: SVMTransactionExecutionBudget,
     /// The syscalls and SBPF versions that programs may use.
     runtime: ProgramRuntimeEnvironment,
+    /// What runs in place of each builtin, in a traced execution.
+    wrapper: Option<BuiltinFunctionRegisterer>,
 }
 
 impl Release {
@@ -77,7 +80,7 @@ impl Release {
             SVMTransactionExecutionBudget::new_with_defaults(set.is_active(&gates::raise_cpi_nesting_limit_to_8::ID));
         let svm_set = set.runtime_features();
         let runtime = solana_syscalls::create_program_runtime_environment(&svm_set, &budget, false, false);
-        Self { set, svm_set, budget, runtime: runtime.expect("the syscalls have distinct names") }
+        Self { set, svm_set, budget, runtime: runtime.expect("the syscalls have distinct names"), wrapper: None }
     }
 
     fn active_builtins(&self) -> impl Iterator<Item = Builtin> {

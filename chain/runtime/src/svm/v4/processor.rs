@@ -47,6 +47,7 @@ impl BankProcessor {
         let processor = Self { release, svm };
         processor.cache().set_fork_graph(Arc::downgrade(forks));
         for (id, name, register, _) in processor.release.active_builtins() {
+            let register = processor.release.wrapper.unwrap_or(register);
             processor.svm.add_builtin(id, ProgramCacheEntry::new_builtin(0, name.len(), register));
         }
         processor

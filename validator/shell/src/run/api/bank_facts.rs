@@ -14,7 +14,7 @@ use sundog_rpc::{
 };
 use sundog_runtime::{
     Bank, Rules,
-    bank::{bundle, missing_syscalls},
+    bank::{bundle, missing_syscalls, retained},
 };
 use sundog_types::{Epoch, Hash, Pubkey, Slot, stakes::EpochStakes};
 
@@ -141,6 +141,10 @@ impl BankView for BankFacts {
     }
 
     fn simulate(&self, transaction: &VersionedTransaction) -> Simulation {
+        for_rpc(&self.bank, retained::simulate(&self.bank, transaction.clone()))
+    }
+
+    fn simulate_internally(&self, transaction: &VersionedTransaction) -> Simulation {
         for_rpc(&self.bank, self.bank.simulate(transaction.clone(), None))
     }
 

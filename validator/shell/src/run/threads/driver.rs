@@ -23,6 +23,7 @@ use sundog_faults::Fault;
 use sundog_net::{quic::Dialer, sync::SyncNet, udp::Outgoing};
 use sundog_node::{Effect, Event, Job, Node};
 use sundog_poh::RecorderInput;
+use sundog_runtime::bank::retained;
 use sundog_turbine::sync;
 
 /// The longest sleep of the node's thread.
@@ -159,6 +160,8 @@ impl Driver<'_> {
             Effect::Publish(view) => {
                 turbine.keep_warm(&view.peers, &view.identity());
                 tpu.keep_warm(&view.peers, &view.identity());
+                // Not only at start-up, because a change of identity boots a node with new banks.
+                retained::of(&view.processed).enable();
                 // In this order: subscribers read the view when they hear that it moved.
                 shell.view.store(Some(view));
                 if shell.faults.conduct().is_some_and(|conduct| conduct.has(&Fault::HangUp)) {

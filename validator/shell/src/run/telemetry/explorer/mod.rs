@@ -6,6 +6,7 @@
 mod account;
 mod block;
 mod bundles;
+mod executions;
 mod feed;
 mod holdings;
 mod row;
@@ -35,11 +36,13 @@ pub(crate) struct Explorer {
     sources: Sources,
     chain: Arc<NodeChain>,
     feed: Mutex<Feed>,
+    /// A recording can have 64 MiB of accounts, so only one is encoded at a time.
+    exporting: Mutex<()>,
 }
 
 impl Explorer {
     pub(crate) fn new(sources: Sources, chain: Arc<NodeChain>) -> Self {
-        Self { sources, chain, feed: Mutex::default() }
+        Self { sources, chain, feed: Mutex::default(), exporting: Mutex::default() }
     }
 
     fn facts(&self, view: &View, lookup: &Lookup) -> Result<Option<Value>, LedgerError> {
@@ -55,6 +58,15 @@ impl Explorer {
             }
             Subject::History { address, before } => account::history(&forks, address, *before, commitment)?,
             Subject::Holdings(address) => holdings::describe(&BankFacts::numbered(bank_at(view, commitment)), address),
+            Subject::Executions(signature) => executions::of_transaction(&forks, signature),
+            Subject::ExecutionsFrom(next) => executions::since(&forks, *next),
+            Subject::Recording(id) => {
+                let _turn = lock(&self.exporting);
+                executions::recording(&forks, *id)
+            }
+            Subject::Writer { execution, account } => {
+                json!({"writer": executions::writer(&forks, *execution, account)?})
+            }
             subject => return mechanisms::describe(subject, forks.ledger, view),
         }))
     }

@@ -1,0 +1,210 @@
+//! Everything that one execution of a transaction depended on, so that any process can repeat it with a trace.
+
+use super::{
+    Checked, Environment, Source, Svm, TransactionView, loading,
+    trace::{Invocation, Registers, Sink},
+    v4::tracer,
+};
+use crate::{
+    accounts::Stored,
+    genesis::ChainSettings,
+    rules::{Active, Features, Rules},
+};
+use bincode::Options as _;
+use serde::{Deserialize, Serialize};
+use solana_account::Account;
+use solana_message::{SimpleAddressLoader, v0::LoadedAddresses};
+use solana_rent::Rent;
+use solana_transaction_error::TransactionError;
+use std::collections::BTreeMap;
+use sundog_cheats::program::data_address;
+use sundog_types::{Hash, Pubkey, executed::StatusMeta, transaction::decode_transaction};
+
+/// A transaction, the state that it saw, and its result.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Recording {
+    pub verdict: Verdict,
+    /// Those of its accounts that existed, including program data, each with the ledger slot that last wrote it.
+    pub accounts: BTreeMap<Pubkey, (Account, u64)>,
+    /// The data that the sysvar syscalls returned. After time travel, it can differ from the sysvars' accounts.
+    pub sysvars: BTreeMap<Pubkey, Vec<u8>>,
+    pub(crate) transaction: Vec<u8>,
+    pub(crate) loaded: LoadedAddresses,
+    pub(crate) nonce: Option<Pubkey>,
+    pub(crate) blockhash: (Hash, u64),
+    pub(crate) slot: u64,
+    pub(crate) epoch: u64,
+    pub(crate) gates: Active,
+    pub(crate) deployment_gates: Option<Active>,
+    pub(crate) rent: Rent,
+    pub(crate) settings: ChainSettings,
+    pub(crate) stakes: BTreeMap<Pubkey, u64>,
+}
+
+/// The parts of a result by which two executions are compared.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Verdict {
+    pub status: Result<(), TransactionError>,
+    pub units: u64,
+    /// `None` for a preflight that recorded no logs.
+    logs_checksum: Option<u64>,
+}
+
+/// The result of a traced execution.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Trace {
+    /// In the order in which they began. Precompiles use no compute units, and are not listed.
+    pub invocations: Vec<Invocation>,
+    pub verdict: Verdict,
+    pub logs: Vec<String>,
+}
+
+impl Recording {
+    /// The bytes that [`Self::decode`] reads. They are never stored, so the format may change with any release.
+    ///
+    /// # Panics
+    /// Never: plain values always encode.
+    #[must_use]
+    pub fn encode(&self) -> Vec<u8> {
+        bincode::options().serialize(self).expect("plain values always encode")
+    }
+
+    /// Returns `None` if the bytes are not a recording.
+    #[must_use]
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        bincode::options().deserialize(bytes).ok()
+    }
+
+    /// A program as it was deployed, with any padding.
+    #[must_use]
+    pub fn elf(&self, program: &Pubkey) -> Option<&[u8]> {
+        let (account, _) = self.accounts.get(program)?;
+        let (holder, _) = self.accounts.get(&data_address(account).unwrap_or(*program))?;
+        loading::elf_in(holder)
+    }
+
+    /// Executes the transaction again, with an SVM and a program cache of its own.
+    ///
+    /// Registers take up to 134 MB, so they are only lent: `sink` gets each call of a deployed program as it ends, with its
+    /// index in [`Trace::invocations`]. It must not start another trace.
+    ///
+    /// # Errors
+    /// If no block could hold the transaction, which means that the recording was altered.
+    pub fn trace(
+        &self,
+        sink: impl FnMut(usize, &Invocation, &[Registers]) + 'static,
+    ) -> Result<Trace, TransactionError> {
+        self.trace_into(Box::new(sink))
+    }
+
+    /// Not generic, so that it is compiled once, and optimized.
+    fn trace_into(&self, sink: Sink) -> Result<Trace, TransactionError> {
+        let transaction = decode_transaction(&self.transaction).or(Err(TransactionError::SanitizeFailure))?.transaction;
+        let lookups = transaction.message.address_table_lookups().unwrap_or_default().iter();
+        if self.loaded.len()
+            != lookups.map(|table| table.writable_indexes.len() + table.readonly_indexes.len()).sum::<usize>()
+        {
+            return Err(TransactionError::SanitizeFailure);
+        }
+
+        let mut features = Features::new(Rules::V4_4, self.gates.clone());
+        let tx = TransactionView::new(&transaction, SimpleAddressLoader::Enabled(self.loaded.clone()), &features)?;
+        let checked =
+            super::check(&tx, &features, self.settings.compute_unit_limit, || Ok((self.nonce, self.blockhash.1)))?;
+        let (meta, invocations) = tracer::trace(&self.gates, sink, |engine| {
+            features.engine = engine;
+            self.execute(&features, tx, checked)
+        });
+        let meta = meta?;
+        Ok(Trace { invocations, verdict: Verdict::of(&meta, true), logs: meta.logs.unwrap_or_default() })
+    }
+
+    fn execute(
+        &self,
+        features: &Features,
+        tx: TransactionView<'_>,
+        checked: Checked,
+    ) -> Result<StatusMeta, TransactionError> {
+        let environment = Environment {
+            features,
+            deployment: self.deployment_gates.clone(),
+            blockhash: self.blockhash,
+            epoch_total_stake: self.epoch_stake(None),
+            rent: &self.rent,
+            settings: self.settings,
+            lists_accounts: false,
+            records: true,
+        };
+        let svm = Svm::new(self.slot, self.epoch, features);
+        svm.read_sysvars(&RecordedSysvars(self));
+        Ok(svm.execute(self, &environment, &[tx], &[checked]).remove(0)?.meta)
+    }
+}
+
+impl Source for Recording {
+    fn account(&self, key: &Pubkey) -> Option<Stored> {
+        self.accounts.get(key).map(|(account, slot)| (account.clone().into(), *slot))
+    }
+
+    fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
+        match vote_account {
+            Some(key) => self.stakes.get(key).copied().unwrap_or(0),
+            None => self.stakes.values().copied().fold(0, u64::saturating_add),
+        }
+    }
+}
+
+struct RecordedSysvars<'a>(&'a Recording);
+
+impl Source for RecordedSysvars<'_> {
+    fn account(&self, key: &Pubkey) -> Option<Stored> {
+        Some((Account { data: self.0.sysvars.get(key)?.clone(), ..Account::default() }.into(), self.0.slot))
+    }
+
+    fn epoch_stake(&self, vote_account: Option<&Pubkey>) -> u64 {
+        self.0.epoch_stake(vote_account)
+    }
+}
+
+impl Verdict {
+    pub(crate) fn of(meta: &StatusMeta, has_logs: bool) -> Self {
+        let logs_checksum = meta.logs.as_deref().filter(|_| has_logs).map(checksum);
+        Self { status: meta.status.clone(), units: meta.compute_units.unwrap_or(0), logs_checksum }
+    }
+
+    /// A sentence for each way in which a traced execution departs from this recorded one.
+    #[must_use]
+    pub fn differences(&self, traced: &Self) -> Vec<String> {
+        let ending = |verdict: &Self| match &verdict.status {
+            Ok(()) => "succeeded".to_owned(),
+            Err(error) => format!("failed with \"{error}\""),
+        };
+        let mut differences = Vec::new();
+        if traced.status != self.status {
+            differences.push(format!("the traced run {}, but the recorded one {}", ending(traced), ending(self)));
+        }
+        if traced.units != self.units {
+            differences.push(format!(
+                "the traced run used {} compute units, but the recorded one {}",
+                traced.units, self.units
+            ));
+        }
+        if self.logs_checksum.is_some() && traced.logs_checksum != self.logs_checksum {
+            differences.push("the traced run's logs differ from the recorded ones".to_owned());
+        }
+        differences
+    }
+}
+
+/// Every retained execution pays for this, and it only has to catch accidents, so it is not cryptographic.
+fn checksum(logs: &[String]) -> u64 {
+    let mix = |sum: u64, word: u64| (sum.rotate_left(23) ^ word).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    let mut sum = 0;
+    for line in logs {
+        let (words, rest) = line.as_bytes().as_chunks();
+        sum = words.iter().copied().map(u64::from_le_bytes).fold(mix(sum, line.len() as u64), mix);
+        sum = rest.iter().copied().map(u64::from).fold(sum, mix);
+    }
+    sum
+}

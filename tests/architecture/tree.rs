@@ -51,6 +51,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         Io::Yes,
         "protocols chain/ api/rpc api/geyser validator/node validator/net validator/storage validator/os validator/faults validator/telemetry",
     ),
+    ("validator/debug", Io::Yes, "chain/types chain/ledger chain/runtime"),
     ("validator/alloc", Io::Yes, "validator/os"),
     ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
     ("validator/telemetry", Io::No, "chain/types"),
@@ -67,7 +68,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "tools/localnet",
         Io::Yes,
-        "poh chain/ api/rpc validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway",
+        "poh chain/ api/rpc validator/debug validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway",
     ),
     ("tools/gateway", Io::Yes, "chain/types chain/runtime api/rpc validator/faults validator/net validator/storage"),
     ("tools/runner", Io::Yes, "validator/net validator/storage tools/terminal tools/gateway tools/localnet"),

@@ -21,6 +21,8 @@
 //! The node's code.
 
 pub mod compat;
+#[doc(hidden)]
+pub mod debugging;
 pub mod directory;
 pub mod embedded;
 pub mod events;

@@ -2,7 +2,7 @@
 
 use super::{airdrop_button::Airdrop, control, lagging};
 use crate::{
-    Cluster, Layout,
+    Cluster, Layout, debugging,
     directory::{gateway::GatewayInfo, roster::Roster, urls::Urls},
     genesis::workspace,
     transfer,
@@ -49,6 +49,8 @@ pub struct Hub {
     gathered: Mutex<Gathered>,
     /// The workspace's IDLs, and when they were read.
     idls: Mutex<Option<(Instant, WorkspaceIdls)>>,
+    /// A trace can take 200 MB, so only one runs at a time.
+    tracing: Mutex<()>,
 }
 
 struct Gathered {
@@ -98,6 +100,7 @@ impl Hub {
             has_faults,
             gathered,
             idls: Mutex::default(),
+            tracing: Mutex::default(),
         });
         let watcher = Arc::clone(&hub);
         thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
@@ -280,6 +283,11 @@ impl Site for Hub {
             let command = self.called.reworded("`sundog localnet VERB`");
             let facts = json!({"faults": self.has_faults, "command": command.trim_matches('`')});
             return vec![Answer { node: Who::ALL, facts }];
+        }
+        if let Subject::Debug { signature, slot } = &lookup.subject {
+            let _turn = lock(&self.tracing);
+            let report = debugging::report(&|lookup| self.explore(lookup), signature, *slot);
+            return vec![Answer { node: Who::ALL, facts: json!(report) }];
         }
         let mut answers = self.ask_nodes(lookup.node, |node| node.explore(lookup));
         self.apply_idls(&mut answers);

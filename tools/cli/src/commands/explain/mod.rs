@@ -3,6 +3,7 @@
 mod arguments;
 mod bundle;
 mod story;
+mod trace;
 
 use crate::{
     printer::Printer,
@@ -13,7 +14,8 @@ use clap::Args;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, path::PathBuf};
 use story::Story;
-use sundog_localnet::{Cluster, Layout, genesis::workspace};
+use sundog_debug::Report;
+use sundog_localnet::{Cluster, Layout, debugging, genesis::workspace};
 use sundog_net::page::{Remote, WorkspaceIdls};
 use sundog_terminal::{invocation::meant, say, say_json, tell};
 use sundog_types::Signature;
@@ -26,6 +28,7 @@ const LISTED_MAX: usize = 30;
 #[derive(Args)]
 #[command(after_help = "Examples:
   sundog explain
+  sundog explain SIGNATURE --profile
   sundog explain SIGNATURE --idl target/idl/vault.json")]
 pub struct ExplainArgs {
     /// The transaction, or a bundle id. Without one, list the recent failed, dropped and preflight-rejected transactions.
@@ -40,6 +43,12 @@ pub struct ExplainArgs {
     /// An Anchor IDL that decodes instructions and names errors, besides those in target/idl. Can be repeated.
     #[arg(long, value_name = "FILE")]
     idl: Vec<PathBuf>,
+    /// Show the compute units of each function, syscall and program.
+    #[arg(long, requires = "signature")]
+    profile: bool,
+    /// Print only the profile, as folded stacks for flame graph tools.
+    #[arg(long, requires = "signature", conflicts_with_all = ["json", "idl"])]
+    folded: bool,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -63,6 +72,10 @@ pub(super) fn signature(text: &str) -> Result<Signature, &'static str> {
 }
 
 impl ExplainArgs {
+    const fn has_profile(&self) -> bool {
+        self.profile || self.folded
+    }
+
     /// The JSON-RPC URLs of the nodes to ask.
     fn rpc_urls(&self) -> anyhow::Result<Vec<String>> {
         if let Some(url) = &self.url {
@@ -90,15 +103,27 @@ pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
     let (facts, lines) = match &args.signature {
         Some(Subject::Transaction(signature)) => {
             let answers = ask(&nodes, Question::Transaction(*signature), &mut idls);
-            let story = Story::of(&answers);
+            let (story, traced) = story_with_trace(args, &nodes, signature, &answers)?;
+            if args.folded {
+                trace::warnings(&traced).into_iter().for_each(tell);
+                print(&traced.profile.map(|profile| profile.folded()).unwrap_or_default());
+                return Ok(());
+            }
             path = Journey::new(&Vec::from_iter(answers.into_iter().map(|(_, answer)| answer)), &members).steps;
 
             let report = bundle::find(&args.rpc_urls()?, &signature.to_string());
             let (mut facts, lines) = bundle::beside(story.map(|story| (story.json(), story.lines())), report)?;
             facts["path"] = json!(path);
+            if args.json {
+                facts["trace"] = json!(traced);
+            }
             (facts, lines)
         }
         Some(Subject::Bundle(id)) => {
+            anyhow::ensure!(
+                !args.has_profile(),
+                "a bundle has no profile; pass the signature of one of its transactions"
+            );
             let report = bundle::find(&args.rpc_urls()?, id).context(bundle::UNKNOWN)?;
             (json!({ "bundle": report }), bundle::lines(&report))
         }
@@ -107,13 +132,39 @@ pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
     if args.json {
         say_json(&facts);
     } else {
-        // Logs and IDLs come from programs, and must not send commands to the terminal.
-        lines.iter().for_each(|line| say(line.replace(char::is_control, "\u{fffd}")));
+        print(&lines);
         if !path.is_empty() {
             say(format_args!("\n{}", Printer::new().remaining(&path).join("\n")));
         }
     }
     Ok(())
+}
+
+/// Logs, IDLs and symbols come from programs, and must not send commands to the terminal.
+fn print(lines: &[String]) {
+    lines.iter().for_each(|line| say(line.replace(char::is_control, "\u{fffd}")));
+}
+
+/// Traces the execution that the story is about. The inner error is that no node knows the transaction.
+fn story_with_trace(
+    args: &ExplainArgs,
+    nodes: &[(String, Remote)],
+    signature: &Signature,
+    answers: &[(String, Answer)],
+) -> anyhow::Result<(anyhow::Result<Story>, Report)> {
+    let story = Story::of(answers);
+    let slot = story.as_ref().ok().and_then(Story::slot);
+    let mut traced =
+        debugging::report(&|lookup| nodes.iter().flat_map(|(_, node)| node.explore(lookup)).collect(), signature, slot);
+    if !args.has_profile() {
+        traced.profile = None;
+    } else if let Some(why) = &traced.unavailable {
+        story?;
+        anyhow::bail!("cannot profile this transaction: {why}");
+    }
+
+    let story = story.or_else(|unknown| traced.execution.as_ref().map(Story::of_run).ok_or(unknown));
+    Ok((story.map(|story| story.with_trace(&traced)), traced))
 }
 
 /// Every answer, with the name of the server that gave it.

@@ -1,10 +1,11 @@
 //! What became of one transaction, from the answers of all nodes.
 
-use super::{arguments, text};
+use super::{arguments, text, trace};
 use anyhow::bail;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::cmp::Reverse;
+use sundog_debug::report::{Kind, Report, Run};
 use sundog_watch::{
     Answer,
     explanation::{Balance, Call, Explanation},
@@ -20,6 +21,8 @@ pub(super) struct Story {
     explanation: Value,
     /// The accounts and arguments of each instruction of the explanation.
     details: Value,
+    /// The paragraphs about its trace.
+    trace: Vec<String>,
 }
 
 impl Story {
@@ -73,11 +76,44 @@ impl Story {
             slot,
             explanation: execution["explanation"].clone(),
             details: execution["details"].clone(),
+            trace: Vec::new(),
         })
     }
 
+    /// The story of a transaction of which only a retained execution is left.
+    pub(super) fn of_run(run: &Run) -> Self {
+        let ending = if run.error.is_some() { "failed" } else { "succeeded" };
+        let (status, headline, slot) = match run.kind {
+            Kind::Block => (ending, format!("{ending} in slot {}, which has been purged", run.slot), run.slot.into()),
+            _ => {
+                ("simulated", format!("{ending} in a simulation on slot {}, and is in no block", run.slot), Value::Null)
+            }
+        };
+        Self { status, headline, slot, explanation: Value::Null, details: Value::Null, trace: Vec::new() }
+    }
+
+    pub(super) fn slot(&self) -> Option<u64> {
+        self.slot.as_u64()
+    }
+
+    /// A missing trace is only worth a line if a deployed program ran and the transaction failed.
+    pub(super) fn with_trace(mut self, report: &Report) -> Self {
+        let mut logs = self.explanation["logs"].as_array().into_iter().flatten().map(text);
+        let has_run_program = logs.any(|line| line.ends_with(" compute units") || line.starts_with("Program log:"));
+        if report.unavailable.is_none() || has_run_program && self.error_line().is_some() {
+            self.trace = trace::lines(report);
+        }
+        if let Some(run) = &report.execution
+            && matches!(self.status, "pending" | "dropped")
+            && !self.trace.is_empty()
+        {
+            self.trace.insert(0, format!("traced as it ran in {}", run.label()));
+        }
+        self
+    }
+
     fn is_simulated(&self) -> bool {
-        self.status == "rejected"
+        matches!(self.status, "rejected" | "simulated")
     }
 
     pub(super) fn error_line(&self) -> Option<String> {
@@ -97,7 +133,9 @@ impl Story {
 
     pub(super) fn lines(&self) -> Vec<String> {
         let mut lines = vec![self.headline.clone()];
-        let Ok(explanation) = Explanation::deserialize(&self.explanation) else { return lines };
+        let Ok(explanation) = Explanation::deserialize(&self.explanation) else {
+            return [lines, self.trace.clone()].concat();
+        };
         lines.extend(explanation.error_line().map(|line| format!("error: {line}")));
         let Explanation { instructions, logs, compute_units, fee, balances, .. } = &explanation;
         let label = if self.is_simulated() { "simulated " } else { "" };
@@ -105,6 +143,7 @@ impl Story {
         if !self.is_simulated() || !balances.is_empty() {
             lines.push(format!("{label}fee: {fee} lamports; {label}compute units: {}", compute_units.unwrap_or(0)));
         }
+        lines.extend_from_slice(&self.trace);
         let sections = [
             ("instructions".to_owned(), instruction_lines(instructions, &self.details)),
             (format!("{label}balances"), balance_lines(balances)),

@@ -45,12 +45,12 @@ fn files_in(directory: &Path, extension: &str) -> Vec<PathBuf> {
     entries_of(directory).into_iter().filter(|path| path.extension().is_some_and(|found| found == extension)).collect()
 }
 
-fn moved_target() -> Option<OsString> {
+pub(crate) fn moved_target() -> Option<OsString> {
     std::env::var_os(TARGET_VARIABLE).filter(|path| !path.is_empty())
 }
 
 /// Where a workspace is built. Like Anchor, it asks Cargo, which has several settings for that.
-fn cargo_target_dir(root: &Path, moved: Option<&OsStr>) -> PathBuf {
+pub(crate) fn cargo_target_dir(root: &Path, moved: Option<&OsStr>) -> PathBuf {
     if let Some(moved) = moved {
         return root.join(moved);
     }

@@ -1,0 +1,42 @@
+//! Traces transactions through their programs: call stacks, source lines, profiles and coverage.
+//!
+//! This crate is internal to Sundog, and its API may change with any release.
+//!
+//! # Design
+//!
+//! ```text
+//!  node --Recording--> second execution --steps--+--> failure     where it stopped, or made its error
+//!                                                +--> profile     every compute unit, by call stack
+//!  workspace --ELF with the same code--> Symbols-+--> divergence  where another execution branched off
+//! ```
+//!
+//! Nodes only retain the state that each transaction saw. The process that asks for a [`Report`] fetches that state and
+//! executes the transaction again, so a trace never competes with consensus inside a node, and no node reads a source file.
+//!
+//! # Invariants
+//! - A profile adds up to the compute units of the traced execution.
+//! - Symbols are used only if their file has the deployed code, byte for byte.
+//! - A source file is read only if it is inside the workspace, and a build in that workspace names it.
+//!
+//! # What this crate does not know
+//! How nodes are reached, which fork won, and how a report is displayed.
+
+mod divergence;
+mod elf;
+mod failure;
+mod flow;
+mod nodes;
+mod origin;
+mod profile;
+pub mod report;
+mod sources;
+mod steps;
+mod symbols;
+mod traced;
+mod workspace;
+
+pub use elf::ElfError;
+pub use nodes::{Explore, explain, fetch_recording};
+pub use report::Report;
+pub use symbols::{Frame, Symbols};
+pub use workspace::{BUILD_COMMAND, Found, Workspace};

@@ -1,0 +1,121 @@
+//! Asks the nodes for a transaction's executions, and chooses those to trace and to compare.
+
+use crate::{
+    divergence, failure, profile,
+    report::{Divergence, Kind, Report, Run, Writer},
+    traced::Traced,
+    workspace::Workspace,
+};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde::Deserialize as _;
+use serde_json::Value;
+use sundog_runtime::bank::retained::Recording;
+use sundog_types::Signature;
+
+/// The most accounts whose writers are looked up, since each lookup reads blocks.
+const WRITERS_MAX: usize = 8;
+
+const GONE: &str = "no node has the state that it ran on; nodes keep that in memory, for recent transactions that called \
+                    a deployed program";
+const UNSUPPORTED: &str = "a chain with the 3.1 rules cannot be traced; start a new one with the default rules";
+
+/// Requests a path below `/watch/explore/`, and returns the ID and the facts of each node that responds.
+pub type Explore<'a> = &'a dyn Fn(&str) -> Vec<(u64, Value)>;
+
+/// Traces a transaction's execution in the block of `slot`. Without a slot, it takes the newest block, or else the newest
+/// simulation, preferably a failed one.
+#[must_use]
+pub fn explain(explore: Explore<'_>, workspace: &Workspace, signature: &Signature, slot: Option<u64>) -> Report {
+    let report = runs(explore, signature).and_then(|runs| report(explore, workspace, &runs, slot));
+    report.unwrap_or_else(|why| Report { unavailable: Some(why), ..Report::default() })
+}
+
+/// Fetches the state that an execution saw.
+///
+/// # Errors
+/// If the node no longer has it, or has another format.
+pub fn fetch_recording(explore: Explore<'_>, node: u64, id: u64) -> Result<Recording, String> {
+    let responses = explore(&format!("recording/{id}?node={node}"));
+    let text = responses.iter().find_map(|(_, facts)| facts["recording"].as_str()).ok_or(GONE)?;
+    let recording = BASE64_STANDARD.decode(text).ok().and_then(|bytes| Recording::decode(&bytes));
+    recording.ok_or_else(|| {
+        "the node sent its state in an unknown format; use the same version of Sundog as the node".to_owned()
+    })
+}
+
+fn runs(explore: Explore<'_>, signature: &Signature) -> Result<Vec<Run>, String> {
+    let mut runs = Vec::new();
+    for (node, facts) in explore(&format!("executions/{signature}")) {
+        if facts["is_supported"] == false {
+            return Err(UNSUPPORTED.to_owned());
+        }
+        runs.extend(Vec::<Run>::deserialize(&facts["executions"]).into_iter().flatten().map(|run| Run { node, ..run }));
+    }
+    Ok(runs)
+}
+
+fn report(explore: Explore<'_>, workspace: &Workspace, runs: &[Run], slot: Option<u64>) -> Result<Report, String> {
+    // A preflight never stands in for a block whose state is gone.
+    let wanted = runs.iter().filter(|run| slot.is_none_or(|slot| run.kind == Kind::Block && run.slot == slot));
+    let rank = |run: &&Run| (run.kind == Kind::Block, run.kind != Kind::Block && run.error.is_some(), run.slot);
+    let run = wanted.max_by_key(rank).ok_or(GONE)?;
+    let traced = Traced::new(fetch_recording(explore, run.node, run.id)?, workspace)?;
+
+    let mut mismatches = traced.recording.verdict.differences(&traced.trace.verdict);
+    let divergence = counterpart(runs, run).and_then(|other| {
+        let compared = compare(explore, &traced, run, other);
+        compared
+            .map_err(|why| mismatches.push(format!("{}, but they cannot be compared: {why}", summary(run, other))))
+            .ok()
+    });
+    Ok(Report {
+        unavailable: None,
+        execution: Some(run.clone()),
+        mismatches,
+        programs: traced.programs(),
+        failure: failure::find(&traced),
+        profile: Some(profile::of(&traced)),
+        divergence,
+    })
+}
+
+/// The execution that is most worth comparing: one on another fork that ran differently, or a preflight that passed.
+fn counterpart<'a>(runs: &'a [Run], run: &Run) -> Option<&'a Run> {
+    let differs = |other: &&Run| match other.kind {
+        Kind::Block => (&other.error, other.units) != (&run.error, run.units),
+        _ => run.kind == Kind::Block && run.error.is_some() && other.error.is_none(),
+    };
+    // A simulation does not verify signatures, so it can carry this one with any message.
+    let others = runs.iter().filter(|other| other.message_hash == run.message_hash).filter(differs);
+    others.max_by_key(|other| (other.error != run.error, other.kind == Kind::Block, other.slot))
+}
+
+fn compare(explore: Explore<'_>, traced: &Traced, run: &Run, other: &Run) -> Result<Divergence, String> {
+    let recording = fetch_recording(explore, other.node, other.id)?;
+    let trace = recording.trace(|_, _, _| {}).map_err(|error| error.to_string())?;
+    if let Some(difference) = recording.verdict.differences(&trace.verdict).into_iter().next() {
+        return Err(difference);
+    }
+
+    let (place, mut accounts) = divergence::compare(traced, &recording, &trace.invocations);
+    for account in accounts.iter_mut().filter(|account| !account.address.starts_with("Sysvar")).take(WRITERS_MAX) {
+        [account.writer, account.other_writer] = [run, other].map(|Run { id, node, .. }| {
+            let responses = explore(&format!("writer/{id}?account={}&node={node}", account.address));
+            responses.iter().find_map(|(_, facts)| Writer::deserialize(&facts["writer"]).ok())
+        });
+    }
+    Ok(Divergence { summary: summary(run, other), other: other.clone(), place, accounts })
+}
+
+fn summary(run: &Run, other: &Run) -> String {
+    let (here, there) = (run.label(), other.label());
+    match (&run.error, &other.error) {
+        _ if other.kind != Kind::Block => format!("it passed {there}, and then failed in {here}"),
+        (Some(_), None) => format!("it succeeded in {there} on another fork, but failed in {here}"),
+        (None, Some(_)) => format!("it failed in {there} on another fork, but succeeded in {here}"),
+        (own, others) if own != others => {
+            format!("it failed in {there} on another fork, and with another error in {here}")
+        }
+        _ => format!("it used {} compute units in {there} on another fork, but {} in {here}", other.units, run.units),
+    }
+}

@@ -1,0 +1,226 @@
+//! What tracing found out about a transaction. These types are the `trace` field of `sundog explain --json`.
+
+use crate::symbols::Frame;
+use serde::{Deserialize, Serialize};
+use std::rc::Rc;
+pub use sundog_runtime::bank::retained::Kind;
+
+/// A traced transaction.
+#[derive(Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Report {
+    /// Why there is no trace. If it is set, the other fields are empty.
+    pub unavailable: Option<String>,
+    pub execution: Option<Run>,
+    /// How the traced execution departs from the recorded one.
+    pub mismatches: Vec<String>,
+    pub programs: Vec<Program>,
+    pub failure: Option<Failure>,
+    pub profile: Option<Profile>,
+    pub divergence: Option<Divergence>,
+}
+
+/// One recorded execution of the transaction.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Run {
+    pub kind: Kind,
+    pub slot: u64,
+    pub error: Option<String>,
+    pub units: u64,
+    /// The node that retains it, and its ID there.
+    #[serde(default)]
+    pub node: u64,
+    pub id: u64,
+    pub message_hash: String,
+    pub parent_hash: String,
+}
+
+/// A deployed program that ran.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Program {
+    pub address: String,
+    pub name: Option<String>,
+    /// `lines`, `functions` or `none`.
+    pub symbols: &'static str,
+    pub file: Option<String>,
+    pub notes: Vec<String>,
+}
+
+/// Where and how the transaction failed.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Failure {
+    pub kind: FailureKind,
+    pub message: String,
+    #[serde(flatten)]
+    pub place: Place,
+}
+
+/// How a program failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum FailureKind {
+    Panic,
+    AccessViolation,
+    /// It ran out of compute units.
+    Budget,
+    /// It returned an error. The place is where it made that error.
+    Returned,
+    /// A syscall refused its arguments.
+    Syscall,
+    /// The VM stopped it for another reason, such as a division by zero.
+    Fault,
+    /// It returned success, but the runtime rejected its changes.
+    Runtime,
+}
+
+/// A point in an execution.
+#[derive(Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct Place {
+    /// Innermost first, across programs.
+    pub stack: Vec<StackFrame>,
+    /// The text around the innermost line of the workspace's own code.
+    pub source: Option<Source>,
+}
+
+/// A function on the call stack, or a builtin program.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct StackFrame {
+    /// The invocation's number in the instruction tree, such as `2.1`.
+    pub instruction: String,
+    pub program: String,
+    pub program_name: String,
+    /// The instruction's address in the ELF file, in hex.
+    pub address: Option<String>,
+    #[serde(flatten)]
+    pub frame: Frame,
+    pub is_inlined: bool,
+}
+
+/// A few lines of a source file.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Source {
+    pub file: String,
+    pub line: u32,
+    pub first_line: u32,
+    pub lines: Vec<String>,
+    /// Whether the file changed after the build, so that its lines may have moved.
+    pub is_edited: bool,
+}
+
+/// Where the compute units went.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Profile {
+    pub units: u64,
+    /// The most expensive first. Their own units add up to `units`.
+    pub functions: Vec<FunctionCost>,
+    /// Their units also add up to `units`.
+    pub stacks: Vec<StackCost>,
+}
+
+/// What used compute units.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum CostKind {
+    Function,
+    Syscall,
+    /// A whole program. Only a builtin has units of its own.
+    Program,
+    /// A larger heap, or the units that a fault forfeits.
+    Overhead,
+}
+
+/// The compute units of one function, syscall or program.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct FunctionCost {
+    pub name: String,
+    /// The program's name, or else its address.
+    pub program: String,
+    pub kind: CostKind,
+    pub own: u64,
+    /// Including what it called.
+    pub total: u64,
+}
+
+/// The compute units that were used with exactly this call stack.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct StackCost {
+    /// Outermost first.
+    #[serde(serialize_with = "names")]
+    pub frames: Vec<Rc<str>>,
+    pub kind: CostKind,
+    pub units: u64,
+}
+
+fn names<S: serde::Serializer>(names: &[Rc<str>], serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_seq(names.iter().map(|name| &**name))
+}
+
+/// How another execution of the same transaction differed.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct Divergence {
+    pub summary: String,
+    pub other: Run,
+    /// The last step that both executions share. Its stack is empty if they took the same path.
+    #[serde(flatten)]
+    pub place: Place,
+    /// The causes first.
+    pub accounts: Vec<AccountChange>,
+}
+
+/// An account that two executions saw differently.
+#[derive(Debug, Serialize)]
+#[non_exhaustive]
+pub struct AccountChange {
+    pub address: String,
+    /// Whether the step at which they diverge depends on it.
+    pub is_cause: bool,
+    /// From the other execution's state to this one's.
+    pub change: String,
+    pub writer: Option<Writer>,
+    pub other_writer: Option<Writer>,
+}
+
+/// What last changed an account.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Writer {
+    pub slot: u64,
+    /// `None` for a cheatcode, the genesis or the runtime.
+    pub signature: Option<String>,
+}
+
+impl Profile {
+    /// One line for each stack, in the format that flame graph tools read.
+    #[must_use]
+    pub fn folded(&self) -> Vec<String> {
+        let line = |stack: &StackCost| {
+            let frames: Vec<String> = stack.frames.iter().map(|name| name.replace(';', ",")).collect();
+            format!("{} {}", frames.join(";"), stack.units)
+        };
+        self.stacks.iter().map(line).collect()
+    }
+}
+
+impl Run {
+    /// Where it ran, to follow "in".
+    #[must_use]
+    pub fn label(&self) -> String {
+        if self.kind == Kind::Block {
+            format!("slot {}", self.slot)
+        } else {
+            format!("preflight on slot {}", self.slot)
+        }
+    }
+}

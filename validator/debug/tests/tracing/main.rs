@@ -1,0 +1,9 @@
+//! Traces the example vault and the SPL programs on real banks.
+
+mod chain;
+mod divergence;
+mod failures;
+mod litesvm;
+mod profiles;
+mod retention;
+mod symbols;

@@ -48,6 +48,7 @@ fn a_failure_is_traced_to_its_line_and_to_the_write_that_preflight_and_the_other
     let flags = ["--validators", "2", "--bpf-program", VAULT, &elf, "--account", BALANCE, &account];
     let mut localnet = Localnet::start(directory.path(), &flags);
     localnet.wait_until_ready();
+    until("preflight can call the program", || (0..2).all(|node| localnet.slot(node, "finalized") > 0));
     let latest = call(&localnet, 0, "getLatestBlockhash", json!([])).expect("a response");
     let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok()).expect("a blockhash");
 

@@ -66,6 +66,9 @@ if (names.length === 0 || amounts.length === 0 || !amounts.every((word) => /^\d+
   process.exit(2);
 }
 
+// Preflight runs on the finalized slot, and no program can be called in slot 0.
+while ((await rpc('getSlot')).result === 0) await sleep(200);
+
 let last = '';
 for (const amount of amounts) {
   const data = Buffer.concat(names.map((name) => Buffer.from([TAGS.indexOf(name), ...Buffer.alloc(8)])));

@@ -44,15 +44,17 @@ def compile_object(library: Path) -> bytes:
     OUT.mkdir(exist_ok=True)
     target = json.loads(rustc("--print=target-spec-json", "--target=bpfel-unknown-none"))
     (OUT / "bpf.json").write_text(json.dumps({**target, "obj-is-bitcode": False, "function-sections": False}))
-    flags = ["--edition=2024", "--target=target/bpf.json", "-Ctarget-cpu=v2", "-Copt-level=3", "-Ccodegen-units=1", "-g"]
-    flags += ["-Ltarget", "--out-dir=target", "-Zremap-cwd-prefix=", f"--remap-path-prefix={library}=/rust"]
+    flags = ["--edition=2024", "--target=target/bpf.json", "-Ctarget-cpu=v2", "-Copt-level=3", "-Ccodegen-units=1"]
+    flags += ["-g", "-Ltarget", "--out-dir=target", "-Zremap-cwd-prefix=", f"--remap-path-prefix={library}=/rust"]
     rlib = [*flags, "--crate-type=rlib", "-Clinker-plugin-lto", "-Cno-prepopulate-passes", "--cap-lints=allow"]
     if not (OUT / "libcore.rlib").exists():
         rustc(*rlib, "--crate-name=core", library / "core/src/lib.rs")
     builtins = "#![feature(compiler_builtins, no_core)] #![compiler_builtins] #![no_core]"
     rustc(*rlib, "--crate-name=compiler_builtins", "-", source=builtins)
     rustc(*rlib, "--remap-path-prefix=toolchain=/sdk", "toolchain/sdk.rs")
-    rustc(*flags, "--crate-name=vault", "--crate-type=staticlib", "--extern=sdk", "-Clto", "--emit=obj", "src/lib.rs")
+    # Without `link`, LTO leaves the dependencies out of the object.
+    flags += ["--crate-type=staticlib", "-Clto", "--emit=obj,link"]
+    rustc(*flags, "--crate-name=vault", "--extern=sdk", "src/lib.rs")
     return (OUT / "vault.o").read_bytes()
 
 
@@ -99,8 +101,8 @@ class Linker:
         at = section.offset + offset
         name, address = symbol
         if address is None:
-            syscall = name if name.startswith(b"sol_") else b"sol_" + name + b"_"
-            struct.pack_into("<BBHI", self.out, at, 0x85, 0, 0, murmur3(syscall))
+            assert name.startswith(b"sol_"), f"{name.decode()} is neither defined nor a syscall"
+            struct.pack_into("<BBHI", self.out, at, 0x85, 0, 0, murmur3(name))
         elif kind == CALL:
             self.add("<i", at + 4, (address - section.address - offset) // 8)
         elif kind == LOAD_64:
@@ -132,7 +134,8 @@ class Linker:
                     self.relocate(self.sections[section.info], offset, kind, symbols[index])
 
         entry = dict(symbols)[b"entrypoint"]
-        header = (b"\x7fELF\2\1\1", 3, 247, 1, entry, 64, len(self.out), 3, 64, 56, 2, 64, len(self.sections), self.strings)
+        sizes = (64, 56, 2, SECTION.size, len(self.sections), self.strings)
+        header = (b"\x7fELF\2\1\1", 3, 247, 1, entry, 64, len(self.out), 3, *sizes)
         struct.pack_into("<16sHHIQQQI6H", self.out, 0, *header)
         segments = [(64, 4, HEADERS_BYTES, 0, data_bytes), (120, 1, code[0].offset, CODE_ADDRESS, code[0].size)]
         for at, flags, offset, address, size in segments:

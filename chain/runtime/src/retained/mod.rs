@@ -25,6 +25,8 @@ pub const LANDED_MAX: usize = 12_000;
 pub const SIMULATED_MAX: usize = 2 * LANDED_MAX;
 /// The memory of each of the two kinds: enough for 10,000 transactions that each rewrite 10 KiB.
 pub const BYTES_MAX: usize = 128 << 20;
+/// Replay needs the lock too, so a reader releases it after this many executions.
+const READ_AT_ONCE: usize = 256;
 
 /// An execution with its ID. IDs count from 0 without gaps.
 type Numbered = (u64, Arc<Execution>);
@@ -104,12 +106,27 @@ impl Retained {
     }
 
     fn select(&self, next: u64, is_wanted: impl Fn(&Execution) -> bool) -> Vec<Numbered> {
-        let queues = self.queues();
-        let all = queues.landed.since(next).chain(queues.simulated.since(next));
-        let mut found: Vec<Numbered> = all.filter(|(_, execution)| is_wanted(execution)).cloned().collect();
-        drop(queues);
+        let end = self.queues().next_id;
+        let mut found = Vec::new();
+        for kind in [Kind::Block, Kind::Simulation] {
+            let mut next = next;
+            while next < end {
+                let chunk = Vec::from_iter(self.queues().of(kind).since(next).take(READ_AT_ONCE).cloned());
+                next = chunk.last().map_or(end, |(id, _)| id + 1);
+                found.extend(chunk.into_iter().filter(|(id, execution)| *id < end && is_wanted(execution)));
+            }
+        }
         found.sort_by_key(|(id, _)| *id);
         found
+    }
+}
+
+impl Queues {
+    const fn of(&self, kind: Kind) -> &Queue {
+        match kind {
+            Kind::Block => &self.landed,
+            Kind::Simulation => &self.simulated,
+        }
     }
 }
 

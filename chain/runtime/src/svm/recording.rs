@@ -108,6 +108,11 @@ impl Recording {
             return Err(TransactionError::SanitizeFailure);
         }
 
+        if self.accounts.values().any(|(account, _)| self.deployment_slot(account) > Some(self.slot)) {
+            // The SVM would load such a program again and again.
+            return Err(TransactionError::InvalidProgramForExecution);
+        }
+
         let mut features = Features::new(Rules::V4_4, self.gates.clone());
         let tx = TransactionView::new(&transaction, SimpleAddressLoader::Enabled(self.loaded.clone()), &features)?;
         let checked =
@@ -118,6 +123,11 @@ impl Recording {
         });
         let meta = meta?;
         Ok(Trace { invocations, verdict: Verdict::of(&meta, true), logs: meta.logs.unwrap_or_default() })
+    }
+
+    fn deployment_slot(&self, program: &Account) -> Option<u64> {
+        let (holder, _) = self.accounts.get(&data_address(program)?)?;
+        bincode::deserialize::<(u32, u64)>(&holder.data).ok().map(|(_tag, slot)| slot)
     }
 
     fn execute(
@@ -203,8 +213,8 @@ fn checksum(logs: &[String]) -> u64 {
     let mut sum = 0;
     for line in logs {
         let (words, rest) = line.as_bytes().as_chunks();
-        sum = words.iter().copied().map(u64::from_le_bytes).fold(mix(sum, line.len() as u64), mix);
-        sum = rest.iter().copied().map(u64::from).fold(sum, mix);
+        let tail = rest.iter().fold(line.len() as u64, |tail, byte| tail << 8 | u64::from(*byte));
+        sum = mix(sum, words.iter().copied().map(u64::from_le_bytes).fold(tail, mix));
     }
     sum
 }

@@ -10,12 +10,15 @@ use crate::{
 /// How the VM and the syscalls report an exhausted budget.
 const EXHAUSTED: [&str; 2] = ["exceeded CUs meter", "Computational budget exceeded"];
 
-/// `None` if no program failed, although the transaction may have, for example for lack of rent.
+/// `None` if no deployed program was running, although the transaction may have failed, for example for lack of rent.
 pub(crate) fn find(traced: &Traced) -> Option<Failure> {
     // A failed call fails all its callers, and nothing begins after it.
     let call = traced.call(traced.trace.invocations.iter().rposition(|invocation| invocation.error.is_some())?);
     let message = call.invocation.error.clone()?;
     let last = call.last_step();
+    if last.is_none() && call.invocation.caller.is_none() {
+        return None;
+    }
     let (kind, step) = match last.map(|step| (step, effect(call.invocation, step))) {
         // A panic handler also uses compute units, so the budget comes first.
         _ if EXHAUSTED.iter().any(|text| message.starts_with(text)) => (FailureKind::Budget, last),

@@ -41,16 +41,17 @@ pub(crate) fn of_error(call: Call<'_>, exit: usize) -> usize {
 
 /// The last step on the line that Anchor's `err!` or `require!` logged.
 fn logged_by_anchor(call: Call<'_>, exit: usize) -> Option<usize> {
-    let number = format!("Error Number: {}.", call.operand(exit));
-    let log = call.traced.trace.logs.iter().rfind(|log| log.contains(&number))?;
-    let (place, _) = log.strip_prefix("Program log: AnchorError thrown in ")?.split_once(". Error Code")?;
-    let (file, line) = place.rsplit_once(':')?;
-    let line = line.parse().ok()?;
-
+    let (file, line) = call.traced.trace.logs.iter().rev().find_map(|log| thrown_in(log, call.operand(exit)))?;
     let is_there =
         |frame: &Frame| frame.line == Some(line) && frame.file.as_ref().is_some_and(|path| path.ends_with(file));
     let mut seen = HashSet::new();
     (0..exit).rev().find(|step| seen.insert(call.invocation.counters[*step]) && call.frames(*step).iter().any(is_there))
+}
+
+fn thrown_in(log: &str, code: u64) -> Option<(&str, u32)> {
+    let (place, rest) = log.strip_prefix("Program log: AnchorError thrown in ")?.split_once(". Error Code")?;
+    let (file, line) = place.rsplit_once(':').filter(|_| rest.contains(&format!("Error Number: {code}.")))?;
+    Some((file, line.parse().ok()?))
 }
 
 /// A `match` turns a `ProgramError` into its code. If `step` is an arm of that, this follows the variant that it tested.
@@ -94,4 +95,15 @@ fn is_conversion(frame: &Frame) -> bool {
 
 fn is_destructor(frame: &Frame) -> bool {
     frame.function.as_ref().is_some_and(|name| name.ends_with("::drop_in_place"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::thrown_in;
+
+    #[test]
+    fn anchors_log_gives_the_line_of_its_own_error_only() {
+        let log = "Program log: AnchorError thrown in src/lib.rs:42. Error Code: Late. Error Number: 6001. Error Message: No.";
+        assert_eq!([6_001, 600].map(|code| thrown_in(log, code)), [Some(("src/lib.rs", 42)), None]);
+    }
 }

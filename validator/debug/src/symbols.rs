@@ -9,13 +9,16 @@ use gimli::{EndianRcSlice, LittleEndian};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SymbolKind};
 use serde::Serialize;
 use std::{
-    collections::BTreeMap,
+    cell::RefCell,
+    collections::{BTreeMap, HashMap},
     fs,
     path::{Path, PathBuf},
 };
 
 /// The longest function name, in bytes. The rest is cut off.
 const NAME_BYTES_MAX: usize = 300;
+/// The same before demangling, when it still has its type arguments.
+const SYMBOL_BYTES_MAX: usize = 4_096;
 
 type LineTables = addr2line::Context<EndianRcSlice<LittleEndian>>;
 
@@ -40,6 +43,8 @@ pub struct Symbols {
     functions: BTreeMap<u64, Function>,
     lines: Option<LineTables>,
     sources: Option<Sources>,
+    /// At most one entry for each name in the file.
+    demangled: RefCell<HashMap<String, String>>,
 }
 
 #[derive(Default)]
@@ -68,9 +73,16 @@ impl Symbols {
             let name = symbol.name().map_err(ElfError::Malformed)?;
             let function = functions.entry(symbol.address()).or_default();
             function.size = function.size.max(symbol.size());
-            function.names.push(name[..name.floor_char_boundary(4 * NAME_BYTES_MAX)].to_owned());
+            function.names.push(name[..name.floor_char_boundary(SYMBOL_BYTES_MAX)].to_owned());
         }
-        Ok(Self { address, code: code.to_vec(), functions, lines: line_tables(&file)?, sources: None })
+        Ok(Self {
+            address,
+            code: code.to_vec(),
+            functions,
+            lines: line_tables(&file)?,
+            sources: None,
+            demangled: RefCell::default(),
+        })
     }
 
     /// Whether it has line tables, not only function names.
@@ -101,7 +113,7 @@ impl Symbols {
         let address = self.address.saturating_add(u64::from(counter) * INSTRUCTION_BYTES as u64);
         let names: Vec<String> = match self.functions.range(..=address).next_back() {
             Some((start, function)) if function.size == 0 || address - start < function.size => {
-                function.names.iter().map(|name| demangle(name)).collect()
+                function.names.iter().map(|name| self.name(name)).collect()
             }
             _ => Vec::new(),
         };
@@ -122,11 +134,16 @@ impl Symbols {
         frames
     }
 
+    fn name(&self, symbol: &str) -> String {
+        let symbol = &symbol[..symbol.floor_char_boundary(SYMBOL_BYTES_MAX)];
+        self.demangled.borrow_mut().entry(symbol.to_owned()).or_insert_with(|| demangle(symbol)).clone()
+    }
+
     fn inline_chain(&self, address: u64) -> Option<Vec<Frame>> {
         let mut found = self.lines.as_ref()?.find_frames(address).skip_all_loads().ok()?;
         let mut frames = Vec::new();
         while let Some(frame) = found.next().ok()? {
-            let function = frame.function.and_then(|name| Some(demangle(&name.raw_name().ok()?)));
+            let function = frame.function.and_then(|name| Some(self.name(&name.raw_name().ok()?)));
             let (path, line) = frame.location.map_or((None, None), |location| (location.file, location.line));
             let own = path.and_then(|path| self.sources.as_ref()?.own_path(path, function.as_deref()));
             let is_own = own.is_some();

@@ -6,7 +6,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as kit from '@solana/kit';
-import { LiteSVM } from 'litesvm';
+import { LiteSVM, Rent } from 'litesvm';
 
 const SYSTEM = '11111111111111111111111111111111';
 const TOKEN = 'TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA';
@@ -24,6 +24,8 @@ const [vaultFile, programs] = process.argv.slice(2);
 const directory = mkdtempSync(join(tmpdir(), 'traces-'));
 process.env.SBF_TRACE_DIR = directory;
 const svm = new LiteSVM().withSigverify(false);
+// The token programs read the rent, so it must be a localnet's.
+svm.setRent(new Rent(6960n, 1, 50));
 const [payer, owner, vault, router, balance] = [1, 9, 10, 11, 12].map(address);
 svm.addProgramFromFile(vault, vaultFile);
 svm.addProgramFromFile(router, vaultFile);

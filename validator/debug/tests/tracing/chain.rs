@@ -50,9 +50,11 @@ pub fn through(program_id: Pubkey, inner: Instruction) -> Instruction {
     Instruction { program_id, data: [call(5, 0).data, inner.data].concat(), accounts: inner.accounts }
 }
 
-/// The vault without section headers, and so without symbols.
+/// The vault without its sections, and so without symbols.
 pub fn stripped() -> Vec<u8> {
-    let mut elf = ELF.to_vec();
+    // The offset and the size of the second segment, which is the code.
+    let end = [128, 152].map(|at| usize::from_le_bytes(*ELF[at..].first_chunk().unwrap())).iter().sum();
+    let mut elf = ELF[..end].to_vec();
     elf[40..48].fill(0);
     elf[60..64].fill(0);
     elf

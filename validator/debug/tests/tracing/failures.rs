@@ -25,7 +25,7 @@ fn own_functions(failure: &Failure) -> String {
 #[test]
 fn a_panic_is_traced_into_an_inlined_function() {
     let failure = check(&[call(CHARGE_FEE, 3)], FailureKind::Panic, "FEES[tier as usize]");
-    assert_eq!(own_functions(&failure), "1 fee, 1 charge_fee, 1 process, 1 entrypoint");
+    assert_eq!(own_functions(&failure), "1 fee, 1 charge_fee, 1 process");
     assert!(failure.place.stack.iter().find(|each| each.frame.is_own).unwrap().is_inlined);
 }
 
@@ -37,21 +37,21 @@ fn an_access_violation_names_the_load() {
 #[test]
 fn an_exhausted_budget_names_the_loop_or_the_syscall() {
     let failure = check(&[call(ACCRUE, u64::MAX)], FailureKind::Budget, "(0..days)");
-    assert!(own_functions(&failure).ends_with("1 accrue, 1 process, 1 entrypoint"));
+    assert!(own_functions(&failure).ends_with("1 accrue, 1 process"));
     check(&[call(AUDIT, u64::MAX)], FailureKind::Budget, "sdk::rehash");
 }
 
 #[test]
 fn a_returned_error_names_the_check_that_made_it() {
     let failure = check(&[call(WITHDRAW, 1)], FailureKind::Returned, "if amount > *self.balance");
-    assert_eq!(own_functions(&failure), "1 debit, 1 withdraw, 1 process, 1 entrypoint");
+    assert_eq!(own_functions(&failure), "1 debit, 1 withdraw, 1 process");
     check(&[call(CHECK_DEADLINE, 0)], FailureKind::Returned, "if sdk::slot() > last_slot");
 }
 
 #[test]
 fn a_builtin_error_is_followed_through_its_conversion_to_a_code() {
     check(&[call(DEPOSIT, u64::MAX), call(DEPOSIT, 1)], FailureKind::Returned, "checked_add");
-    check(&[Instruction { data: vec![1], ..call(0, 0) }], FailureKind::Returned, "split_first_chunk");
+    check(&[Instruction { data: vec![1], ..call(0, 0) }], FailureKind::Returned, "parse(input.data)?");
     check(&[Instruction { accounts: Vec::new(), ..call(0, 0) }], FailureKind::Returned, "first_word");
     check(&[call(99, 0)], FailureKind::Returned, "match tag");
 }
@@ -61,11 +61,8 @@ fn the_stack_crosses_two_invocations() {
     let [limit, _] = budget(50_000, 0);
     let deep = through(ROUTER, through(VAULT, call(WITHDRAW, 9)));
     let failure = check(&[limit, through(ROUTER, call(DEPOSIT, 1)), deep], FailureKind::Returned, "if amount >");
-    let callers = "3.1 forward, 3.1 process, 3.1 entrypoint, 3 forward, 3 process, 3 entrypoint";
-    assert_eq!(
-        own_functions(&failure),
-        format!("3.1.1 debit, 3.1.1 withdraw, 3.1.1 process, 3.1.1 entrypoint, {callers}")
-    );
+    let callers = "3.1 forward, 3.1 process, 3 forward, 3 process";
+    assert_eq!(own_functions(&failure), format!("3.1.1 debit, 3.1.1 withdraw, 3.1.1 process, {callers}"));
     assert_eq!(failure.place.stack.last().unwrap().program, ROUTER.to_string());
 }
 

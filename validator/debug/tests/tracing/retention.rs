@@ -78,11 +78,18 @@ fn a_trace_on_other_state_differs_in_its_error_units_and_logs() {
 }
 
 #[test]
+fn a_recording_with_a_program_from_a_later_slot_is_refused() {
+    let mut recording = deposit();
+    let holder = sundog_runtime::genesis::code_address(&recording.accounts[&VAULT].0).unwrap();
+    recording.accounts.get_mut(&holder).unwrap().0.data[4] = 2;
+    assert!(recording.trace(|_, _, _| {}).is_err());
+}
+
+#[test]
 fn recordings_round_trip_and_survive_truncation_and_mutation() {
     let mut recording = deposit();
     // Without the bulk, most mutations hit the structure.
     recording.sysvars.retain(|_, data| data.len() < 100);
-    recording.accounts.values_mut().for_each(|(account, _)| account.data.truncate(5_000));
     let bytes = recording.encode();
     assert_eq!(Recording::decode(&bytes).unwrap().encode(), bytes);
 

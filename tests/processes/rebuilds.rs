@@ -18,7 +18,7 @@ fn write(root: &Path, name: &str, bytes: impl AsRef<[u8]>) {
 
 fn watch(root: &Path, flags: &[&str]) -> Localnet {
     let environment = [("SUNDOG_CALLED_IN", root), ("CARGO_TARGET_DIR", Path::new(""))];
-    let flags = [&["--watch", "--instant", "--fast"], flags].concat();
+    let flags = [&["--watch", "--fast"], flags].concat();
     let mut localnet = Localnet::start_with(&root.join("net"), &flags, &environment);
     localnet.wait_until_ready();
     localnet
@@ -56,7 +56,7 @@ fn a_rebuild_reaches_every_node_and_a_broken_one_changes_nothing() {
     write(root, "Anchor.toml", format!("[programs.localnet]\nvault = '{vault}'"));
     write(root, PROGRAM, sbpf_v3(1));
     write(root, IDL, idl("1"));
-    let mut localnet = watch(root, &[]);
+    let mut localnet = watch(root, &["--instant"]);
     assert!(returns(&localnet, &vault, 1));
 
     write(root, PROGRAM, with_sections(2));

@@ -11,12 +11,18 @@ use anyhow::{Context as _, anyhow};
 use serde_json::{Value, json};
 use solana_account::Account;
 use solana_address::Address;
-use std::{collections::BTreeSet, path::Path, time::Duration};
+use std::{
+    collections::BTreeSet,
+    path::Path,
+    sync::mpsc::{RecvTimeoutError, sync_channel},
+    time::Duration,
+};
 use sundog_idl::Idl;
 use sundog_storage::files;
 
 /// The largest program takes many blocks. A node gives up much sooner if the cluster has halted.
 const TIMEOUT: Duration = Duration::from_secs(300);
+const CHECK_INTERVAL: Duration = Duration::from_millis(400);
 /// Room for the largest program in base64, or the largest IDL.
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 const INVALID_PARAMS: i64 = -32_602;
@@ -58,7 +64,8 @@ impl Deployer {
         }
 
         let authority = build.authority.filter(|_| deployed.is_empty()).map(|authority| authority.to_string());
-        call(rpc, "surfnet_writeProgram", &json!([address.to_string(), sundog_cheats::to_hex(elf), 0, authority]))?;
+        let params = json!([address.to_string(), sundog_cheats::to_hex(&elf), 0, authority]);
+        cheat(rpc, "surfnet_writeProgram", params, || Ok(deployed_code(rpc, address)? == elf))?;
         Ok(true)
     }
 }
@@ -71,10 +78,14 @@ pub fn idl(rpc: &str, address: &Address, file: &Path) -> Result<bool, Failure> {
     }
     let parsed = Idl::parse_strict(json.clone()).map_err(|why| invalid_idl(file, &why))?;
 
-    if call(rpc, "surfnet_getActiveIdl", &json!([address.to_string()]))?["value"] == json!(parsed.to_json()) {
+    let is_active = || {
+        call(rpc, "surfnet_getActiveIdl", &json!([address.to_string()]))
+            .map(|active| active["value"] == json!(parsed.to_json()))
+    };
+    if is_active()? {
         return Ok(false);
     }
-    call(rpc, "surfnet_registerIdl", &json!([json]))?;
+    cheat(rpc, "surfnet_registerIdl", json!([json]), is_active)?;
     Ok(true)
 }
 
@@ -93,6 +104,29 @@ fn account(rpc: &str, address: &Address) -> Result<Account, Failure> {
     match call(rpc, "getAccountInfo", &params)?["value"].take() {
         Value::Null => Ok(Account::default()),
         value => Ok(decode(value).map_err(anyhow::Error::msg).context("the node's response is invalid")?),
+    }
+}
+
+/// Calls a cheatcode, and returns as soon as its effect shows. The call itself may wait for finality, which would hold up
+/// every further program and IDL for 13 seconds.
+fn cheat(
+    rpc: &str,
+    method: &'static str,
+    params: Value,
+    has_effect: impl Fn() -> Result<bool, Failure>,
+) -> Result<(), Failure> {
+    let ((sender, response), rpc) = (sync_channel(1), rpc.to_owned());
+    let caller =
+        std::thread::Builder::new().name("cheat".into()).spawn(move || drop(sender.send(call(&rpc, method, &params))));
+    caller.map_err(|why| Failure::Unconfirmed(why.to_string()))?;
+
+    loop {
+        match response.recv_timeout(CHECK_INTERVAL) {
+            Ok(result) => return result.map(drop),
+            Err(RecvTimeoutError::Timeout) if has_effect().unwrap_or(false) => return Ok(()),
+            Err(RecvTimeoutError::Timeout) => {}
+            Err(why) => return Err(Failure::Unconfirmed(why.to_string())),
+        }
     }
 }
 

@@ -6,7 +6,7 @@ const KEPT_MS = 30 * 60_000;
 /** The part of the state that a link holds. */
 const LINKED = ['view', 'at', 'slot', 'shred', 'signature', 'address', 'node', 'commitment', 'outcome', 'program', 'before', 'skip', 'votes'];
 /** The part that is about one page, and ends with it. */
-const PASSING = ['searchProblem', 'heldFeed', 'airdrop', 'fix', 'followsTransfer', 'showsAllEvents'];
+const PASSING = ['searchProblem', 'heldFeed', 'airdrop', 'fix', 'followsTransfer', 'showsAllEvents', 'flamePath'];
 
 /** `at` is the moment that is shown; without it, the newest. */
 const ui = { view: 'time', plays: true, page: 0, link: [0, 1], oneWay: false, failures: 'all' };

@@ -5,6 +5,7 @@ const FRESH_MS = 1000;
 /** Answers that are large, expensive or constant stay for longer. */
 const FRESH_MS_BY_PATH = [
   ['shreds/', 15_000], ['explore/poh/', 15_000], ['explore/abilities', 15_000], ['explore/holdings/', 3000],
+  ['explore/debug/', 15_000],
   // Asking again could only lose the messages that have been evicted since.
   ['explore/gossip?until', Infinity],
 ];

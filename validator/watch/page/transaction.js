@@ -34,12 +34,12 @@ function outcomeOf({ blocks, steps, rejections, isPurged }, node) {
   if (landed) {
     const { slot, fate, error, explanation, details } = landed;
     const place = ['It is in ', slotLink(slot, `slot ${slot}`), `, which is ${fate === 'open' ? 'not confirmed yet' : fate}.`];
-    if (error) return { kind: 'failed', words: [place, ' It paid its fee, and its instructions had no effect.'], explanation, details };
-    return { kind: fate === 'open' ? 'processed' : 'succeeded', words: place, explanation, details };
+    if (error) return { kind: 'failed', words: [place, ' It paid its fee, and its instructions had no effect.'], slot, explanation, details };
+    return { kind: fate === 'open' ? 'processed' : 'succeeded', words: place, slot, explanation, details };
   }
   if (blocks.length) {
     const [{ slot, explanation, details }] = blocks;
-    return { kind: 'abandoned', words: ['It has not landed: its block, ', slotLink(slot, `slot ${slot}`), ', was abandoned.'], explanation, details };
+    return { kind: 'abandoned', words: ['It has not landed: its block, ', slotLink(slot, `slot ${slot}`), ', was abandoned.'], slot, explanation, details };
   }
   if (isPurged) return { kind: 'unknown', words: 'Its block has been purged, or was undone by a network reset.' };
   // Among equally good reasons, the later ones come from retries.
@@ -48,7 +48,7 @@ function outcomeOf({ blocks, steps, rejections, isPurged }, node) {
   const rejection = rejections.findLast(hasReason) ?? (dropped ? undefined : rejections.at(-1));
   // A client may send it again without preflight, or to a node with a different state.
   if (rejection && steps.every(({ at }) => at <= rejection.at)) {
-    return { ...rejection, kind: 'rejected', words: `${rejection.words}, so it was not forwarded and paid no fee.` };
+    return { ...rejection, kind: 'rejected', slot: undefined, words: `${rejection.words}, so it was not forwarded and paid no fee.` };
   }
   if (dropped) return { kind: 'dropped', words: linked(`It has not landed: ${dropped.words}.`) };
   if (steps.length) return { kind: 'pending', words: 'It is on its way to a leader.' };
@@ -124,10 +124,13 @@ function transactionStory(context, signature, answers) {
   const fork = trace.blocks.find((block) => block.fork)?.fork;
   const lost = fork && lostForkCard(context, fork);
   const columns = ran ? [ran, [compared, lost, changed]] : [compared, lost];
+  const [causes, profile] = debugCards(context, signature, outcome);
   return [
     outcomeBanner(outcome, trace.bundle),
+    h('div', {}, causes),
     h('div', {}, timeline),
     h('div', { class: 'columns story' }, columns.map((cards) => h('div', {}, cards))),
+    profile,
   ];
 }
 

@@ -34,6 +34,8 @@ const SOURCES: &str = concat!(
     include_str!("../page/explorer/feed.js"),
     include_str!("../page/explorer/fork.js"),
     include_str!("../page/explorer/instructions.js"),
+    include_str!("../page/explorer/flame.js"),
+    include_str!("../page/explorer/debug.js"),
     include_str!("../page/explorer/block.js"),
     include_str!("../page/explorer/holdings.js"),
     include_str!("../page/explorer/actions.js"),

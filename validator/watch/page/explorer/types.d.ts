@@ -44,6 +44,7 @@ export interface Context {
   nodes: Member[];
   width: number;
   ui: Partial<Record<'view' | 'node' | 'commitment' | 'address' | 'slot' | 'outcome' | 'program' | 'before' | 'skip' | 'votes', string>> & {
+    flamePath?: string[];
     searchProblem?: string;
     heldFeed?: Answer<Feed>[];
     airdrop?: Result;
@@ -154,4 +155,46 @@ export interface Forwards {
 export interface Forwarding {
   forwards: Forwards[];
   totals: Record<'submitted' | 'forwarded' | 'retried' | 'landed' | 'lost' | 'waiting', number>;
+}
+
+// A traced transaction (validator/debug).
+
+export type CostKind = 'program' | 'function' | 'syscall' | 'overhead';
+export interface Excerpt { file: string; line: number; first_line: number; lines: string[]; is_edited: boolean }
+export interface Writer { slot: number; signature: string | null }
+export interface Flame { name: string; kind: CostKind; units: number; path: string[]; children: Map<string, Flame> }
+
+export interface StackFrame {
+  instruction: string;
+  program: string;
+  program_name: string;
+  address: string | null;
+  function: string | null;
+  file: string | null;
+  line: number | null;
+  is_own: boolean;
+  is_inlined: boolean;
+}
+
+export interface Profile {
+  units: number;
+  functions: { name: string; program: string; kind: CostKind; own: number; total: number }[];
+  stacks: { frames: string[]; kind: CostKind; units: number }[];
+}
+
+export interface Divergence {
+  summary: string;
+  other: { kind: 'block' | 'simulation'; slot: number };
+  stack: StackFrame[];
+  source: Excerpt | null;
+  accounts: { address: string; is_cause: boolean; change: string; writer: Writer | null; other_writer: Writer | null }[];
+}
+
+export interface DebugReport {
+  unavailable: string | null;
+  mismatches: string[];
+  programs: { address: string; name: string | null; notes: string[] }[];
+  failure: { message: string; stack: StackFrame[]; source: Excerpt | null } | null;
+  profile: Profile | null;
+  divergence: Divergence | null;
 }

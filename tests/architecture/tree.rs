@@ -71,7 +71,11 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         "poh chain/ api/rpc validator/debug validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway",
     ),
     ("tools/gateway", Io::Yes, "chain/types chain/runtime api/rpc validator/faults validator/net validator/storage"),
-    ("tools/runner", Io::Yes, "validator/net validator/storage tools/terminal tools/gateway tools/localnet"),
+    (
+        "tools/runner",
+        Io::Yes,
+        "validator/debug validator/net validator/storage tools/terminal tools/gateway tools/localnet",
+    ),
     ("tools/bench", Io::Yes, "protocols chain/ validator/ tools/terminal tools/localnet"),
     ("tools/cli", Io::Yes, "protocols chain/ api/ validator/ tools/"),
     ("tools/cluster", Io::Yes, "tools/localnet tools/cli"),

@@ -7,6 +7,7 @@ mod brought;
 mod catching_up;
 mod cheats;
 mod conditions;
+mod coverage;
 mod debugging;
 mod epochs;
 mod essays;

@@ -14,11 +14,13 @@ use sundog_watch::Answer;
 #[must_use]
 pub fn report(ask: &dyn Fn(&Lookup) -> Vec<Answer>, signature: &Signature, slot: Option<u64>) -> Report {
     priority::give_way();
-    let explore = |path: &str| {
-        let answers = path.parse().map(|lookup| ask(&lookup)).unwrap_or_default();
-        answers.into_iter().map(|answer| (answer.node.0, answer.facts)).collect()
-    };
-    sundog_debug::explain(&explore, &builds(), signature, slot)
+    sundog_debug::explain(&|path| explore(ask, path), &builds(), signature, slot)
+}
+
+/// Adapts `ask` to [`sundog_debug::Explore`].
+pub(crate) fn explore(ask: &dyn Fn(&Lookup) -> Vec<Answer>, path: &str) -> Vec<(u64, serde_json::Value)> {
+    let answers = path.parse().map(|lookup| ask(&lookup)).unwrap_or_default();
+    answers.into_iter().map(|answer| (answer.node.0, answer.facts)).collect()
 }
 
 /// The nearest Anchor workspace, or else the nearest Cargo workspace that has been built.

@@ -4,8 +4,8 @@ use anyhow::{Context as _, bail};
 use std::{
     fs::File,
     hash::{BuildHasher as _, RandomState},
-    io::{Read as _, Seek as _, SeekFrom, Write as _},
-    os::unix::process::CommandExt as _,
+    io::{Read as _, Seek as _, SeekFrom, Write},
+    os::unix::{fs::FileExt as _, process::CommandExt as _},
     path::Path,
     process::{Child, Command, ExitStatus, Stdio},
     time::{Duration, Instant},
@@ -41,10 +41,19 @@ pub(crate) const KILL_MARKED: &str = r#"
 /// The script of a group's leader. Its argument is the run's marker.
 const GUARD: [&str; 4] = [IGNORE_SIGNALS, "while read -r _; do kill -s INT 0; done", KILL_MARKED, "kill -s KILL 0"];
 
+/// What to run, and for how long at most.
+pub(crate) struct Launch<'a> {
+    pub words: &'a [String],
+    pub environment: &'a [(&'a str, String)],
+    pub limit: Duration,
+}
+
 /// How the app ended.
 pub(crate) struct Ending {
     /// Why it failed. `None` if it passed.
     pub failure: Option<String>,
+    /// Its exit code, unless it was killed.
+    pub code: Option<u8>,
     /// The end of its standard output and error.
     pub output: String,
 }
@@ -85,6 +94,16 @@ pub(crate) fn run(
     interrupt: &Interrupt,
     stop: &mut dyn FnMut() -> bool,
 ) -> anyhow::Result<Ending> {
+    run_with_echo(&Launch { words, environment, limit }, interrupt, stop, None)
+}
+
+/// Like [`run`], and copies the command's output to `echo` as it comes.
+pub(crate) fn run_with_echo(
+    &Launch { words, environment, limit }: &Launch<'_>,
+    interrupt: &Interrupt,
+    stop: &mut dyn FnMut() -> bool,
+    mut echo: Option<&mut dyn Write>,
+) -> anyhow::Result<Ending> {
     let (program, arguments) = words.split_first().context("there is no command")?;
     let mut log = tempfile::tempfile().context("cannot create a temporary file")?;
     let run_id = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
@@ -97,9 +116,18 @@ pub(crate) fn run(
     command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
     let mut child = command.spawn().with_context(|| format!("cannot run `{program}`; check the command after `--`"))?;
 
+    let mut echoed = 0;
+    let mut catch_up = || {
+        if let Some(output) = &mut echo {
+            // A closed pipe must not fail the tests.
+            let _ = copy_new(&log, &mut echoed, output);
+        }
+    };
+
     let deadline = Instant::now() + limit;
     let mut is_stopped = false;
     let status = wait(&mut child, || {
+        catch_up();
         is_stopped = stop();
         is_stopped || Instant::now() >= deadline || interrupt.is_asked()
     })?;
@@ -113,6 +141,7 @@ pub(crate) fn run(
     // It may have left the group.
     let _ = child.kill();
     child.wait()?;
+    catch_up();
     if interrupt.is_asked() {
         bail!("interrupted");
     }
@@ -121,7 +150,20 @@ pub(crate) fn run(
         None => Some(format!("timed out after {} s", limit.as_secs())),
         Some(status) => failure_of(status),
     };
-    Ok(Ending { failure, output: tail(&mut log)? })
+    let code = status.and_then(|status| status.code()?.try_into().ok());
+    Ok(Ending { failure, code, output: tail(&mut log)? })
+}
+
+/// Copies the log from `offset` on. The app shares the file's own position, so that must not move.
+fn copy_new(log: &File, offset: &mut u64, output: &mut dyn Write) -> std::io::Result<()> {
+    let end = log.metadata()?.len();
+    while *offset < end {
+        let mut bytes = vec![0; OUTPUT_BYTES_MAX.min(end - *offset) as usize];
+        log.read_exact_at(&mut bytes, *offset)?;
+        *offset += bytes.len() as u64;
+        output.write_all(&bytes)?;
+    }
+    output.flush()
 }
 
 /// Waits for a process to exit. `None` if `gives_up` says so first.

@@ -9,7 +9,8 @@
 //!   trial = clusters (fresh localnets behind gateways) + attach (the preload) + app
 //! ```
 //!
-//! The planner and the judge are functions of a run's record and its tests' results.
+//! The planner and the judge are functions of a run's record and its tests' results. `sundog coverage` is one calm run
+//! whose transactions are traced.
 //!
 //! # Invariants
 //! - A run whose fault did not happen, or whose record has a gap, is never counted as covered.
@@ -25,6 +26,7 @@ mod app;
 mod args;
 mod attach;
 mod clusters;
+mod coverage;
 mod explain;
 mod logbook;
 mod pace;
@@ -44,6 +46,7 @@ mod warnings;
 #[doc(hidden)]
 pub use {
     args::TestArgs,
+    coverage::{CoverageArgs, coverage},
     report::{
         merge::{MergeArgs, merge},
         write_search_report,

@@ -22,17 +22,22 @@ use sundog_terminal::{invocation::meant, say, tell};
 
 const FAILED_UNDER_CONDITIONS: u8 = 1;
 /// The calm run failed, or a run could not take place.
-const BROKEN: u8 = 2;
+pub(crate) const BROKEN: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
 const RUNNERS: &str = "node:test, mocha, jest, vitest, AVA, tape or pytest";
 
 /// Runs `sundog test`.
 pub fn run(args: &TestArgs) -> ExitCode {
+    exit_code_of(|interrupt| Session::start(args, interrupt)?.run())
+}
+
+/// Runs a command that Ctrl-C can interrupt, and prints its error.
+pub(crate) fn exit_code_of(command: impl FnOnce(&Interrupt) -> anyhow::Result<u8>) -> ExitCode {
     let mut interrupt = Interrupt::default();
     let done = Interrupt::listen(|| ()).map_err(anyhow::Error::from).and_then(|listening| {
         interrupt = listening;
-        Session::start(args, &interrupt)?.run()
+        command(&interrupt)
     });
     ExitCode::from(match done {
         Ok(code) => code,

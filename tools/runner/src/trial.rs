@@ -25,7 +25,7 @@ use sundog_localnet::Interrupt;
 use sundog_terminal::invocation::meant;
 
 /// How long a blockhash lasts on the test validator: 150 blocks of 400 ms.
-const BLOCKHASH_TIME: Duration = Duration::from_secs(60);
+pub(crate) const BLOCKHASH_TIME: Duration = Duration::from_secs(60);
 const BLOCKHASH_BLOCKS: u32 = 150;
 /// An app that holds a blockhash for less than this is safe with 150 of the shortest slots.
 const BRIEF_HOLD: Duration = Duration::from_secs(3);
@@ -195,7 +195,7 @@ pub(crate) struct Trials<'a> {
 impl<'a> Trials<'a> {
     pub fn new(args: &'a TestArgs, interrupt: &'a Interrupt) -> anyhow::Result<Self> {
         let scratch = Scratch::new()?;
-        let clusters = Clusters::new(args, interrupt, scratch.path())?;
+        let clusters = Clusters::new(&args.localnet, args.rpc_port, interrupt, scratch.path())?;
         let attachment = Attachment::unpack(scratch.path())?;
         let root = meant(Path::new(".")).canonicalize()?;
         Ok(Self {
@@ -224,7 +224,7 @@ impl<'a> Trials<'a> {
     pub fn sibling(&self) -> anyhow::Result<Self> {
         let scratch = Scratch::new()?;
         Ok(Self {
-            clusters: self.clusters.sibling(self.args, scratch.path())?,
+            clusters: self.clusters.sibling(&self.args.localnet, scratch.path())?,
             attachment: Attachment::unpack(scratch.path())?,
             transports: self.transports.clone(),
             root: self.root.clone(),

@@ -21,6 +21,7 @@
 //! # What this crate does not know
 //! How nodes are reached, which fork won, and how a report is displayed.
 
+pub mod coverage;
 mod divergence;
 mod elf;
 mod failure;

@@ -17,7 +17,8 @@ const WRITERS_MAX: usize = 8;
 
 const GONE: &str = "no node has the state that it ran on; nodes keep that in memory, for recent transactions that called \
                     a deployed program";
-const UNSUPPORTED: &str = "a chain with the 3.1 rules cannot be traced; start a new one with the default rules";
+pub(crate) const UNSUPPORTED: &str =
+    "a chain with the 3.1 rules cannot be traced; start a new one with the default rules";
 
 /// Requests a path below `/watch/explore/`, and returns the ID and the facts of each node that responds.
 pub type Explore<'a> = &'a dyn Fn(&str) -> Vec<(u64, Value)>;

@@ -6,18 +6,16 @@ use crate::{
     report::{Place, Program, Source, StackFrame},
     steps::{self, INSTRUCTION_BYTES},
     symbols::Frame,
-    workspace::{Found, Workspace, modified},
+    workspace::{Found, Workspace},
 };
 use indexmap::IndexMap;
 use solana_sdk_ids as ids;
-use std::{cell::RefCell, collections::BTreeMap, rc::Rc, time::Duration};
+use std::{cell::RefCell, collections::BTreeMap, rc::Rc};
 use sundog_runtime::bank::retained::{Invocation, Recording, Trace};
 use sundog_types::Pubkey;
 
 /// The lines of source on each side of the one that matters.
 const CONTEXT_LINES: u32 = 2;
-/// A checkout or a copy writes a source and its build in any order, within about this time.
-const COPY_TIME: Duration = Duration::from_secs(2);
 /// How far back a line is looked for, from an instruction that has none.
 const LINELESS_STEPS_MAX: usize = 32;
 
@@ -190,7 +188,7 @@ impl<'a> Call<'a> {
         let text = symbols.source(frame)?;
         let first_line = line.saturating_sub(CONTEXT_LINES).max(1);
         let lines = text.lines().take(line.saturating_add(CONTEXT_LINES) as usize).skip(first_line as usize - 1);
-        let is_edited = modified(&symbols.source_file(frame)?) > found.built.map(|built| built + COPY_TIME);
+        let is_edited = found.is_edited(frame);
         Some(Source {
             file: frame.file.clone()?,
             line,

@@ -1,6 +1,9 @@
 //! Finds the build that has a deployed program's symbols.
 
-use crate::{elf, symbols::Symbols};
+use crate::{
+    elf,
+    symbols::{Frame, Symbols},
+};
 use serde_json::Value;
 use std::{
     cmp::Reverse,
@@ -8,7 +11,7 @@ use std::{
     fs,
     path::{Path, PathBuf},
     rc::Rc,
-    time::SystemTime,
+    time::{Duration, SystemTime},
 };
 use sundog_types::Pubkey;
 
@@ -19,6 +22,8 @@ const ANCHOR_BUILD_COMMAND: &str = "CARGO_PROFILE_RELEASE_DEBUG=2 anchor build";
 const ELF_BYTES_MAX: u64 = 512 << 20;
 /// How many builds a note names when none is known to be the program's.
 const NAMED_MAX: usize = 3;
+/// A checkout or a copy writes a source and its build in any order, within about this time.
+const COPY_TIME: Duration = Duration::from_secs(2);
 
 /// A Cargo or Anchor workspace.
 #[derive(Clone, Debug)]
@@ -38,7 +43,7 @@ pub struct Found {
     pub name: Option<String>,
     /// What is missing, stale or malformed, and the remedy.
     pub notes: Vec<String>,
-    pub(crate) built: Option<SystemTime>,
+    built: Option<SystemTime>,
 }
 
 /// What a file is to a deployed program.
@@ -61,6 +66,12 @@ impl Workspace {
     #[must_use]
     pub fn with_target(self, target: PathBuf) -> Self {
         Self { target, ..self }
+    }
+
+    /// The directory that it is built into.
+    #[must_use]
+    pub fn target(&self) -> &Path {
+        &self.target
     }
 
     /// The files that may have a program's symbols, newest first.
@@ -177,12 +188,18 @@ impl Found {
         self.symbols.as_ref().is_some_and(|symbols| symbols.has_lines())
     }
 
+    /// Whether a frame's source file is newer than the build.
+    pub(crate) fn is_edited(&self, frame: &Frame) -> bool {
+        let file = self.symbols.as_ref().and_then(|symbols| symbols.source_file(frame));
+        file.and_then(|file| modified(&file)) > self.built.map(|built| built + COPY_TIME)
+    }
+
     fn is_improved_by(&self, symbols: &Symbols) -> bool {
         symbols.has_lines() || self.symbols.is_none() && !symbols.is_stripped()
     }
 }
 
-pub(crate) fn modified(file: &Path) -> Option<SystemTime> {
+fn modified(file: &Path) -> Option<SystemTime> {
     file.metadata().ok()?.modified().ok()
 }
 

@@ -63,7 +63,8 @@ impl FromArgMatches for FlagLine {
         let mut line = Self::default();
         for (flag, arg) in StartArgs::arguments() {
             let id = arg.get_id().as_str();
-            if matches.value_source(id) != Some(ValueSource::CommandLine) {
+            // `sundog coverage` lacks an option that `sundog test` carries out itself.
+            if matches.try_contains_id(id).is_err() || matches.value_source(id) != Some(ValueSource::CommandLine) {
                 continue;
             }
             for values in matches.get_raw_occurrences(id).into_iter().flatten() {

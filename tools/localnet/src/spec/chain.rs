@@ -12,7 +12,7 @@ use crate::{
         workspace::Builds,
     },
 };
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use solana_address::Address;
 use sundog_runtime::{Rules, genesis::ChainSettings};
 use sundog_storage::files;
@@ -41,7 +41,11 @@ impl ChainResolver<'_> {
         let found = if args.reset { Found::Untried } else { Found::look(layout) };
         let mut plan = Plan::of(args, found.plan())?;
         if args.wants_cheatcodes() {
-            chain_settings::check_cheatcodes(plan.features.rules, plan.agave.is_some())?;
+            let allowed = chain_settings::check_cheatcodes(plan.features.rules, plan.agave.is_some());
+            match args.watch {
+                Some(_) => allowed.context(Problem::invalid(Flag::Watch, " implies --cheatcodes"))?,
+                None => allowed?,
+            }
         }
 
         let genesis = match found {

@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     Cluster, Ledgers,
+    collecting::{self, Collecting},
     directory::{self, saves, urls::Urls},
     embedded::conditions::Conditions,
     events::{self, Event},
@@ -33,6 +34,7 @@ use std::{
     },
     time::Duration,
 };
+use sundog_debug::coverage::Collector;
 use sundog_net::page::Source;
 use sundog_storage::files;
 use sundog_terminal::{live, tell};
@@ -59,6 +61,7 @@ pub struct Session<'a> {
     registrar: Registrar,
     disk: DiskGuard,
     reloads: Option<Reloads>,
+    traces: Option<Collecting>,
 }
 
 impl<'a> Session<'a> {
@@ -93,6 +96,7 @@ impl<'a> Session<'a> {
             registrar: Registrar::default(),
             disk: DiskGuard::default(),
             reloads: None,
+            traces: write_traces(run, &frontend.hub)?,
             localnet,
         })
     }
@@ -153,6 +157,8 @@ impl<'a> Session<'a> {
 
             match self.requests.recv_timeout(LOOK_EVERY.min(self.watch.interval())) {
                 Ok(asked) if asked.request == Request::Down => {
+                    // The last traces need the nodes.
+                    self.traces = None;
                     let closed = self.localnet.close();
                     directory::forget(&self.run.layout);
                     asked.answer(closed.as_ref().map(|()| "the localnet is down"));
@@ -278,4 +284,12 @@ impl<'a> Session<'a> {
             Some(node) => bail!("node-{node} exited unexpectedly; see `sundog localnet logs {node}`"),
         }
     }
+}
+
+/// Starts writing register traces, if the environment asks for them.
+fn write_traces(run: &RunSpec, hub: &Arc<Hub>) -> anyhow::Result<Option<Collecting>> {
+    let Some(directory) = collecting::trace_dir()? else { return Ok(None) };
+    let (hub, is_live) = (Arc::clone(hub), run.output == Output::LiveView);
+    let notify = move |warning| if is_live { hub.event(warning) } else { tell(warning) };
+    Ok(Some(Collecting::start(&run.layout, Arc::new(Collector::new(None, Some(directory)).into()), notify)?))
 }

@@ -15,7 +15,7 @@ mod stand_ins;
 
 pub(crate) use shortcuts::Speed;
 
-use crate::{TestArgs, app::Ending, pace::Pace, scratch, warnings::Warning};
+use crate::{app::Ending, args::LocalnetFlags, pace::Pace, scratch, warnings::Warning};
 use ports::Ports;
 use run::{Habits, Run, Seen};
 use std::{
@@ -25,8 +25,12 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
+use sundog_debug::coverage::Collector;
 use sundog_gateway::{journal::Record, plan::Plan};
-use sundog_localnet::{AnchorSetup, FlagLine, Interrupt};
+use sundog_localnet::{
+    AnchorSetup, FlagLine, Interrupt, Layout,
+    collecting::{self, Collecting},
+};
 use sundog_terminal::tell;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -64,6 +68,9 @@ pub(crate) struct Clusters<'a> {
     ports: Mutex<Ports>,
     pace: Mutex<Pace>,
     notices: Arc<Mutex<BTreeSet<String>>>,
+    /// Where every cluster's transactions are traced, if they are.
+    collector: Option<Arc<Mutex<Collector>>>,
+    is_collector_quiet: bool,
     /// What the earlier runs have shown.
     habits: Habits,
     slot_time: Duration,
@@ -72,20 +79,26 @@ pub(crate) struct Clusters<'a> {
 }
 
 impl<'a> Clusters<'a> {
-    pub fn new(args: &'a TestArgs, interrupt: &'a Interrupt, scratch: &Path) -> anyhow::Result<Self> {
+    pub fn new(
+        given: &LocalnetFlags,
+        rpc_port: Option<u16>,
+        interrupt: &'a Interrupt,
+        scratch: &Path,
+    ) -> anyhow::Result<Self> {
         let anchor = AnchorSetup::read()?;
         anchor.notices.iter().for_each(tell);
-        Self::on_port(args, interrupt, scratch, anchor, args.rpc_port)
+        Self::on_port(given, interrupt, scratch, anchor, rpc_port)
     }
 
     /// The clusters of a further job, which have ports of their own.
-    pub fn sibling(&self, args: &'a TestArgs, scratch: &Path) -> anyhow::Result<Self> {
-        let sibling = Self::on_port(args, self.interrupt, scratch, AnchorSetup::read()?, Some(0))?;
+    pub fn sibling(&self, given: &LocalnetFlags, scratch: &Path) -> anyhow::Result<Self> {
+        let sibling = Self::on_port(given, self.interrupt, scratch, AnchorSetup::read()?, Some(0))?;
         let redirects = lock(&sibling.ports).stand_in_for(&lock(&self.ports))?;
         Ok(Self {
             redirects,
             pace: Mutex::new(lock(&self.pace).clone()),
             notices: Arc::clone(&self.notices),
+            collector: self.collector.clone(),
             habits: self.habits,
             slot_time: self.slot_time,
             ..sibling
@@ -98,15 +111,15 @@ impl<'a> Clusters<'a> {
     }
 
     fn on_port(
-        args: &'a TestArgs,
+        given: &LocalnetFlags,
         interrupt: &'a Interrupt,
         scratch: &Path,
         anchor: AnchorSetup,
         rpc_port: Option<u16>,
     ) -> anyhow::Result<Self> {
-        let user_flags = flags::parse(&args.localnet.words)?;
-        let default_flags = flags::parse(&[anchor.flags, args.localnet.words.clone()].concat())?;
-        let pace = Pace::new(args.localnet.sets_slots);
+        let user_flags = flags::parse(&given.words)?;
+        let default_flags = flags::parse(&[anchor.flags, given.words.clone()].concat())?;
+        let pace = Pace::new(given.sets_slots);
 
         let bin = scratch.join("bin");
         std::fs::create_dir_all(&bin)?;
@@ -139,9 +152,22 @@ impl<'a> Clusters<'a> {
             ports: Mutex::new(ports),
             pace: Mutex::new(pace),
             notices: Arc::default(),
+            collector: collecting::trace_dir()?.map(|path| Arc::new(Collector::new(None, Some(path)).into())),
+            is_collector_quiet: false,
             redirects: BTreeMap::new(),
             habits: Habits::default(),
         })
+    }
+
+    /// Has every transaction traced into the returned collector, whose warnings are the caller's to print.
+    pub fn collect_quietly(&mut self) -> Arc<Mutex<Collector>> {
+        self.is_collector_quiet = true;
+        Arc::clone(self.collector.get_or_insert_default())
+    }
+
+    fn start_collecting(&self, layout: &Layout) -> std::io::Result<Option<Collecting>> {
+        let notify: fn(String) = if self.is_collector_quiet { drop } else { tell };
+        self.collector.clone().map(|collector| Collecting::start(layout, collector, notify)).transpose()
     }
 
     /// The slot time of the slowest cluster that the app used in its last run, or else of the default cluster.
@@ -207,7 +233,7 @@ fn is_new(notices: &mut BTreeSet<String>, notice: &str) -> bool {
 }
 
 /// A panic on another thread ends the command anyway, once the clusters have stopped.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

@@ -24,7 +24,9 @@ use std::{
 };
 use sundog_gateway::{Listeners, Output, journal::Record, plan::Plan};
 use sundog_localnet::{
-    Cluster, FlagLine, Interrupt, Layout, continues,
+    Cluster, FlagLine, Interrupt, Layout,
+    collecting::TRACE_VARIABLE,
+    continues,
     hosted::HostedLocalnet,
     open_gateway,
     stand_in::{Reply, Request, Spawn},
@@ -317,6 +319,10 @@ impl<'a> Run<'a> {
         let mut command = HostedLocalnet::command(flags, self.plan.lags().len(), spawn)?;
         // It must outlive the app's processes, but not the scratch directory.
         command.env_remove(app::MARKER).env(scratch::MARKER, &self.clusters.scratch);
+        // It is killed at the end, and would lose its last traces, so this process writes them.
+        if std::env::var_os(TRACE_VARIABLE).is_some() {
+            command.env_remove(TRACE_VARIABLE);
+        }
         let localnet = HostedLocalnet::start(command, Layout::new(ledger), &|| self.is_canceled(lease))?;
 
         // The temporary path would make the same notice look new in each run.
@@ -339,6 +345,7 @@ impl<'a> Run<'a> {
             gateway.allow_skips(instant_slot);
         }
 
+        let collecting = self.clusters.start_collecting(&localnet.layout)?;
         let meter = Meter::start(&cluster);
         on_ready(&cluster);
         while !lease.is_over() && !self.end.is_asked() {
@@ -350,6 +357,7 @@ impl<'a> Run<'a> {
 
         let (progress, can_fork) = (meter.read(), gateway.can_fork());
         let record = gateway.finish();
+        drop(collecting);
         let mut seen = lock(&self.seen);
         if let Err(error) = localnet.check() {
             seen.error.get_or_insert(error);

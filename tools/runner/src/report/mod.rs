@@ -209,7 +209,7 @@ pub(crate) fn count(number: usize, noun: &str) -> String {
 }
 
 /// Text as XML or HTML.
-fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     without_controls(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 

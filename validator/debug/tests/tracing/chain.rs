@@ -180,7 +180,7 @@ impl Chain {
     pub fn respond(&self, path: &str) -> Value {
         let retained = retained::of(&self.bank);
         match path.split(['/', '?']).collect::<Vec<_>>()[..] {
-            ["executions", signature] => {
+            ["executions", which] => {
                 let row = |(id, run): (u64, Arc<retained::Execution>)| {
                     json!({
                         "id": id, "kind": run.kind, "slot": run.slot().get(), "units": run.verdict.units,
@@ -188,7 +188,11 @@ impl Chain {
                         "error": run.verdict.status.as_ref().err().map(ToString::to_string),
                     })
                 };
-                json!({"executions": Vec::from_iter(retained.find(&signature.parse().unwrap()).into_iter().map(row))})
+                let found = match which.strip_prefix("from=") {
+                    Some(id) => retained.since(id.parse().unwrap()),
+                    None => retained.find(&which.parse().unwrap()),
+                };
+                json!({"executions": Vec::from_iter(found.into_iter().map(row))})
             }
             ["recording", id, _] => {
                 let recording = retained.get(id.parse().unwrap()).unwrap().recording();

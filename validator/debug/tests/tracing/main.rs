@@ -1,6 +1,7 @@
 //! Traces the example vault and the SPL programs on real banks.
 
 mod chain;
+mod coverage;
 mod divergence;
 mod failures;
 mod litesvm;

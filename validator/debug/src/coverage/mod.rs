@@ -1,0 +1,160 @@
+//! Traces everything that a cluster executes, for line coverage and for `SBF_TRACE_DIR`.
+//!
+//! A transaction runs in preflight, on every node, and perhaps on several forks. Its message identifies it, because a
+//! simulation needs no signature. It counts once for each line that any of its executions reached.
+
+mod lines;
+mod summary;
+#[cfg(test)]
+mod tests;
+mod trace_files;
+
+pub use summary::{Coverage, FileCoverage, Share};
+
+use crate::{
+    Explore, Workspace, fetch_recording,
+    nodes::UNSUPPORTED,
+    report::{Kind, Run},
+};
+use lines::{LineId, Lines};
+use serde::Deserialize as _;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    path::PathBuf,
+    rc::Rc,
+};
+use sundog_runtime::bank::retained::{LANDED_MAX, SIMULATED_MAX};
+
+/// Transactions that are remembered: as many as a node can still list. The oldest is forgotten.
+const TRANSACTIONS_MAX: usize = LANDED_MAX + SIMULATED_MAX;
+/// Outcomes that are remembered for one transaction. Further ones are traced every time.
+const OUTCOMES_MAX: usize = 8;
+/// Further warnings are dropped.
+const WARNINGS_MAX: usize = 100;
+
+/// Gathers the executions of any number of nodes and clusters.
+#[derive(Default)]
+pub struct Collector {
+    lines: Option<Lines>,
+    trace_dir: Option<PathBuf>,
+    /// By message hash.
+    recent: BTreeMap<String, Transaction>,
+    oldest_first: VecDeque<String>,
+    transactions: u64,
+    warnings: Vec<String>,
+}
+
+#[derive(Default)]
+struct Transaction {
+    outcomes: Vec<Outcome>,
+    /// The lines that it has been counted for, in order.
+    counted: Vec<LineId>,
+}
+
+/// Executions of one message that agree in all of this are taken to have run the same code.
+#[derive(PartialEq)]
+struct Outcome {
+    kind: Kind,
+    parent_hash: String,
+    result: (Option<String>, u64),
+}
+
+impl Collector {
+    /// It counts the lines of a workspace, writes register traces to a directory, or both.
+    #[must_use]
+    pub fn new(workspace: Option<Workspace>, trace_dir: Option<PathBuf>) -> Self {
+        Self { lines: workspace.map(Lines::new), trace_dir, ..Self::default() }
+    }
+
+    /// Traces a page of one node's executions from the ID `next` on. Returns the ID to continue with, or `None` if the
+    /// node did not respond.
+    pub fn poll(&mut self, explore: Explore<'_>, mut next: u64) -> Option<u64> {
+        let (node, facts) = explore(&format!("executions?from={next}")).pop()?;
+        if facts["is_supported"] == false {
+            self.warn(UNSUPPORTED.to_owned());
+        }
+
+        for run in Vec::<Run>::deserialize(&facts["executions"]).ok()? {
+            if run.id != next {
+                self.warn("transactions may be missing, because they came faster than they could be traced".to_owned());
+            }
+            next = run.id.saturating_add(1);
+            if let Err(why) = self.add(explore, Run { node, ..run }) {
+                self.warn(format!("a transaction may be missing: {why}"));
+            }
+        }
+        Some(next)
+    }
+
+    fn add(&mut self, explore: Explore<'_>, run: Run) -> Result<(), String> {
+        let outcome = Outcome { kind: run.kind, parent_hash: run.parent_hash, result: (run.error, run.units) };
+        let known = self.recent.get(&run.message_hash).map_or(&[][..], |transaction| &transaction.outcomes);
+        // Other tools count every file, so a block that only repeats its preflight gets none.
+        let trace_dir = self.trace_dir.clone().filter(|_| known.iter().all(|other| other.result != outcome.result));
+        if known.contains(&outcome) || self.lines.is_none() && trace_dir.is_none() {
+            return Ok(());
+        }
+
+        let recording = Rc::new(fetch_recording(explore, run.node, run.id)?);
+        let (trace, write_error) = trace_files::trace(&recording, trace_dir)?;
+        if let Some(why) = write_error {
+            self.warn(format!("a trace was not written ({why}); check SBF_TRACE_DIR and its disk"));
+        }
+        if let Some(difference) = recording.verdict.differences(&trace.verdict).into_iter().next() {
+            return Err(difference);
+        }
+
+        self.remember(&run.message_hash);
+        let transaction = self.recent.entry(run.message_hash).or_default();
+        if transaction.outcomes.len() < OUTCOMES_MAX {
+            transaction.outcomes.push(outcome);
+        }
+        let Some(lines) = &mut self.lines else { return Ok(()) };
+        for invocation in &trace.invocations {
+            if let Some(elf) = recording.elf(&invocation.program).filter(|_| !invocation.counters.is_empty()) {
+                lines.count(elf, invocation, &mut transaction.counted);
+            }
+        }
+        self.take_notes();
+        Ok(())
+    }
+
+    fn remember(&mut self, message_hash: &str) {
+        if self.recent.contains_key(message_hash) {
+            return;
+        }
+        self.transactions += 1;
+        self.recent.insert(message_hash.to_owned(), Transaction::default());
+        self.oldest_first.push_back(message_hash.to_owned());
+        if self.oldest_first.len() > TRANSACTIONS_MAX {
+            self.recent.remove(&self.oldest_first.pop_front().unwrap_or_default());
+        }
+    }
+
+    fn take_notes(&mut self) {
+        for note in self.lines.as_mut().map(Lines::take_notes).unwrap_or_default() {
+            self.warn(note);
+        }
+    }
+
+    /// Records a reason why the result may be incomplete.
+    pub fn warn(&mut self, warning: String) {
+        if self.warnings.len() < WARNINGS_MAX && !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
+
+    /// The distinct warnings so far, oldest first.
+    #[must_use]
+    pub fn warnings(&self) -> &[String] {
+        &self.warnings
+    }
+
+    /// The coverage of every program in the workspace, including those that never ran.
+    #[must_use]
+    pub fn finish(mut self) -> Coverage {
+        let files = self.lines.as_mut().map(Lines::files).unwrap_or_default();
+        self.take_notes();
+        Coverage { transactions: self.transactions, files, warnings: self.warnings }
+    }
+}

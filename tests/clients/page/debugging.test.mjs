@@ -12,7 +12,8 @@ import { Connection, Transaction, VersionedTransaction } from '@solana/web3.js';
 import { Localnet } from '../../../clients/npm/index.js';
 import { WIDE, button, fitsOn, holds, inspect, launch, nextFrame, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
 import { ACCRUE, AUDIT, CHARGE_FEE, COMMENT, DEPOSIT, FORWARD, PAYER, SUITE, WITHDRAW, lineOf, vault, writeVault } from './vault.mjs';
-import { MEMO, signedFor, transfer } from './wallet.mjs';
+import { signedFor, transfer } from './wallet.mjs';
+import { WITHDRAW as STRIPPED_CALL, writeWorkspace } from './workspace.mjs';
 
 const scratch = mkdtempSync(join(tmpdir(), 'sundog-debugging-'));
 const gallery = resolve(process.env.SUNDOG_GALLERY ?? scratch);
@@ -58,7 +59,7 @@ describe('a traced transaction', () => {
   }
 
   before(async () => {
-    localnet = await Localnet.start({ flags });
+    localnet = await Localnet.start({ flags: [...flags, ...writeWorkspace(join(scratch, 'elsewhere'))] });
     connection = new Connection(localnet.nodes[0].rpc, 'confirmed');
     page = await openIn(browser, localnet.dashboardUrl);
   });
@@ -124,9 +125,9 @@ describe('a traced transaction', () => {
   });
 
   test('shows addresses and the build command for a program without symbols, and nothing for a builtin', async () => {
-    await land({ programId: MEMO, keys: [], data: Buffer.from([255]) });
+    await land(STRIPPED_CALL);
     assert.match(await region('Where it failed').textContent(), /0x[\da-f]+.*CARGO_PROFILE_RELEASE_DEBUG=2/);
-    await look('stripped', region('Profile'));
+    await look('stripped');
 
     await land(transfer(PAYER, PAYER, 2));
     await showsOn(page, '✓ Succeeded');
@@ -145,7 +146,7 @@ test('genhtml and the coverage page agree with the summary', async () => {
   const hitsOf = (text) => page.getByRole('row').filter({ hasText: text }).getByRole('cell').nth(1).textContent();
   assert.deepEqual(await Promise.all(['"withdrawn"', 'amount > *self', COMMENT, 'pub struct'].map(hitsOf)), ['1', '2', '✕ 0', '']);
   await hasNoMarkup();
-  await look('coverage', page.locator('section').last());
+  await look('coverage');
   await page.getByRole('table', { name: 'Files' }).getByRole('link').last().click();
   assert.equal(await page.locator(':target').getAttribute('class'), 'missed');
 });

@@ -7,6 +7,8 @@ const FLAME_ROW = 22;
 /** The width of a letter of a label, in pixels. */
 const FLAME_LETTER = 7.3;
 const FLAME_COLORS = { program: 'node-1', function: 'node-0', syscall: 'node-2', overhead: 'grey' };
+/** @type {WeakMap<Profile, Flame>} The page redraws five times a second, and a profile can have 20,000 stacks. */
+const flameTrees = new WeakMap();
 
 /** @param {number} units @param {number} total @returns {string} */
 export const unitShare = (units, total) => `${((100 * units) / (total || 1)).toFixed(1)}%`;
@@ -30,11 +32,12 @@ function flameTree({ stacks, units: total }, programs) {
   return top;
 }
 
-/** @param {string} name @param {number} width @returns {string} What fits. The end of a Rust path says the most. */
+/** @param {string} name @param {number} width @returns {string} The end of a Rust path, which says the most. */
 function flameLabel(name, width) {
   const letters = Math.floor((width - 8) / FLAME_LETTER);
-  if (name.length <= letters) return name;
-  return letters < 4 ? '' : `…${name.slice(1 - letters)}`;
+  const segments = name.split('::');
+  while (segments.length > 1 && segments.join('::').length > letters) segments.shift();
+  return letters < 3 ? '' : segments.join('::');
 }
 
 /**
@@ -62,8 +65,9 @@ export function flameGraph({ width, ui, set }, profile, programs) {
     rows = Math.max(rows, path.length + 1);
     bars.push(h('g', { role: 'button', tabindex: text ? 0 : -1, 'aria-label': words, onclick, onkeydown },
       h('title', {}, words),
-      box([x, y], Math.max(1, span - 1), FLAME_ROW - 1, `soft ${FLAME_COLORS[kind]}`),
-      label(x + 4, y + FLAME_ROW / 2, text)));
+      box([x, y], Math.max(1, span - 1), FLAME_ROW - 1, path.length ? `soft ${FLAME_COLORS[kind]}` : 'hollow thin grey'),
+      // An inner `svg` clips a label that is still too long.
+      text && h('svg', { x, y, width: span - 4, height: FLAME_ROW }, label(4, FLAME_ROW / 2, text))));
 
     // The frame that was zoomed into and its callers take the whole width.
     const zoomed = children.get(zoom[path.length]);
@@ -77,7 +81,9 @@ export function flameGraph({ width, ui, set }, profile, programs) {
       left += (span * child.units) / units;
     }
   };
-  draw(flameTree(profile, programs), 0, width);
+  const tree = flameTrees.get(profile) ?? flameTree(profile, programs);
+  flameTrees.set(profile, tree);
+  draw(tree, 0, width);
 
   /** @type {[Content, string][]} */
   const keys = Object.entries(FLAME_COLORS).map(([kind, color]) => [boxKey(`soft ${color}`), kind]);

@@ -4,7 +4,7 @@
 
 use crate::{
     report::{CostKind, FunctionCost, Profile, StackCost},
-    steps::{Effect, effect},
+    steps::{Effect, INSTRUCTION_BYTES, effect},
     traced::{Call, Traced},
 };
 use indexmap::{IndexMap, IndexSet};
@@ -31,7 +31,7 @@ struct Tree {
     /// The own units of each node, by its parent and its label.
     nodes: IndexMap<(Option<usize>, usize), u64>,
     /// The labels at each program counter of each program, outermost first.
-    chains: HashMap<Pubkey, HashMap<u32, Vec<usize>>>,
+    chains: HashMap<Pubkey, Vec<Option<Vec<usize>>>>,
 }
 
 pub(crate) fn of(traced: &Traced) -> Profile {
@@ -89,13 +89,14 @@ impl Tree {
     fn add_steps(&mut self, program: usize, call: Call<'_>) {
         let invocation = call.invocation;
         let mut chains = self.chains.remove(&invocation.program).unwrap_or_default();
+        chains.resize(invocation.code.len() / INSTRUCTION_BYTES, None);
         // The node below which the running function hangs, and that function's first step.
         let (mut base, mut entry) = (program, 0);
         let mut callers = Vec::new();
         // The labels and nodes of the previous step. Most steps share them, which saves their lookups.
         let mut path: Vec<(usize, usize)> = Vec::new();
         for (step, counter) in invocation.counters.iter().enumerate() {
-            let chain = chains.entry(*counter).or_insert_with(|| self.chain(call, step, entry));
+            let chain = chains[*counter as usize].get_or_insert_with(|| self.chain(call, step, entry));
             path.truncate(path.iter().zip(chain.iter()).take_while(|((known, _), label)| known == *label).count());
             let mut node = path.last().map_or(base, |(_, node)| *node);
             for label in &chain[path.len()..] {

@@ -82,7 +82,14 @@ fn stack(frames: &[StackFrame]) -> Vec<String> {
 
 fn divergence(divergence: &Divergence, report: &Report) -> Vec<String> {
     let mut lines = vec![divergence.summary.clone()];
-    lines.extend(excerpt("first ran differently", &divergence.place));
+    let line_of = |place: &Place| place.source.as_ref().map(|source| (source.file.clone(), source.line));
+    let is_shown = report.failure.as_ref().is_some_and(|failure| line_of(&failure.place) == line_of(&divergence.place));
+    lines.extend(excerpt("first ran differently", &divergence.place).into_iter().take(if is_shown {
+        1
+    } else {
+        usize::MAX
+    }));
+
     let here = report.execution.as_ref().map(|run| run.label()).unwrap_or_default();
     let there = divergence.other.label();
     if divergence.accounts.is_empty() {

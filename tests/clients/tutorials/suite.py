@@ -63,6 +63,9 @@ CONSTANTS = [
     "32 data and 32 coding shreds",
     "0 | 1,2,3, with at most 50 %",
     "pay.mjs:7",
+    "src/vault.rs:32",
+    "src/vault.rs:59",
+    "0x64 -> 0x28",
     "HTTP 504",
     "gateway-timeout@sendTransaction:1",
     "0 findings and 0 notes",
@@ -98,6 +101,7 @@ class Terminal:
         self.home = home
         self.copied: dict[str, str] = {}
         self.variables = {**os.environ, "PATH": f"{home / 'bin'}:{os.environ['PATH']}", "PWD": str(home / "project")}
+        self.variables["CHECKOUT"] = str(ROOT)
         self.directory.mkdir()
         (home / "bin").mkdir()
         (home / "bin/sundog").symlink_to(os.environ["SUNDOG_PROGRAM"])

@@ -18,6 +18,7 @@ use super::{
 use crate::{
     accounts::Stored,
     layers::Seeded,
+    retained::Subject,
     svm::{Checked, Environment, FastPath, FastTransfer, Outcome, Source, Svm, TransactionView},
 };
 use indexmap::IndexMap;
@@ -249,7 +250,7 @@ impl<'a, 'b> Group<'a, 'b> {
             if let (Some(kind), Ok(outcome)) = (kind, &mut result)
                 && retained::is_traceable(tx, outcome, self)
             {
-                let subject = (tx, &queue.checks[position], message_hashes[index]);
+                let subject = Subject { tx, checked: &queue.checks[position], message_hash: message_hashes[index] };
                 let mut execution =
                     Execution::new(kind, retained::setting(bank, svm, environment), environment, subject, outcome);
                 execution.read_inputs(self, tx, outcome);

@@ -47,6 +47,13 @@ pub(crate) struct Setting {
     pub(crate) sysvars: Vec<PackedSysvar>,
 }
 
+/// A transaction as it went into the SVM.
+pub(crate) struct Subject<'a> {
+    pub(crate) tx: &'a TransactionView<'a>,
+    pub(crate) checked: &'a Checked,
+    pub(crate) message_hash: Hash,
+}
+
 /// One execution of a transaction, with the state that it saw.
 pub struct Execution {
     pub signature: Signature,
@@ -83,9 +90,10 @@ impl Execution {
         kind: Kind,
         setting: Arc<Setting>,
         environment: &Environment<'_>,
-        (tx, checked, message_hash): (&TransactionView<'_>, &Checked, Hash),
+        subject: Subject<'_>,
         outcome: &Outcome,
     ) -> Self {
+        let Subject { tx, checked, message_hash } = subject;
         Self {
             signature: tx.transaction().signatures[0],
             message_hash,

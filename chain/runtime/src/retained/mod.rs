@@ -5,8 +5,8 @@
 mod execution;
 mod sysvars;
 
-pub(crate) use execution::Setting;
 pub use execution::{Execution, Kind};
+pub(crate) use execution::{Setting, Subject};
 pub(crate) use sysvars::Keyframes;
 
 use solana_account::{AccountSharedData, ReadableAccount as _};

@@ -45,12 +45,13 @@ fn explain(localnet: &Localnet, words: &[&str]) -> String {
 fn a_failure_is_traced_to_its_line_and_to_the_write_that_preflight_and_the_other_fork_did_not_see() {
     let directory = tempfile::tempdir().expect("a directory");
     let [elf, account] = ["vault.so", "balance.json"].map(|file| format!("{WORKSPACE}/{file}"));
-    let flags = ["--validators", "2", "--bpf-program", VAULT, &elf, "--account", BALANCE, &account];
+    let flags = ["--validators", "2", "--faults", "--bpf-program", VAULT, &elf, "--account", BALANCE, &account];
     let mut localnet = Localnet::start(directory.path(), &flags);
     localnet.wait_until_ready();
-    until("preflight can call the program", || (0..2).all(|node| localnet.slot(node, "finalized") > 0));
+    until("preflight can call the program", || localnet.slot(0, "finalized") > 0);
     let latest = call(&localnet, 0, "getLatestBlockhash", json!([])).expect("a response");
     let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok()).expect("a blockhash");
+    until("both nodes have finalized it", || Some(localnet.slot(1, "finalized")) >= latest["context"]["slot"].as_u64());
 
     let rejected = explain(&localnet, &[&withdraw(&localnet, 1, 500, blockhash)]);
     assert!(rejected.contains("> 32 |         if amount > *self.balance {"), "{rejected}");

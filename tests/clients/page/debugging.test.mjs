@@ -136,7 +136,7 @@ describe('a traced transaction', () => {
 });
 
 test('genhtml and the coverage page agree with the summary', async () => {
-  const summary = await run(process.env.SUNDOG_PROGRAM, 'coverage', '--fast', ...flags, '--', process.execPath, SUITE);
+  const summary = await run(process.env.SUNDOG_PROGRAM, 'coverage', ...flags, '--', process.execPath, SUITE);
   const [headline, lines] = /3 transactions ran (\d+ of \d+ lines)/.exec(summary);
   assert.match(await run('genhtml', 'target/coverage/lcov.info', '--output-directory', 'target/genhtml'), new RegExp(`\\(${lines}\\)`));
 

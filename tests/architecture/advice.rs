@@ -12,6 +12,7 @@ use sundog_localnet::flags::{Flag, table::Value};
 /// belongs to the command of its name.
 const PRINTED_BY: &[(&str, &str)] = &[
     ("tools/localnet/", "localnet"),
+    ("tools/runner/src/coverage/", "coverage"),
     ("tools/runner/", "test merge"),
     ("tools/gateway/", "test localnet"),
     ("tools/bench/", "bench"),
@@ -72,7 +73,7 @@ fn flags_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 fn has_flag(command: &Command, name: &str) -> bool {
-    let is_ignored = matches!(command.get_name(), "localnet" | "test")
+    let is_ignored = matches!(command.get_name(), "localnet" | "test" | "coverage")
         && Flag::named(name).is_some_and(|flag| matches!(flag.row().value, Value::Unused(..)));
     let is_named =
         |arg: &clap::Arg| arg.get_long() == Some(name) || arg.get_all_aliases().unwrap_or_default().contains(&name);

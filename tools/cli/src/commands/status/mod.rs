@@ -37,6 +37,7 @@ use sundog_terminal::{
     screen::Screen,
     table::{Column, Table},
 };
+use sundog_watch::Numbering;
 use sundog_watch::{Condition, Diagnosis};
 
 /// How long a node may take to answer.
@@ -83,6 +84,8 @@ struct NodeStatus {
     parted_at: Option<u64>,
     #[serde(skip)]
     hashes: Hashes,
+    #[serde(skip)]
+    numbering: Numbering,
     /// The longest time that its disk took within the last minute, if that was long.
     disk_slowest_ms: Option<u64>,
     processed: Option<u64>,
@@ -151,9 +154,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
         let asked: Vec<_> = before.into_iter().enumerate().map(ask).collect();
         asked.into_iter().map(|node| node.join().expect("asking does not panic")).collect()
     });
-    let hashes: Vec<_> = nodes.iter().map(|node| (node.stake, &node.hashes)).collect();
-    let parted = divergence::parted(&hashes);
-    nodes.iter_mut().zip(parted).for_each(|(node, slot)| node.parted_at = slot);
+    compare(&mut nodes);
 
     let gateway = GatewayInfo::read(layout);
     let chain = Overview::read(layout);
@@ -202,6 +203,22 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     Ok(())
 }
 
+/// Fills in the slots that relate a node to the others, as RPC numbers them.
+fn compare(nodes: &mut [NodeStatus]) {
+    let hashes: Vec<_> = nodes.iter().map(|node| (node.stake, &node.hashes)).collect();
+    let parted = divergence::parted(&hashes);
+    // A node that is stranded or has diverged may have missed a time travel.
+    let newest = nodes.iter().max_by_key(|node| node.confirmed);
+    let numbering = newest.map(|node| node.numbering.clone()).unwrap_or_default();
+
+    for (node, slot) in nodes.iter_mut().zip(parted) {
+        node.parted_at = slot.map(|slot| numbering.number(slot));
+        if let Some(CatchingUp::Stranded { oldest_slot }) = &mut node.catching_up {
+            *oldest_slot = numbering.number(*oldest_slot);
+        }
+    }
+}
+
 impl NodeStatus {
     /// Asks a node for its figures, unless it cannot answer.
     fn ask((layout, cluster): (&Layout, &Cluster), at: usize, before: Usage, after: Usage) -> Self {
@@ -247,6 +264,7 @@ impl NodeStatus {
             cpu_percent: before.cpu_seconds.zip(after.cpu_seconds).map(|(b, a)| (a - b) / seconds * 100.0),
             disk_mib: mib(after.disk),
             disk_mib_per_minute: mib(after.disk.saturating_sub(before.disk)) / seconds * 60.0,
+            numbering,
         }
     }
 
@@ -410,6 +428,7 @@ mod tests {
             group: None,
             faults: Vec::new(),
             catching_up: None,
+            numbering: Numbering::default(),
             parted_at: None,
             hashes: Hashes::new(),
             disk_slowest_ms: None,
@@ -489,5 +508,20 @@ node-0  ok               54321      54320      54289      2
             {"pubkey": "spy", "gossip": "127.0.0.1:4", "tvu": null, "tpu": null, "tpuQuic": null},
         ]);
         assert_eq!((peers(&nodes), peers(&json!(null))), (1, 0));
+    }
+
+    #[test]
+    fn a_node_that_missed_a_time_travel_is_described_with_the_slots_of_rpc() {
+        let numbering = serde_json::from_value(json!({"first": 0, "jumps": [{"slot": 10, "offset": 5_000}]})).unwrap();
+        let hashes = |hash: &str| Hashes::from([(20, hash.to_owned())]);
+        let catching_up = Some(CatchingUp::Stranded { oldest_slot: 30 });
+        let mut nodes = [
+            NodeStatus { numbering, hashes: hashes("a"), ..node("node-0", "ok") },
+            NodeStatus { catching_up, confirmed: Some(9), hashes: hashes("b"), ..node("node-1", "ok") },
+        ];
+
+        compare(&mut nodes);
+        assert_eq!(nodes[1].parted_at, Some(5_020));
+        assert_eq!(nodes[1].catching_up, Some(CatchingUp::Stranded { oldest_slot: 5_030 }));
     }
 }

@@ -13,6 +13,7 @@ use sundog_ledger::Ledger;
 use sundog_node::View;
 use sundog_types::{
     Slot,
+    peer::Peer,
     shred::{SHREDS_PER_KIND, Shred},
 };
 
@@ -31,12 +32,24 @@ impl Padding {
     }
 }
 
+/// Until its QUIC connection is open, a peer sends shreds over UDP from its vote port, and only that address is recorded.
+fn identify_senders(arrivals: &mut [ShredArrival], peers: &[Peer]) {
+    for from in arrivals.iter_mut().filter_map(|arrival| arrival.from.as_mut()) {
+        if let Ok(address) = from.parse()
+            && let Some(peer) = peers.iter().find(|peer| peer.addresses.tpu_vote == Some(address))
+        {
+            *from = peer.identity.to_string();
+        }
+    }
+}
+
 /// Every arrival of the block with this number. `None` if the node has no record of it.
 #[must_use]
 pub fn of_block(ledger: &Ledger, view: &View, number: Slot) -> Option<Value> {
     let timeline = numbers::timeline(view);
     let slot = timeline.ledger_slot(number)?;
-    let shreds = SlotShreds::read(ledger, slot).ok()?;
+    let mut shreds = SlotShreds::read(ledger, slot).ok()?;
+    identify_senders(&mut shreds.arrivals, &view.peers);
     let padding = Padding::read(ledger, slot)?;
 
     let mut facts = json!(shreds);
@@ -63,8 +76,9 @@ pub(super) const fn fec_set(index: u32) -> u32 {
 }
 
 /// How a data shred and the rest of its FEC set reached this node.
-pub(super) fn of_shred(ledger: &Ledger, slot: Slot, index: u32) -> Option<Value> {
-    let shreds = SlotShreds::read(ledger, slot).ok()?;
+pub(super) fn of_shred(ledger: &Ledger, view: &View, slot: Slot, index: u32) -> Option<Value> {
+    let mut shreds = SlotShreds::read(ledger, slot).ok()?;
+    identify_senders(&mut shreds.arrivals, &view.peers);
     let padding = Padding::read(ledger, slot)?;
     let mut found = None;
     let mut set = BTreeMap::<_, u32>::new();
@@ -82,4 +96,28 @@ pub(super) fn of_shred(ledger: &Ledger, slot: Slot, index: u32) -> Option<Value>
     let shred = found?;
     let at = shreds.first_unix_ms + u64::from(shred.at_ms);
     Some(json!({"at": at, "how": shred.how, "from": shred.from, "layer": shred.layer, "set": set, "senders": senders}))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+    use sundog_sim::{World, WorldConfig};
+
+    #[test]
+    fn a_peer_that_sent_a_shred_over_udp_is_identified_and_a_stranger_is_not() {
+        let mut world = World::new(WorldConfig::default());
+        world.run_until(Duration::from_secs(20), |world| {
+            world.hosts[0].view.as_ref().is_some_and(|view| !view.peers.is_empty())
+        });
+        let peers = &world.hosts[0].view.as_ref().unwrap().peers;
+        let stranger = "192.0.2.1:9".to_owned();
+        let mut arrivals = [peers[0].addresses.tpu_vote.unwrap().to_string(), stranger.clone()].map(|from| {
+            let (kind, how) = (ShredKind::Data, ArrivedBy::Turbine);
+            ShredArrival { at_ms: 0, kind, index: 0, how, layer: Some(0), from: Some(from), name: None }
+        });
+
+        identify_senders(&mut arrivals, peers);
+        assert_eq!(arrivals.map(|arrival| arrival.from.unwrap()), [peers[0].identity.to_string(), stranger]);
+    }
 }

@@ -125,7 +125,7 @@ impl Trace {
                 leader: mechanisms::leader(ledger, view, slot),
                 has_certificates: view.processed.consensus().has_certificates(),
                 poh: poh::position(ledger, slot, index)?,
-                turbine: shred.and_then(|shred| delivery::of_shred(ledger, slot, shred)),
+                turbine: shred.and_then(|shred| delivery::of_shred(ledger, view, slot, shred)),
                 consensus: view
                     .activity()
                     .votes()

@@ -27,6 +27,16 @@ fn all_of_a_realistic_load_passes_preflight_and_is_confirmed() {
 }
 
 #[test]
+fn the_cost_of_an_empty_slot_is_reported_by_thread() {
+    let report = bench("slot --slot-ms 100 --warm-up 0 --seconds 4");
+    for count in ["blocks", "cpu_us", "verification_us", "allocations"] {
+        assert!(report[count].as_f64() > Some(0.0), "{count}: {report}");
+    }
+    let has_thread = |name| report["threads"].as_array().expect("a list").iter().any(|thread| thread["name"] == name);
+    assert_eq!(["node", "work", "storage"].map(has_thread), [cfg!(target_os = "linux"); 3]);
+}
+
+#[test]
 fn a_node_starts_on_a_grown_ledger_and_finds_what_is_in_it() {
     let sizes = bench("growth --accounts 10000");
     assert_eq!([&sizes[0]["accounts"], &sizes[0]["blocks"]], [10_000, 20]);

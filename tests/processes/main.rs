@@ -33,6 +33,7 @@ mod partitions;
 #[cfg(target_os = "linux")]
 mod ports;
 mod power_cuts;
+mod preflights;
 mod program;
 mod readers;
 mod rebuilds;

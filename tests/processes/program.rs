@@ -355,10 +355,10 @@ impl Localnet {
         serde_json::from_slice(&text).expect("it is whole when it appears")
     }
 
-    /// Calls an RPC method of a node; `None` if it refuses or does not answer.
+    /// Calls an RPC method of a node as an app does; `None` if it refuses or does not answer.
     pub fn call(&self, node: usize, method: &str, params: &Value) -> Option<Value> {
         let url = self.cluster()["nodes"][node]["rpc"].as_str()?.to_owned();
-        Client::new(&url).call(method, params).ok()
+        Client::new(&url).as_app().call(method, params).ok()
     }
 
     /// Whether a node has an RPC method, even if it rejects a call without parameters. The node must respond.
@@ -382,7 +382,7 @@ impl Localnet {
 
     /// Like [`Self::slot`], for polling a node that may be down or starting.
     pub fn try_slot(&self, node: usize, commitment: &str) -> Option<u64> {
-        self.call(node, "getSlot", &json!([{"commitment": commitment}]))?.as_u64()
+        Client::new(self.cluster()["nodes"][node]["rpc"].as_str()?).slot(commitment).ok()
     }
 
     #[track_caller]

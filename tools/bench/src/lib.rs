@@ -19,8 +19,10 @@ mod gossip;
 mod growth;
 mod join;
 mod parts;
+mod slot;
 mod tps;
 mod turns;
+mod yardstick;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -41,6 +43,7 @@ use turns::Rate;
   sundog bench shred --json
   sundog bench gossip --json
   sundog bench forkchoice --json
+  sundog bench slot --alpenglow
   sundog bench tps --rate 500 --seconds 20
   sundog bench tps --by rpc --rate 5000
   sundog bench tps --load tokens --find
@@ -84,6 +87,8 @@ enum What {
     Gossip,
     /// Measure a cluster's transactions per second, over the standard TPU path or JSON-RPC.
     Tps(tps::TpsArgs),
+    /// Measure what an empty slot costs a node: CPU time by thread, wake-ups, allocations and bytes written.
+    Slot(slot::SlotArgs),
     /// Measure a node's startup time, memory, disk usage and RPC latency as the chain grows.
     Growth(growth::GrowthArgs),
     /// Measure a node joining an old cluster while one peer is malicious and another dies, then a second node joining
@@ -205,7 +210,7 @@ pub(crate) fn resident_bytes() -> Option<usize> {
 /// Runs the benchmark that the arguments name, and prints its figures.
 pub fn run(args: BenchArgs) -> anyhow::Result<()> {
     let stretch = Duration::from_secs(args.measure.unwrap_or(2));
-    if args.measure.is_some() && matches!(args.what, What::Join(_) | What::Growth(_) | What::Tps(_)) {
+    if args.measure.is_some() && matches!(args.what, What::Join(_) | What::Growth(_) | What::Tps(_) | What::Slot(_)) {
         sundog_terminal::tell(
             "--measure has no effect on benchmarks of a whole cluster; see their own flags in --help",
         );
@@ -230,6 +235,7 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
         }
         What::Join(join) => return join::run(&join, args.json),
         What::Growth(growth) => return growth::run(&growth, args.json),
+        What::Slot(slot) => return slot::run(&slot, args.json),
         What::Tps(tps) => return tps::run(&tps, args.json),
     };
     let report = report(stretch, parts);

@@ -66,7 +66,7 @@ impl Carrier {
         let (batches, unsent) = bounded::<Batch>(UNSENT_MAX);
         let (answered, answers) = bounded(ANSWERS_MAX);
         for _ in 0..if preflight { PREFLIGHT_CONNECTIONS } else { CONNECTIONS } {
-            let (client, unsent, answered) = (Client::new(url), Receiver::clone(&unsent), answered.clone());
+            let (client, unsent, answered) = (Client::new(url).as_app(), Receiver::clone(&unsent), answered.clone());
             std::thread::Builder::new().name("sender".into()).spawn(move || {
                 let options =
                     json!({"encoding": "base64", "skipPreflight": !preflight, "preflightCommitment": "confirmed"});

@@ -15,8 +15,8 @@ mod sender;
 mod setup;
 mod swap;
 mod tip;
-mod yardstick;
 
+use crate::yardstick::Yardstick;
 use carrier::{Batch, Carrier};
 use clap::{Args, value_parser};
 use confirmations::Confirmations;
@@ -161,7 +161,7 @@ struct Bench<'a> {
 impl<'a> Bench<'a> {
     fn new(args: &'a TpsArgs, url: &str, faucet: &Path) -> anyhow::Result<Self> {
         let cluster = faucet.parent().and_then(|dir| Cluster::read(&Layout::new(dir).cluster()).ok());
-        let (client, faucet) = (Client::new(url), files::read_keypair(faucet)?);
+        let (client, faucet) = (Client::new(url).as_app(), files::read_keypair(faucet)?);
         let genesis = client.call("getGenesisHash", &json!([]))?;
         let nodes =
             cluster.filter(|cluster| genesis == cluster.genesis_hash).map_or_else(Vec::new, |cluster| cluster.nodes);
@@ -186,6 +186,7 @@ impl<'a> Bench<'a> {
         let ((newer, tips), (under_way, unfollowed)) = (flume::bounded(8), flume::bounded(UNFOLLOWED_MAX));
         let sender = Sender { users, carrier, tip, tips, under_way };
         let mut minutes = Minutes::new(nodes, started, time, !json);
+        let yardstick = Yardstick::start();
         let (seen, (sent, taken)) = std::thread::scope(|scope| {
             let sending = scope.spawn(|| sender.run(rate, time));
             (follow(client, unfollowed, newer, deadline, &mut minutes), sending.join().expect("sending does not panic"))
@@ -204,7 +205,7 @@ impl<'a> Bench<'a> {
             ("pending", seen.pending()),
         ];
         let node_us = after.us_per_transaction_since(&before, confirmed);
-        let verification_us = yardstick::verification_us();
+        let verification_us = yardstick.finish();
         Ok(Report {
             by: args.by,
             load: args.load,

@@ -2,10 +2,35 @@
 #![allow(unsafe_code)]
 
 use mimalloc::MiMalloc;
-use std::alloc::{GlobalAlloc, Layout, System};
+use std::{
+    alloc::{GlobalAlloc, Layout, System},
+    cell::Cell,
+    sync::atomic::{AtomicU64, Ordering},
+};
 
-/// The largest block that comes from mimalloc.
-const SMALL_BYTES: usize = 512;
+/// The largest block that comes from mimalloc. A shred fits.
+const SMALL_BYTES: usize = 1_280;
+
+static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
+thread_local! {
+    /// Added to the total when it overflows, so that threads seldom share a cache line.
+    static UNREPORTED: Cell<u8> = const { Cell::new(0) };
+}
+
+/// The blocks that [`Allocator`] has handed out. The count trails by up to 255 for each thread.
+#[doc(hidden)]
+pub fn allocations() -> u64 {
+    ALLOCATIONS.load(Ordering::Relaxed)
+}
+
+#[inline]
+fn count_allocation() {
+    let (unreported, has_overflowed) = UNREPORTED.get().overflowing_add(1);
+    UNREPORTED.set(unreported);
+    if has_overflowed {
+        ALLOCATIONS.fetch_add(1 << u8::BITS, Ordering::Relaxed);
+    }
+}
 
 /// The allocator of the `sundog` command: mimalloc for small blocks, and the system's for the rest.
 ///
@@ -18,11 +43,13 @@ pub struct Allocator;
 // Both allocators keep the contract of `GlobalAlloc`, and every call passes on its caller's guarantees unchanged.
 unsafe impl GlobalAlloc for Allocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        count_allocation();
         // SAFETY: see the `impl`.
         unsafe { if layout.size() <= SMALL_BYTES { MiMalloc.alloc(layout) } else { System.alloc(layout) } }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        count_allocation();
         // SAFETY: see the `impl`.
         unsafe {
             if layout.size() <= SMALL_BYTES { MiMalloc.alloc_zeroed(layout) } else { System.alloc_zeroed(layout) }

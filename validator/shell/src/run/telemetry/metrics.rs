@@ -277,6 +277,8 @@ impl Sources {
     /// Writes only what the system tells.
     fn encode_process(&self, page: &mut Page<'_, '_>) -> fmt::Result {
         page.gauge("ledger_bytes", "Disk space used by the ledger directory", usage::disk_bytes(&self.directory))?;
+        let allocations = sundog_platform::kernel::memory::allocations();
+        page.counters(one("process_allocations", "Heap allocations made by the process", allocations))?;
         let pid = std::process::id();
         let Some((seconds, bytes)) = usage::cpu_seconds(pid).zip(usage::memory_bytes(pid)) else { return Ok(()) };
         page.gauge("process_resident_memory_bytes", "Resident memory of the process", bytes)?;

@@ -6,7 +6,7 @@ use arc_swap::ArcSwapOption;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use solana_account::{AccountSharedData, ReadableAccount as _};
-use solana_sdk_ids::sysvar;
+use solana_sdk_ids::{sysvar, vote};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
@@ -15,7 +15,7 @@ use std::{
 use sundog_node::View;
 use sundog_platform::lock;
 use sundog_runtime::Bank;
-use sundog_types::{Hash, Pubkey};
+use sundog_types::{Hash, Pubkey, block::ROLLING_SYSVARS};
 
 /// Blocks that are remembered: some minutes. When there are more, the oldest is forgotten.
 const BLOCKS_MAX: usize = 512;
@@ -23,6 +23,10 @@ const BLOCKS_MAX: usize = 512;
 const ACCOUNTS_MAX: usize = 1_024;
 /// The memory of all blocks, which lasts for about a minute under heavy load. When full, the oldest is forgotten.
 const BYTES_MAX: usize = 16 << 20;
+/// Sysvars and vote accounts change a little in every block. This many of them are kept as deltas, and hashed only on
+/// request. Any others are hashed at once, like the accounts of users, whose data would take far more memory.
+const DELTAS_MAX: usize = 16;
+const VOTE_ACCOUNT_BYTES: usize = 3_762;
 /// How often new blocks are looked for. They stay in memory for longer than that.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
@@ -61,13 +65,15 @@ struct Short {
     data_hash: [u8; 32],
 }
 
+type Deltas = BTreeMap<Pubkey, Delta>;
+
 #[derive(Default)]
 struct Block {
     bank_hash: Hash,
     parent_hash: Hash,
     accounts: Vec<Short>,
-    /// This sysvar has 128 KiB and changes in every slot, so it is hashed only on request.
-    slot_history: Option<Delta>,
+    deltas: Deltas,
+    delta_bytes: usize,
     left_out: usize,
 }
 
@@ -90,15 +96,14 @@ impl Recent {
 
     /// Learns of a bank and of its parents, as far as they are new.
     fn learn(&self, newest: &Arc<Bank>) {
-        let mut next = Some(Arc::clone(newest));
-        while let Some(bank) = next {
-            let slot = bank.slot().get();
-            if lock(&self.0).get(&slot).is_some_and(|known| known.bank_hash == bank.hash()) {
-                return;
-            }
-            let similar = lock(&self.0).values().rev().find_map(|block| block.slot_history.clone());
-            self.insert(slot, Block::of(&bank, similar.as_ref()));
-            next = bank.parent();
+        let is_new =
+            |bank: &Arc<Bank>| lock(&self.0).get(&bank.slot().get()).is_none_or(|known| known.bank_hash != bank.hash());
+        let chain = std::iter::successors(Some(Arc::clone(newest)), |bank| bank.parent());
+        let new: Vec<_> = chain.take_while(is_new).take(BLOCKS_MAX).collect();
+
+        for bank in new.iter().rev() {
+            let parent = lock(&self.0).get(&bank.parent_slot().get()).map(|parent| parent.deltas.clone());
+            self.insert(bank.slot().get(), Block::of(bank, &parent.unwrap_or_default()));
         }
     }
 
@@ -147,7 +152,7 @@ fn bytes_of(blocks: &BTreeMap<u64, Block>) -> usize {
 }
 
 impl Block {
-    fn of(bank: &Bank, similar: Option<&Delta>) -> Self {
+    fn of(bank: &Bank, parent: &Deltas) -> Self {
         let mut changed: Vec<(&Pubkey, &AccountSharedData)> = bank.changed_accounts().collect();
         if !Policies::of(bank).traces_slot_sysvars {
             // These follow from the earlier blocks.
@@ -155,34 +160,42 @@ impl Block {
         }
         changed.sort_unstable_by_key(|(address, _)| **address);
 
-        let is_history = sysvar::slot_history::check_id;
-        let history = changed.iter().find(|(address, _)| is_history(address));
+        let sysvars = changed.iter().filter(|(address, _)| ROLLING_SYSVARS.contains(address));
+        let votes = changed
+            .iter()
+            .filter(|(_, account)| *account.owner() == vote::ID && account.data().len() <= VOTE_ACCOUNT_BYTES);
+        let mut deltas = Deltas::new();
+        for (address, account) in sysvars.chain(votes).take(DELTAS_MAX) {
+            deltas.insert(**address, Delta::new(account.data(), parent.get(*address)));
+        }
+
         let short = |(address, account): &(&Pubkey, &AccountSharedData)| Short {
             address: **address,
             lamports: account.lamports(),
             owner: *account.owner(),
             executable: account.executable(),
             data_length: account.data().len(),
-            data_hash: if is_history(address) { [0; 32] } else { Sha256::digest(account.data()).into() },
+            data_hash: if deltas.contains_key(*address) { [0; 32] } else { Sha256::digest(account.data()).into() },
         };
         Self {
             bank_hash: bank.hash(),
             parent_hash: bank.parent_hash(),
             accounts: changed.iter().take(ACCOUNTS_MAX).map(short).collect(),
-            slot_history: history.map(|(_, account)| Delta::new(account.data(), similar)),
+            delta_bytes: deltas.values().map(Delta::memory_bytes).sum(),
+            deltas,
             left_out: changed.len().saturating_sub(ACCOUNTS_MAX),
         }
     }
 
     fn data_hash(&self, account: &Short) -> Hash {
-        Hash::new_from_array(match &self.slot_history {
-            Some(history) if account.address == sysvar::slot_history::ID => Sha256::digest(history.to_vec()).into(),
-            _ => account.data_hash,
+        Hash::new_from_array(match self.deltas.get(&account.address) {
+            Some(delta) => Sha256::digest(delta.to_vec()).into(),
+            None => account.data_hash,
         })
     }
 
     fn memory_bytes(&self) -> usize {
-        size_of_val(&self.accounts[..]) + self.slot_history.as_ref().map_or(0, Delta::memory_bytes)
+        size_of_val(&self.accounts[..]) + self.delta_bytes
     }
 }
 

@@ -5,7 +5,7 @@ use crate::kernel::lattice::{Kernel, Sum};
 use rayon::prelude::*;
 use solana_account::AccountSharedData;
 use solana_lattice_hash::lt_hash::LtHash;
-use std::ops::Range;
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use sundog_types::{Pubkey, header::LatticeSum};
 
 #[doc(hidden)]
@@ -92,6 +92,28 @@ impl Lattice {
     }
 }
 
+/// The elements that a few large accounts last added to a sum, so that removing them again takes no hashing.
+///
+/// It has one entry for each address, so use it only for a fixed set.
+#[derive(Clone, Default)]
+pub(crate) struct Elements(BTreeMap<Pubkey, Arc<(AccountSharedData, Lattice)>>);
+
+impl Elements {
+    pub(crate) fn apply(&mut self, sum: &mut Lattice, (key, before, after): Change<'_>) {
+        if let Some(before) = before {
+            match self.0.get(key).map(Arc::as_ref) {
+                Some((account, element)) if *account == before => sum.0.mix_out(&element.0),
+                _ => sum.remove(key, &before),
+            }
+        }
+
+        let mut element = Lattice::default();
+        element.add(key, after);
+        sum.0.mix_in(&element.0);
+        self.0.insert(*key, Arc::new((after.clone(), element)));
+    }
+}
+
 /// A sum over accounts that come one after another. They are hashed in pages, on several threads if available.
 #[derive(Default)]
 pub(crate) struct Paged {
@@ -115,5 +137,24 @@ impl Paged {
     pub(crate) fn finish(mut self) -> Lattice {
         self.flush();
         self.sum
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remembered_element_is_used_only_for_the_same_account() {
+        let key = Pubkey::new_from_array([1; 32]);
+        let version = |lamports| AccountSharedData::new(lamports, 5_000, &key);
+        let (mut elements, mut sum, mut expected) = <(Elements, Lattice, Lattice)>::default();
+
+        for (before, after) in [(None, 1), (Some(1), 2), (Some(7), 3), (Some(3), 3), (Some(3), 0), (Some(0), 4)] {
+            let after = version(after);
+            elements.apply(&mut sum, (&key, before.map(version), &after));
+            expected.apply(1, &|_| (&key, before.map(version), &after));
+            assert_eq!(sum, expected);
+        }
     }
 }

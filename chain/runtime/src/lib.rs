@@ -55,6 +55,7 @@ mod precompiles;
 mod retained;
 pub mod rules;
 mod runs;
+mod shared_queue;
 mod slot_history;
 pub mod stakes;
 mod status_cache;

@@ -3,6 +3,7 @@
 use crate::{
     layers::Seeded,
     runs::{Runs, fingerprint},
+    shared_queue::SharedQueue,
 };
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -148,7 +149,7 @@ pub(crate) fn message_print(message: &Hash) -> u64 {
 pub(crate) struct StatusCache {
     /// Oldest first, at most [`STATUS_BLOCKS_MAX`], with consecutive heights. The bank's own block is added when it is
     /// frozen.
-    pub(crate) blocks: Vec<Arc<BlockStatuses>>,
+    pub(crate) blocks: SharedQueue<Arc<BlockStatuses>>,
     /// Tells in which of the blocks a message may be. `signatures` does so for a signature.
     messages: Runs,
     signatures: Runs,
@@ -167,7 +168,7 @@ impl StatusCache {
     /// Adds a frozen block. If there is no room, the oldest is dropped.
     pub(crate) fn push(&mut self, block: Arc<BlockStatuses>) {
         if self.blocks.len() >= STATUS_BLOCKS_MAX {
-            self.blocks.remove(0);
+            self.blocks.remove_first();
         }
         let height = block.block_height;
         self.earlier = self.earlier.take().filter(|earlier| height <= earlier.until);
@@ -185,7 +186,7 @@ impl StatusCache {
 
     /// The height of the oldest block.
     fn oldest(&self) -> u64 {
-        self.blocks.first().map_or(0, |block| block.block_height)
+        self.blocks.get(0).map_or(0, |block| block.block_height)
     }
 
     fn at(&self, height: u64) -> Option<&BlockStatuses> {
@@ -231,7 +232,7 @@ mod tests {
             cache.push(Arc::new(block));
         }
         assert_eq!(cache.blocks.len(), STATUS_BLOCKS_MAX);
-        assert_eq!(cache.blocks[0].slot, 100);
+        assert_eq!(cache.blocks.get(0).unwrap().slot, 100);
         assert!(cache.contains(&message((399 % 251) as u8), Some(1)));
         assert!(!cache.contains(&message((398 % 251) as u8), Some(1)));
         assert!(cache.contains(&message((398 % 251) as u8), None));

@@ -23,7 +23,7 @@ use crate::{
     accounts::RootedAccounts,
     blockhash_queue::BlockhashQueue,
     genesis::{GenesisConfig, alpenglow},
-    lattice::Lattice,
+    lattice::{Elements, Lattice},
     layers::{Layer, Seeded},
     rules::{Features, Rules, Support, activation, gates},
     stakes::{StakeHistory, Stakes},
@@ -39,7 +39,7 @@ use std::{
 use sundog_types::{
     HardForks, Hash, Pubkey, Slot,
     alpenglow::{BlockRef, BlsCache, Footer, Marker, Scheme},
-    block::{AccountWrite, BlockDetails, EntryOutline},
+    block::{AccountWrite, BlockDetails, EntryOutline, ROLLING_SYSVARS},
     entry::Entry,
     header::Header,
 };
@@ -136,6 +136,7 @@ impl Bank {
             generation: 0,
             svm,
             lattice: Lattice::default(),
+            sysvar_elements: Elements::default(),
             hash: None,
             block_id: OnceLock::new(),
             consensus: Consensus::new(&state),
@@ -164,6 +165,7 @@ impl Bank {
         let mut bank = Self::new(state, recent, svm);
         bank.parent = RwLock::new(Some(Arc::clone(parent)));
         bank.lattice = parent.lattice.clone();
+        bank.sysvar_elements = parent.sysvar_elements.clone();
         bank.ranks = parent.ranks.clone();
         bank.rewards = parent.rewards.clone();
         bank.cheats = parent.cheats.for_child();
@@ -191,7 +193,7 @@ impl Bank {
         admission::admit_validators(state);
         self.rewards.distribute(state);
 
-        SlotHashes::load(state).with(parent_number, state.position.parent_hash).store(state);
+        SlotHashes::push(state, parent_number, state.position.parent_hash);
         if is_new_epoch {
             sysvars::update_stake_history(state);
         }
@@ -329,11 +331,18 @@ impl Bank {
 
     fn sum_accounts(&mut self) {
         let accounts = &self.state.changed.accounts;
-        self.lattice.apply(accounts.len(), &|position| {
+        let change = |position: usize| {
             let (key, after) = accounts.get_index(position).expect("a position below the length");
             let look_up = || self.state.lookup_before(key).map(|(account, _)| account);
             (key, self.state.origins[position].before.get_or_init(look_up).clone(), after)
-        });
+        };
+
+        let sysvars = ROLLING_SYSVARS.map(|key| accounts.get_index_of(&key));
+        for position in sysvars.into_iter().flatten() {
+            self.sysvar_elements.apply(&mut self.lattice, change(position));
+        }
+        let others: Vec<usize> = (0..accounts.len()).filter(|position| !sysvars.contains(&Some(*position))).collect();
+        self.lattice.apply(others.len(), &|index| change(others[index]));
     }
 
     /// What the hash of this bank is made of, once it is frozen.

@@ -60,7 +60,10 @@ pub use fees::Fees;
 pub use fields::RestoreError;
 pub use lifecycle::BankError;
 
-use crate::{lattice::Lattice, svm::Svm};
+use crate::{
+    lattice::{Elements, Lattice},
+    svm::Svm,
+};
 use prepared::Prepared;
 use std::sync::{Arc, OnceLock, RwLock, atomic::AtomicBool};
 use sundog_types::{Hash, block::BlockDetails};
@@ -82,6 +85,7 @@ pub struct Bank {
     generation: u64,
     svm: Svm,
     lattice: Lattice,
+    sysvar_elements: Elements,
     /// Set when the bank is frozen.
     hash: Option<Hash>,
     /// See [`Self::block_id`].

@@ -74,11 +74,22 @@ impl Sysvar for SlotHashes {
 }
 
 impl SlotHashes {
-    /// Adds a block, under the slot that programs know it by.
-    pub(super) fn with(mut self, slot: u64, bank_hash: Hash) -> Self {
-        self.0.insert(0, (slot, bank_hash));
-        self.0.truncate(SLOT_HASHES_MAX);
-        self
+    /// Adds a block, under the slot that programs know it by. It edits the bytes, which is far faster than decoding them.
+    pub(super) fn push(state: &mut BankState, slot: u64, bank_hash: Hash) {
+        let before = state.account(&Self::ID).unwrap_or_default();
+        let older = Self::entries(before.data()).unwrap_or_default();
+        let older = &older[..older.len().min(SLOT_HASHES_MAX - 1)];
+
+        let count = 1 + older.len() as u64;
+        let mut data =
+            [&count.to_le_bytes()[..], &slot.to_le_bytes(), bank_hash.as_ref(), older.as_flattened()].concat();
+        data.resize(Self::PADDED_BYTES, 0);
+        state.store_minted(Self::ID, account_with(state, &Self::ID, data));
+    }
+
+    fn entries(data: &[u8]) -> Option<&[[u8; 40]]> {
+        let (count, entries) = data.split_first_chunk()?;
+        entries.as_chunks().0.get(..usize::try_from(u64::from_le_bytes(*count)).ok()?)
     }
 }
 
@@ -154,7 +165,11 @@ mod tests {
         let mut state = open_state();
         assert_eq!(SlotHashes::default().to_account(&state).data.len(), 20_488);
 
-        (0..600).fold(SlotHashes::default(), |hashes, slot| hashes.with(slot, Hash::default())).store(&mut state);
+        for slot in 0..600 {
+            SlotHashes::push(&mut state, slot, Hash::new_from_array([slot as u8; 32]));
+            let encoded = SlotHashes::load(&state).to_account(&state).data;
+            assert_eq!(state.account(&SlotHashes::ID).unwrap().data(), encoded);
+        }
         let stored = SlotHashes::load(&state);
         assert!(stored.0.iter().map(|(slot, _)| *slot).eq((88..600).rev()));
         assert_eq!(stored.to_account(&state).data.len(), 20_488);

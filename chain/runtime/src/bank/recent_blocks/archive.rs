@@ -42,7 +42,7 @@ impl BlockhashArchive {
             return self.clone();
         }
         let Some(first) = statuses.blocks.len().checked_sub(GROUP_BLOCKS as usize) else { return Self::default() };
-        let mut messages: Vec<u64> = statuses.blocks[first..].iter().flat_map(|block| block.prints()).collect();
+        let mut messages: Vec<u64> = statuses.blocks.iter().skip(first).flat_map(|block| block.prints()).collect();
         messages.sort_unstable();
         let hashes = queue.hashes.iter().map(|(hash, known)| (*hash, known.index));
         let hashes = hashes.filter(|(_, index)| index + GROUP_BLOCKS >= queue.last_index).collect();

@@ -176,7 +176,7 @@ impl SnapshotPackage<'_> {
         let usable = self.queue.hashes.iter().filter(|(_, known)| last - known.index <= PROCESSING_AGE_MAX);
         let hashes: BTreeMap<u64, Hash> = usable.map(|(hash, known)| (known.index, *hash)).collect();
         let mut blocks = Vec::new();
-        for block in &self.statuses.blocks {
+        for block in self.statuses.blocks.iter() {
             // When a block began, the newest blockhash was that of its parent.
             let newest = (last + block.block_height).checked_sub(self.state.position.block_height + 1);
             let blockhash = |age: u64| hashes.get(&newest?.checked_sub(age)?).copied();

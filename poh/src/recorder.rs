@@ -82,6 +82,26 @@ impl Recorder {
         self.run.as_ref().map(|run| run.height)
     }
 
+    /// Like [`Machine::poll_timeout`], but lets ticks pile up for as long as `slack`, so that one call makes several.
+    ///
+    /// The chain comes out the same, because a record first makes the ticks that are due. A slot's last tick is never
+    /// put off.
+    #[must_use]
+    pub fn poll_timeout_with_slack(&self, slack: Duration) -> Option<Now> {
+        let punctual = self.poll_timeout()?;
+        let run = self.run.as_ref()?;
+        let RecorderConfig { ticks_per_slot, tick, hashes_per_tick } = self.config;
+
+        let by_time = u64::try_from(slack.as_nanos() / tick.as_nanos()).unwrap_or(u64::MAX);
+        let ticks = by_time.min(HASHES_PER_WAKE / hashes_per_tick.unwrap_or(1));
+        if ticks <= 1 {
+            return Some(punctual);
+        }
+
+        let slot_end = TickHeight::end_of(run.height.next().slot(ticks_per_slot), ticks_per_slot);
+        Some(run.tick_deadline(&self.config, run.height.saturating_add(ticks).min(slot_end).min(run.until)))
+    }
+
     /// Makes the hashes and ticks that are due, as far as one call may.
     fn catch_up(&mut self, now: Now, out: &mut Effects<RecorderEffect>) {
         let Some(run) = &mut self.run else { return };
@@ -444,5 +464,29 @@ mod tests {
         recorder.handle_timeout(T0.after(TICK * 5), &mut Vec::new());
         recorder.run.as_mut().unwrap().tick(&mut Vec::new());
         recorder.check_invariants();
+    }
+
+    #[test]
+    fn slack_saves_calls_but_changes_neither_the_chain_nor_the_end_of_a_slot() {
+        let run = |slack| {
+            let mut recorder = recorder(Some(12), 18);
+            let (mut called_at_tick, mut out) = (Vec::new(), Vec::new());
+            while let Some(due) = recorder.poll_timeout_with_slack(slack) {
+                called_at_tick.push(due.since(T0).as_micros() / TICK.as_micros());
+                recorder.handle_timeout(due, &mut out);
+            }
+            (called_at_tick, out)
+        };
+
+        let (punctual, chain) = run(Duration::ZERO);
+        assert_eq!(punctual, Vec::from_iter(1..=10));
+        assert_eq!(run(3 * TICK), (vec![3, 4, 7, 8, 10], chain.clone()));
+        assert_eq!(run(Duration::MAX), (vec![4, 8, 10], chain));
+    }
+
+    #[test]
+    fn a_chain_with_many_hashes_per_tick_gets_no_slack() {
+        let recorder = recorder(Some(62_500), 20);
+        assert_eq!(recorder.poll_timeout_with_slack(Duration::MAX), recorder.poll_timeout());
     }
 }

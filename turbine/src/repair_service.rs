@@ -110,6 +110,15 @@ impl RepairService {
         self.next_tick
     }
 
+    /// The next tick that could send a request.
+    pub(crate) fn next_useful_tick(&self, cx: &Context, assembler: &Assembler) -> Option<Now> {
+        let tick = self.next_tick?;
+        if !self.ancestor_hashes.is_idle() || !self.blocks.is_idle() {
+            return Some(tick);
+        }
+        Some(self.shreds.next_glance(cx.tip, assembler).map_or(tick, |glance| glance.max(tick)))
+    }
+
     pub(crate) fn set_root(&mut self, root: Slot) {
         self.shreds.set_root(root);
         self.ancestor_hashes.set_root(root);

@@ -95,6 +95,13 @@ impl Turbine {
         self.filter.prehashed = Prehashed(shreds.into());
     }
 
+    /// Like [`Machine::poll_timeout`], without the ticks at which repair would only find that a block is still arriving.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn poll_wakeup(&self) -> Option<Now> {
+        self.repair.next_useful_tick(&self.cx, &self.window.assembler)
+    }
+
     /// The counters since the start, and what is held and under way now.
     #[must_use]
     pub fn metrics(&self) -> Metrics {

@@ -32,6 +32,7 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
     Now, Pubkey, Slot,
     bounded::{BoundedMap, Evict, Recent, before},
+    machine::earliest,
     ping::{Ping, Pong},
     rate::{Bucket, Rate},
     shred::{Shred, Signed},
@@ -148,6 +149,24 @@ impl Repair {
     pub(crate) fn has_work(&self, assembler: &Assembler) -> bool {
         let unknown = |slot: &Slot| *slot >= self.from && !assembler.blocks.contains_key(slot);
         !self.peers.is_empty() && (assembler.lacks_something_from(self.from) || self.wanted.iter().any(unknown))
+    }
+
+    /// When a block is next examined, if all that repair does is watch recent blocks arrive.
+    pub(crate) fn next_glance(&self, tip: Slot, assembler: &Assembler) -> Option<Now> {
+        let is_searching =
+            !assembler.orphans.is_empty() || self.wanted.iter().any(|slot| !assembler.blocks.contains_key(slot));
+        if is_searching || !self.deadlines.is_empty() {
+            return None;
+        }
+
+        let mut next = None;
+        for slot in assembler.open_from(self.from).take(LOOKED_AT) {
+            if slot.saturating_add(self.config.late_slots()) <= tip {
+                return None;
+            }
+            next = earliest(next, Some(assembler.blocks.get(&slot)?.retry_at));
+        }
+        next
     }
 
     /// Makes the requests that are due. `tip` is the slot that the clock says is current.

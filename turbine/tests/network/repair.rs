@@ -4,7 +4,7 @@ use crate::network::world::{SHRED_VERSION, SOMEBODY, World};
 use bytes::Bytes;
 use std::time::Duration;
 use sundog_turbine::{
-    DropReason, Effect, Input, Shredder, TurbineConfig,
+    DropReason, Effect, Input, Shredder, Turbine, TurbineConfig,
     repair::wire::{Ask, Packet, encode_shred_response},
     repair::{BUDGET, TICK},
 };
@@ -64,6 +64,30 @@ fn tick(world: &mut World, now: Now) -> Vec<(u32, Ask)> {
         _ => None,
     };
     out.iter().filter_map(request).collect()
+}
+
+#[test]
+fn sleeping_through_idle_ticks_sends_the_same_requests_at_the_same_times() {
+    let run = |poll: fn(&Turbine) -> Option<Now>| {
+        let (mut world, slot) = world(40);
+        world.input(NODE, Input::Root(slot.previous().unwrap()));
+        world.tip(slot);
+        let shreds = block(&world, slot, &[0, 32, 63]);
+        receive(&mut world, &[&shreds[..20], &shreds[32..40]].concat());
+
+        let end = world.now.after(Duration::from_secs(2));
+        let (mut idle_wakeups, mut requests) = (0, Vec::new());
+        while let Some(now) = poll(&world.nodes[NODE].turbine).filter(|due| !due.reached(end)) {
+            requests.extend(tick(&mut world, now).into_iter().map(|request| (now.mono_us, request)));
+            idle_wakeups += usize::from(requests.is_empty());
+        }
+        (idle_wakeups, requests)
+    };
+
+    let (ticking, sleeping) = (run(Turbine::poll_timeout), run(Turbine::poll_wakeup));
+    assert!(!ticking.1.is_empty());
+    assert_eq!(sleeping.1, ticking.1);
+    assert!(4 * sleeping.0 <= ticking.0, "{} wake-ups against {}", sleeping.0, ticking.0);
 }
 
 #[test]

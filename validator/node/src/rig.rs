@@ -10,7 +10,7 @@ use crate::{
     fixture::{self, HASHES_PER_TICK, Keys, START},
 };
 use solana_signer::Signer as _;
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use sundog_ledger::MemoryStore;
 use sundog_poh::Recorder;
 use sundog_runtime::Rules;
@@ -35,6 +35,8 @@ pub(super) struct Rig {
     pub(super) keys: Keys,
     verifier: Verifier,
     pub(super) checks_invariants: bool,
+    /// How many jobs, writes and views the node has asked for, by kind.
+    pub(super) work: BTreeMap<&'static str, usize>,
 }
 
 impl Rig {
@@ -46,7 +48,17 @@ impl Rig {
         let recorder = Recorder::new(boot.recorder());
         let (node, effects) = boot.start(now).expect("the disk is empty");
         let verifier = Verifier::without_memory();
-        let mut rig = Self { node, now, out: Vec::new(), store, recorder, keys, verifier, checks_invariants: true };
+        let mut rig = Self {
+            node,
+            now,
+            out: Vec::new(),
+            store,
+            recorder,
+            keys,
+            verifier,
+            checks_invariants: true,
+            work: BTreeMap::new(),
+        };
         rig.obey(effects);
         rig
     }
@@ -73,9 +85,23 @@ impl Rig {
         }
     }
 
+    fn count(&mut self, effect: &Effect) {
+        let kind = match effect {
+            Effect::Run(job) => job.name(),
+            Effect::Write { durable: Some(_), .. } => "durable write",
+            Effect::Write { .. } | Effect::WriteTransactions(_) => "write",
+            Effect::SaveTower { .. } => "tower save",
+            Effect::Poh(_) => "poh command",
+            Effect::Publish(_) => "view",
+            _ => return,
+        };
+        *self.work.entry(kind).or_default() += 1;
+    }
+
     fn obey(&mut self, mut effects: Effects<Effect>) {
         while !effects.is_empty() {
             for effect in std::mem::take(&mut effects) {
+                self.count(&effect);
                 let mut answers = Vec::new();
                 match effect {
                     Effect::Run(job) => answers.push(Input::Done(job.run(&self.verifier))),

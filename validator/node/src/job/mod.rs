@@ -27,6 +27,12 @@ use sundog_types::{
 };
 use vote_check::VoteCheck;
 
+/// The most signatures, packet bytes, entry bytes and changed accounts in a short job. The votes of a few validators fit.
+const SHORT_SIGNATURES: usize = 4;
+const SHORT_PACKET_BYTES: usize = 1_280;
+const SHORT_ENTRY_BYTES: usize = 8_192;
+const SHORT_ACCOUNTS: usize = 32;
+
 /// A piece of work. It owns all it needs.
 pub enum Job {
     /// Decode and verify a gossip datagram.
@@ -154,6 +160,22 @@ impl Job {
             self.bare(),
             Self::CheckGossip { .. } | Self::VerifyShreds { .. } | Self::CheckVote(_) | Self::CheckProof(_)
         )
+    }
+
+    /// Whether it typically takes well under a millisecond. Anything that runs a program is long.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_short(&self) -> bool {
+        match self.bare() {
+            Self::CheckGossip { .. } | Self::CheckVote(_) | Self::Recover(_) | Self::ShredMarker { .. } => true,
+            Self::VerifyShreds { items, .. } => items.len() <= SHORT_SIGNATURES,
+            Self::CheckTransactions { packets, .. } => {
+                packets.iter().map(Bytes::len).sum::<usize>() <= SHORT_PACKET_BYTES
+            }
+            Self::Shred(job) => job.entries.iter().map(Entry::encoded_length).sum::<usize>() <= SHORT_ENTRY_BYTES,
+            Self::Root { bank, write } => !write && bank.changed_accounts().nth(SHORT_ACCOUNTS).is_none(),
+            _ => false,
+        }
     }
 
     /// Whether it serves other nodes, or checks what anybody may send: jobs for blocks and votes go first.

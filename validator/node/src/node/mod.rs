@@ -162,18 +162,7 @@ impl Machine for Node {
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        let timeouts = [
-            self.gossip.poll_timeout(),
-            self.turbine.poll_timeout(),
-            self.sync.machine.poll_timeout(),
-            self.gulfstream.poll_timeout(),
-            self.consensus.poll_timeout(chain_view!(self)),
-            self.producer.poll_timeout(producer_view!(self), &self.gulfstream),
-            self.storage.poll_timeout(),
-            Some(self.publisher.due()),
-            Some(self.maintained.after(MAINTAIN_EVERY)),
-        ];
-        timeouts.into_iter().fold(None, earliest)
+        earliest(self.turbine.poll_timeout(), self.poll_other_timeouts())
     }
 
     fn check_invariants(&self) {
@@ -255,6 +244,21 @@ impl Node {
     pub fn require_real_signatures(&self, verifier: &Verifier) -> Result<(), ForgeableSignatures> {
         let are_real = self.config.signer.scheme() == Scheme::Bls && verifier.scheme() == Scheme::Bls;
         if are_real { Ok(()) } else { Err(ForgeableSignatures) }
+    }
+
+    /// The earliest timeout of all parts but Turbine.
+    pub(crate) fn poll_other_timeouts(&self) -> Option<Now> {
+        let timeouts = [
+            self.gossip.poll_timeout(),
+            self.sync.machine.poll_timeout(),
+            self.gulfstream.poll_timeout(),
+            self.consensus.poll_timeout(chain_view!(self)),
+            self.producer.poll_timeout(producer_view!(self), &self.gulfstream),
+            self.storage.poll_timeout(),
+            Some(self.publisher.due()),
+            Some(self.maintained.after(MAINTAIN_EVERY)),
+        ];
+        timeouts.into_iter().fold(None, earliest)
     }
 
     /// The slot of the block that RPC calls `processed`.

@@ -127,6 +127,14 @@ impl Saboteur {
         earliest(node.poll_timeout(), earliest(self.flooder.due, self.lag.due()))
     }
 
+    /// The same for a thread that pays for each wake-up. It leaves out the repair ticks that would do nothing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn poll_wakeup(&self, node: &Node) -> Option<Now> {
+        let node = earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts());
+        earliest(node, earliest(self.flooder.due, self.lag.due()))
+    }
+
     fn withholds_shreds(&self) -> bool {
         self.conduct.has(&Fault::Withhold { what: Withheld::Shreds })
     }

@@ -1,6 +1,7 @@
 //! Tests of how the parts work together in one node.
 
 mod duplicate_blocks;
+mod empty_slot;
 mod leading;
 mod roots;
 mod signatures;

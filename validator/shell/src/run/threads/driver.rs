@@ -10,6 +10,7 @@ use crate::{
         process::shell::Shell,
         telemetry::notes::Scribe,
         threads::{
+            dispatch::Dispatch,
             lanes::Ends,
             round::{Driven, Round},
             storage_thread::Order,
@@ -21,7 +22,7 @@ use flume::Sender;
 use std::{sync::Arc, time::Duration};
 use sundog_faults::Fault;
 use sundog_net::{quic::Dialer, sync::SyncNet, udp::Outgoing};
-use sundog_node::{Effect, Event, Job, Node};
+use sundog_node::{Effect, Event, Node};
 use sundog_poh::RecorderInput;
 use sundog_runtime::bank::retained;
 use sundog_turbine::sync;
@@ -68,9 +69,7 @@ impl Driver<'_> {
             return self.carry_out(Effect::Stop { why: error.to_string() });
         }
 
-        // Checks that cannot wait, and those that can. They are kept apart because a batch is as urgent as its most
-        // urgent job.
-        let mut checks: [Vec<Job>; 2] = Default::default();
+        let mut dispatch = Dispatch::default();
         let mut confirmations = Vec::new();
         let mut scribe = Scribe::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
@@ -82,10 +81,11 @@ impl Driver<'_> {
             for effect in effects.drain(..) {
                 scribe.see(round.now.unix_ms, &effect);
                 match effect {
-                    Effect::Run(job) if job.is_check() => {
-                        checks[usize::from(job.can_wait())].push(recording.number(job));
+                    Effect::Run(job) => {
+                        if let Some(long) = dispatch.hold(recording.number(job)) {
+                            self.carry_out(Effect::Run(long));
+                        }
                     }
-                    Effect::Run(job) => self.carry_out(Effect::Run(recording.number(job))),
                     Effect::Event(event @ Event::Confirmed { .. }) => confirmations.push(event),
                     effect => self.carry_out(effect),
                 }
@@ -94,11 +94,7 @@ impl Driver<'_> {
             for event in confirmations.drain(..) {
                 feed.event(event);
             }
-            for checks in &mut checks {
-                while !checks.is_empty() {
-                    workers.run(checks.drain(..checks.len().min(CHECKS_AT_ONCE)).collect());
-                }
-            }
+            dispatch.flush(ends, &shell.verifier, |batch| workers.run(batch));
 
             let seat = Seat { world: self.world, ends, driven: &mut driven, recording: &mut recording };
             match self.failover.as_mut().map_or(Ok(None), |failover| failover.poll(round.now, seat)) {
@@ -116,7 +112,7 @@ impl Driver<'_> {
 
             let (now, Driven { node, saboteur }) = (shell.clock.now(), &driven);
             ends.set_client_interval(node.client_interval());
-            let wait = saboteur.poll_timeout(node).map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
+            let wait = saboteur.poll_wakeup(node).map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
             if !ends.take(wait, &mut round.inputs) || feed.closed() {
                 node.shut_down(&mut effects);
                 effects.drain(..).for_each(|effect| self.carry_out(effect));

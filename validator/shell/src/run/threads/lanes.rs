@@ -199,6 +199,11 @@ impl Lanes {
     /// Hands in an answer that must not be lost; waits for room. False once the node has ended.
     #[must_use]
     pub fn answer(&self, input: Input) -> bool {
+        self.answer_all([input])
+    }
+
+    /// The same for a few answers, which wake the node once. Only the first has to fit.
+    pub(crate) fn answer_all(&self, inputs: impl IntoIterator<Item = Input>) -> bool {
         let shared = self.shared();
         let mut queues = lock(&shared.queues);
         while !queues.node_gone && queues.lanes[Lane::Consensus as usize].len() >= Lane::Consensus.capacity() {
@@ -209,7 +214,8 @@ impl Lanes {
         if queues.node_gone {
             return false;
         }
-        shared.push(queues, Lane::Consensus, input);
+        queues.lanes[Lane::Consensus as usize].extend(inputs);
+        shared.wake(queues, Lane::Consensus);
         true
     }
 
@@ -316,6 +322,16 @@ impl Ends {
         (queues.node_sleeps, queues.gathers) = (false, false);
         self.take_ready(&mut queues, taken);
         !(taken.is_empty() && queues.is_closed)
+    }
+
+    /// Whether no input waits for the node.
+    pub(crate) fn is_empty(&self) -> bool {
+        lock(&self.shared.queues).lanes.iter().all(VecDeque::is_empty)
+    }
+
+    /// Queues an answer from the node's own thread, which cannot wait for room because only it makes any.
+    pub(crate) fn answer(&self, input: Input) {
+        lock(&self.shared.queues).lanes[Lane::Consensus as usize].push_back(input);
     }
 
     /// Removes matching inputs from the consensus lane, and returns whether there were any.

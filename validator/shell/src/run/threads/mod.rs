@@ -1,5 +1,6 @@
 //! The node's thread, and the threads that carry out its effects.
 
+mod dispatch;
 pub mod driver;
 mod flusher;
 pub mod lanes;

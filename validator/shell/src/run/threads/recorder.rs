@@ -13,6 +13,8 @@ use sundog_types::Machine as _;
 const COMMANDS_MAX: usize = 1_024;
 /// How long the thread waits for a command when no tick is due. It wakes at once when one comes, or when the node ends.
 const ASLEEP: Duration = Duration::from_secs(3_600);
+/// How long ticks may pile up while nothing is recorded. Waking two threads for a tick costs more than its hashes.
+const IDLE_SLACK: Duration = Duration::from_millis(25);
 
 /// Starts the thread; it ends when the returned sender is dropped.
 pub fn start(
@@ -31,17 +33,24 @@ pub fn start(
 
 fn run(recorder: &mut Recorder, clock: Clock, lanes: &Lanes, commands: &Receiver<RecorderInput>) {
     let mut effects = Vec::new();
+    let mut slack = Duration::ZERO;
     loop {
-        let wait = recorder.poll_timeout().map_or(ASLEEP, |due| due.since(clock.now()));
+        let wait = recorder.poll_timeout_with_slack(slack).map_or(ASLEEP, |due| due.since(clock.now()));
         match commands.recv_timeout(wait) {
-            Ok(command) => recorder.handle(clock.now(), command, &mut effects),
-            Err(RecvTimeoutError::Timeout) => recorder.handle_timeout(clock.now(), &mut effects),
+            Ok(command) => {
+                recorder.handle(clock.now(), command, &mut effects);
+                // A leader that has just recorded a batch takes the next one at the following tick.
+                slack = Duration::ZERO;
+            }
+            Err(RecvTimeoutError::Timeout) => {
+                recorder.handle_timeout(clock.now(), &mut effects);
+                slack = IDLE_SLACK;
+            }
             Err(RecvTimeoutError::Disconnected) => return,
         }
-        for effect in effects.drain(..) {
-            if !lanes.answer(Input::Poh(effect)) {
-                return;
-            }
+
+        if !effects.is_empty() && !lanes.answer_all(effects.drain(..).map(Input::Poh)) {
+            return;
         }
     }
 }

@@ -1,0 +1,15 @@
+//! Pins the work of an empty slot. Counts show a small regression that timing hides.
+
+use crate::rig::Rig;
+use std::collections::BTreeMap;
+
+#[test]
+fn sixteen_empty_slots_cost_a_leader_what_is_pinned() {
+    let mut rig = Rig::new(&[1_000]);
+    rig.run_until(|node| node.slots().highest().get() == 48);
+    rig.work.clear();
+    rig.run_until(|node| node.slots().highest().get() == 64);
+
+    let pinned = [("view", 0)];
+    assert_eq!(rig.work, BTreeMap::from(pinned));
+}

@@ -1,6 +1,5 @@
 //! Puts gRPC connections under the same limits as JSON-RPC: the memory budget, fair turns and eviction when idle.
 
-use super::http::CALLS_MAX;
 use crate::{
     capped::Capped,
     places::Seat,
@@ -9,6 +8,7 @@ use crate::{
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use sundog_geyser::{Guard, Peer, Server};
+use sundog_platform::cores::Cores;
 use sundog_rpc::{Budget, Purse};
 
 struct Caller {
@@ -47,7 +47,7 @@ impl Peer for Caller {
 pub async fn serve(mut listener: Capped, server: Server, budget: Arc<Budget>) -> std::io::Result<()> {
     let clients = Clients::new(&budget);
     // Streams have turns of their own, so that a long account scan over JSON-RPC does not make them lag.
-    let turns = Turns::new(CALLS_MAX);
+    let turns = Turns::new(Cores::detect().rpc_calls());
     loop {
         let (connection, from) = listener.accept().await;
         let caller = Caller { client: clients.at(from), seat: connection.seat(), turns: Arc::clone(&turns) };

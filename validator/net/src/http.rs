@@ -22,6 +22,7 @@ use std::{
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
+use sundog_platform::cores::Cores;
 use sundog_rpc::{Budget, Caller, Chain, Reply, Rpc, Text, Work, chain::Delay, request::CHEAT_BODY_BYTES_MAX, rest};
 use tokio::sync::Semaphore;
 
@@ -33,8 +34,8 @@ const SMALL_BODY_BYTES: usize = 6 * 1024;
 const BODY_WAIT: Duration = Duration::from_secs(30);
 /// The response header that names the bundle of a transaction sent with `bundleOnly=true`.
 const BUNDLE_ID: &str = "x-bundle-id";
-/// Calls that run at the same time: one reads the disk while another encodes.
-pub const CALLS_MAX: usize = 2;
+/// Calls that run at the same time on a small machine. A larger one runs more.
+pub const CALLS_MAX: usize = sundog_platform::cores::RPC_CALLS_MIN;
 
 /// What every request needs.
 #[derive(Clone)]
@@ -56,7 +57,7 @@ pub async fn serve(
     budget: Arc<Budget>,
 ) -> std::io::Result<()> {
     let [waiting, large_bodies] = [WAITING_MAX, LARGE_BODIES_MAX].map(|max| Arc::new(Semaphore::new(max)));
-    let shared = Shared { rpc, chain, files, calls: Calls::new(CALLS_MAX), waiting, large_bodies };
+    let shared = Shared { rpc, chain, files, calls: Calls::new(Cores::detect().rpc_calls()), waiting, large_bodies };
     let router = Router::new().fallback(answer).with_state(shared);
     let clients = Clients::new(&budget);
     host::serve(listener, |from, _| router.clone().layer(Extension(clients.at(from)))).await

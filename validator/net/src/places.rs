@@ -17,7 +17,8 @@ const ASK_WAIT: Duration = Duration::from_millis(50);
 /// How many connections are asked to leave for one newcomer.
 const ASKED_MAX: usize = 20;
 /// How long a server without clients lets the node's events pile up.
-const NAP: Duration = Duration::from_millis(50);
+#[doc(hidden)]
+pub const NAP: Duration = Duration::from_millis(200);
 
 /// The places of a server.
 pub struct Places {

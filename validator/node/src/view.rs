@@ -330,6 +330,7 @@ pub(crate) struct Publisher {
     samples: Samples,
     pub(crate) replay_times: Histogram,
     pub(crate) activity: Activity,
+    pub(crate) last_busy_slot: Slot,
     /// The obstacles that are in the log and still last.
     logged: Vec<Obstacle>,
 }
@@ -376,6 +377,9 @@ impl Publisher {
         counters.blocks += 1;
         counters.transactions += block.transactions.len() as u64;
         self.samples.count(block.slot, now, &block.transactions);
+        if block.transactions.iter().any(|executed| !is_simple_vote(&executed.transaction)) {
+            self.last_busy_slot = self.last_busy_slot.max(block.slot);
+        }
         if let Some(ms) = replay_ms {
             counters.propagation_ms += ms;
             counters.propagated += 1;

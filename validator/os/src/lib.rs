@@ -12,6 +12,8 @@
 
 pub mod clock;
 mod compat;
+#[doc(hidden)]
+pub mod cores;
 pub mod kernel;
 pub mod signals;
 pub mod usage;

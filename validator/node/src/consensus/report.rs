@@ -18,6 +18,7 @@ pub struct VoteView {
     /// Whether the node may have confirmed a later block before it restarted.
     pub(crate) is_reconfirming: bool,
     pub(crate) activity: Activity,
+    pub(crate) last_busy_slot: Slot,
 }
 
 #[derive(Clone)]
@@ -27,6 +28,13 @@ pub(crate) enum Report {
 }
 
 impl VoteView {
+    /// The highest slot, on any fork, in which this run has executed a transaction that is not a vote.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn last_busy_slot(&self) -> Slot {
+        self.last_busy_slot
+    }
+
     pub(crate) fn tower(&self) -> Option<&TowerReport> {
         if let Report::Tower(report) = &self.report { Some(report) } else { None }
     }

@@ -111,7 +111,7 @@ settings! {
     #[arg(long = "checkpoint", visible_alias = "checkpoints", value_delimiter = ',')]
     checkpoints: Vec<Checkpoint> as "EPOCH:HASH" = Vec::new();
     /// Slots between snapshots, which joining nodes of any client can fetch; snapshots are less frequent if there are
-    /// many accounts. 0 disables them.
+    /// many accounts and, with the default interval and ledger size, while the chain has only votes. 0 disables them.
     snapshot_interval_slots: u64 as "SLOTS" = 100;
     /// Keypair that funds `requestAirdrop`. Without it, airdrops are refused.
     faucet: PathBuf as "FILE";

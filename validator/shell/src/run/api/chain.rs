@@ -6,6 +6,7 @@ use crate::run::{
         bank_facts::BankFacts,
         bundles::Receipts,
         cheats::{Cheats, bank_at},
+        feed::{Feed, News},
         history::{LedgerHistory, fork_at, winning_level},
         new_view::NewView,
     },
@@ -71,7 +72,9 @@ pub struct NodeChain {
     pub(crate) snapshots: PathBuf,
     /// What `surfnet_resetNetwork` returns to, on a chain with cheatcodes.
     pub(crate) genesis: Option<Arc<GenesisConfig>>,
-    pub(crate) new_view: NewView,
+    pub(crate) new_view: Arc<NewView>,
+    /// The news that the journal has yet to get.
+    pub(super) unread: Option<tokio::sync::Mutex<tokio::sync::broadcast::Receiver<News>>>,
     /// The port of the node's metrics and dashboard.
     pub(crate) metrics_port: OnceLock<u16>,
     pub(crate) shell: Shell,
@@ -111,10 +114,16 @@ impl NodeChain {
             prices,
             snapshots: PathBuf::new(),
             genesis: None,
-            new_view: NewView::default(),
+            new_view: Arc::default(),
+            unread: None,
             metrics_port: OnceLock::new(),
             shell,
         }
+    }
+
+    /// The same, subscribed to the node's news.
+    pub(crate) fn with_feed(self, feed: &Feed) -> Self {
+        Self { new_view: Arc::clone(&feed.new_view), unread: Some(feed.subscribe().into()), ..self }
     }
 
     /// The same with snapshots in a directory.

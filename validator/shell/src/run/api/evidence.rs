@@ -128,6 +128,7 @@ impl Evidence for NodeChain {
 
     fn recent(&self, slot: Slot) -> Option<Arc<BlockDetails>> {
         let hash = self.header(slot)?.hash();
+        super::streams::catch_up(self);
         self.journal.borrow().block(&hash).map(|block| Arc::clone(&block.details))
     }
 }

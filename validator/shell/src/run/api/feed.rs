@@ -1,5 +1,6 @@
 //! Passes on what happens to the log and to subscribers.
 
+use super::new_view::NewView;
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
@@ -26,6 +27,7 @@ pub enum News {
 pub struct Feed {
     pub identity: Pubkey,
     news: broadcast::Sender<News>,
+    pub(super) new_view: Arc<NewView>,
     closed: Arc<AtomicBool>,
     closing: Arc<tokio::sync::Notify>,
 }
@@ -33,7 +35,13 @@ pub struct Feed {
 impl Feed {
     /// A feed without subscribers.
     pub fn new(identity: Pubkey) -> Self {
-        Self { identity, news: broadcast::Sender::new(EVENTS_MAX), closed: Arc::default(), closing: Arc::default() }
+        Self {
+            identity,
+            news: broadcast::Sender::new(EVENTS_MAX),
+            new_view: Arc::default(),
+            closed: Arc::default(),
+            closing: Arc::default(),
+        }
     }
 
     /// A new subscriber: it hears what happens from now on.
@@ -59,6 +67,7 @@ impl Feed {
 
     /// Tells subscribers that the banks changed.
     pub fn moved(&self) {
+        self.new_view.notify();
         if self.news.receiver_count() > 0 {
             let _ = self.news.send(News::Moved);
         }

@@ -13,19 +13,28 @@ const WAIT_MAX: Duration = Duration::from_millis(100);
 /// Counts the views that the node has published.
 #[derive(Default)]
 pub(crate) struct NewView {
-    generation: Mutex<u64>,
+    state: Mutex<State>,
     changed: Condvar,
     tasks: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    generation: u64,
+    /// Notifying a condition variable is a system call, even if no thread waits for it.
+    is_awaited: bool,
 }
 
 impl NewView {
     /// Call this before reading the view, and pass the result to [`Self::wait`], so that no view is missed.
     pub(crate) fn generation(&self) -> u64 {
-        *lock(&self.generation)
+        lock(&self.state).generation
     }
 
     pub(crate) fn wait(&self, seen: u64) {
-        drop(self.changed.wait_timeout_while(lock(&self.generation), WAIT_MAX, |generation| *generation == seen));
+        let mut state = lock(&self.state);
+        state.is_awaited = true;
+        drop(self.changed.wait_timeout_while(state, WAIT_MAX, |state| state.generation == seen));
     }
 
     /// Waits without a thread until a view satisfies a condition.
@@ -40,8 +49,14 @@ impl NewView {
     }
 
     pub(crate) fn notify(&self) {
-        *lock(&self.generation) += 1;
-        self.changed.notify_all();
+        let mut state = lock(&self.state);
+        state.generation += 1;
+        let is_awaited = std::mem::take(&mut state.is_awaited);
+        drop(state);
+
+        if is_awaited {
+            self.changed.notify_all();
+        }
         self.tasks.notify_waiters();
     }
 }

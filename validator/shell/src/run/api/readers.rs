@@ -12,7 +12,10 @@ use crate::{
 use socket2::SockRef;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
 use sundog_net::{capped::Capped, http, places::Places, served::Served, traffic::Traffic, websocket};
-use sundog_platform::kernel::{handles, priority};
+use sundog_platform::{
+    cores::Cores,
+    kernel::{handles, priority},
+};
 use sundog_rpc::{Budget, Chain, Rpc};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
@@ -33,9 +36,6 @@ const HTTP_SILENCE: Duration = Duration::from_secs(60);
 const WEBSOCKET_SILENCE: Duration = Duration::from_secs(3_600);
 /// How long a shutdown waits for clients to take their last responses.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
-/// Threads that read the disk: one for each call that runs, as many for the metrics, streams and downloads, and one for taking
-/// snapshots.
-const BLOCKING_THREADS_MAX: usize = 2 * http::CALLS_MAX + 1;
 
 /// Starts the threads that serve readers.
 pub fn runtime() -> io::Result<Runtime> {
@@ -44,9 +44,11 @@ pub fn runtime() -> io::Result<Runtime> {
 
 /// The same under a chain's policies.
 pub(crate) fn runtime_for(policies: Policies) -> io::Result<Runtime> {
+    let cores = Cores::detect();
     Builder::new_multi_thread()
-        .worker_threads(1)
-        .max_blocking_threads(BLOCKING_THREADS_MAX)
+        .worker_threads(cores.rpc_io_threads())
+        // One for each call that runs, as many for the metrics, streams and downloads, and one for snapshots.
+        .max_blocking_threads(2 * cores.rpc_calls() + 1)
         .thread_name("readers")
         .on_thread_start(move || {
             if policies.readers_yield {
@@ -113,6 +115,9 @@ impl Readers {
             places.push(grpc.places());
             guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
         }
+        let grpc_clients = places.first().cloned();
+        tokio::spawn(streams::follow_feed(Arc::clone(&chain), grpc_clients));
+
         let pacer = Arc::new(Pacer::default());
         tokio::spawn(Arc::clone(&pacer).run(Arc::clone(&chain), feed.clone()));
         let ledger_view = Arc::clone(&chain);

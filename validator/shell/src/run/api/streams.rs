@@ -7,33 +7,78 @@ use crate::run::api::{
 use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_geyser::{Journal, Server, Source};
-use sundog_net::{capped::Capped, grpc};
+use sundog_net::{
+    capped::Capped,
+    grpc,
+    places::{self, Places},
+};
 use sundog_rpc::{
     BankView, Budget, Chain as _, Commitment, History as _, budget::BUDGET_BYTES, subscriptions::FrozenBlock,
 };
 use sundog_storage::rooted::readable;
 use sundog_types::{Hash, Slot};
-use tokio::sync::broadcast::{Receiver, error::RecvError};
+use tokio::sync::broadcast::{
+    Receiver,
+    error::{RecvError, TryRecvError},
+};
 
 /// Writes the node's events into its journal, until the node ends.
 pub async fn follow(chain: Arc<NodeChain>, mut news: Receiver<News>) {
+    while write_journal(&chain, news.recv().await) {
+        chain.new_view.notify();
+    }
+}
+
+/// The same for a chain that has its own subscription. While no gRPC client is connected, events are taken in batches.
+pub(super) async fn follow_feed(chain: Arc<NodeChain>, grpc_clients: Option<Arc<Places>>) {
+    let Some(unread) = &chain.unread else { return };
     loop {
-        match news.recv().await {
-            Ok(News::Event(event)) => {
-                for event in chain::events(event) {
-                    chain.journal.send_if_modified(|journal| journal.note(&event));
-                }
-            }
-            Ok(News::Moved) => {
-                chain.new_view.notify();
-                let bank = &chain.view().finalized;
-                chain.journal.send_if_modified(|journal| journal.finalize(bank.slot(), bank.hash()));
-            }
-            Ok(News::HangUp) => {}
-            Err(RecvError::Lagged(_)) => chain.journal.send_modify(Journal::interrupt),
-            Err(RecvError::Closed) => return,
+        let mut news = unread.lock().await;
+        if !write_journal(&chain, news.recv().await) {
+            return;
+        }
+        if !news.is_empty() {
+            continue;
+        }
+
+        drop(news);
+        match &grpc_clients {
+            Some(places) => places.nap_while_empty().await,
+            None => tokio::time::sleep(places::NAP).await,
         }
     }
+}
+
+/// Brings the journal up to date, unless [`follow_feed`] is awake and does so itself.
+pub(super) fn catch_up(chain: &NodeChain) {
+    let Some(mut news) = chain.unread.as_ref().and_then(|unread| unread.try_lock().ok()) else { return };
+    loop {
+        let next = match news.try_recv() {
+            Ok(next) => Ok(next),
+            Err(TryRecvError::Lagged(missed)) => Err(RecvError::Lagged(missed)),
+            Err(TryRecvError::Empty | TryRecvError::Closed) => return,
+        };
+        write_journal(chain, next);
+    }
+}
+
+/// Returns false once the node has ended.
+fn write_journal(chain: &NodeChain, news: Result<News, RecvError>) -> bool {
+    match news {
+        Ok(News::Event(event)) => {
+            for event in chain::events(event) {
+                chain.journal.send_if_modified(|journal| journal.note(&event));
+            }
+        }
+        Ok(News::Moved) => {
+            let bank = &chain.view().finalized;
+            chain.journal.send_if_modified(|journal| journal.finalize(bank.slot(), bank.hash()));
+        }
+        Ok(News::HangUp) => {}
+        Err(RecvError::Lagged(_)) => chain.journal.send_modify(Journal::interrupt),
+        Err(RecvError::Closed) => return false,
+    }
+    true
 }
 
 /// Serves gRPC until the runtime ends, within a memory budget of its own.

@@ -10,7 +10,6 @@ use crate::{
             evidence,
             feed::Feed,
             readers::{self, ClientConnections, Listeners, Readers},
-            streams,
         },
         failover::Failover,
         peers::{joining, peer_keeper::Keeper},
@@ -47,7 +46,7 @@ use sundog_net::{
     sync::SyncLimits,
 };
 use sundog_node::{Effect, Input, Node, SyncBounds, failover::Incumbent, stored};
-use sundog_platform::{clock::Clock, signals::Signals};
+use sundog_platform::{clock::Clock, cores::Cores, signals::Signals};
 use sundog_poh::Recorder;
 use sundog_storage::{known_peers::KnownPeers, ledger_files::dirty, snapshots, store::FjallStore, unflushed};
 use sundog_types::sign::Verifier;
@@ -72,8 +71,7 @@ const GIVEN_BACK_EVERY: Duration = Duration::from_secs(20);
 pub fn run(settings: &Settings, supervision: &Supervision) -> anyhow::Result<()> {
     crate::log_to_stderr("info,quinn=warn,fjall=warn,lsm_tree=warn,solana=warn");
     workers::start_shared_pool(settings.workers.unwrap_or(0))?;
-    // Two network threads keep waking each other, which only pays if the machine has cores to spare.
-    let network_threads = if std::thread::available_parallelism()?.get() > 2 { 2 } else { 1 };
+    let network_threads = Cores::detect().network_threads();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(network_threads).enable_all().build()?;
     runtime.spawn(give_memory_back());
     let mut readers = None;
@@ -282,14 +280,15 @@ fn api(startup: Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed, runtime
     let chain = NodeChain::new(shell.clone(), startup.chain, feed.identity, ledger.clone(), startup.faucet)
         .with_snapshots(snapshots.clone())
         .with_genesis(&genesis)
+        .with_feed(feed)
         .with_fork(settings.fork_source.clone());
     let chain = Arc::new(chain);
     let files = Arc::new(Served::new(genesis.encode(), snapshots.clone(), shell.faults.clone()));
     let sources = metrics::Sources::new(shell.clone(), ledger, startup.disk, ledger_path.to_owned());
 
-    runtime.spawn(streams::follow(Arc::clone(&chain), feed.subscribe()));
     runtime.spawn(evidence::publish_checkpoints(Arc::clone(&chain), ledger_path.join(snapshots::CHECKPOINT_FILE)));
-    runtime.spawn(Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone(), chain.clone()).run());
+    let taker = Taker::new(snapshots, settings.snapshot_interval_slots(), shell.clone(), chain.clone());
+    runtime.spawn(taker.resting_when_idle(settings).run());
     runtime.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
     Readers { chain, files, grpc: None, feed: feed.clone(), sources }
 }

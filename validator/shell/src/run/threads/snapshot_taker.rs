@@ -4,7 +4,10 @@
 //! reads does not change. The archive gets its name once that block is final, and the parts are offered once the votes
 //! for it can be shown.
 
-use crate::run::{policies::Policies, process::shell::Shell};
+use crate::{
+    config::Settings,
+    run::{policies::Policies, process::shell::Shell},
+};
 use std::{
     fs,
     path::PathBuf,
@@ -19,7 +22,7 @@ use sundog_storage::{
     files,
     snapshots::{Name, archive, root::Root},
 };
-use sundog_types::{Hash, Slot};
+use sundog_types::{Epoch, Hash, Slot};
 
 /// Slots from one look to the next. A block stays above the root for 32.
 const LOOK_EVERY_SLOTS: u32 = 4;
@@ -31,6 +34,8 @@ const REST_FOR_PART: Duration = Duration::from_millis(1_500);
 const SMALL_PARTS_MAX: usize = 2;
 /// Blocks after which a root's votes are looked for, and after which it is given up without them.
 const CERTIFIED_WITHIN: std::ops::Range<usize> = 151..300;
+/// A chain with nothing but votes gets a snapshot once in this many intervals. Its blocks are quick to replay.
+const IDLE_INTERVALS: u64 = 8;
 
 /// A snapshot whose block is not final yet.
 struct Waiting {
@@ -57,6 +62,25 @@ impl Race {
     }
 }
 
+/// The block of a snapshot.
+#[derive(Clone, Copy)]
+struct Position {
+    slot: Slot,
+    epoch: Epoch,
+}
+
+impl Position {
+    fn of(bank: &Bank) -> Self {
+        Self { slot: bank.slot(), epoch: bank.epoch() }
+    }
+
+    /// Whether this snapshot can stand in for a later one. The periods are aligned, so that all nodes save the same root.
+    fn covers(self, later: Self, last_busy_slot: Slot, interval: u64) -> bool {
+        let period = |position: Self| position.slot.get() / interval / IDLE_INTERVALS;
+        last_busy_slot <= self.slot && self.epoch == later.epoch && period(self) == period(later)
+    }
+}
+
 /// Takes snapshots.
 pub struct Taker {
     directory: PathBuf,
@@ -69,12 +93,24 @@ pub struct Taker {
     parts: usize,
     waiting: Option<Waiting>,
     race: Race,
+    rests_when_idle: bool,
+    /// The newest snapshot that this run has taken, unless its fork lost.
+    taken: Option<Position>,
 }
 
 impl Taker {
     /// Takes a snapshot every `interval` slots into a directory.
     pub fn new(directory: PathBuf, interval: u64, shell: Shell, blocks: Arc<dyn Blocks + Send + Sync>) -> Self {
-        Self { directory, interval, shell, blocks, last: None, parts: 0, waiting: None, race: Race::default() }
+        let (last, parts, waiting, race, taken) = Default::default();
+        Self { directory, interval, shell, blocks, last, parts, waiting, race, rests_when_idle: false, taken }
+    }
+
+    /// Skips most snapshots of an idle chain, unless the operator chose the interval or the size of the ledger. Blocks
+    /// are kept from the oldest snapshot on, so fewer snapshots could exceed that size.
+    pub(crate) fn resting_when_idle(self, settings: &Settings) -> Self {
+        let choices =
+            |of: &Settings| (of.snapshot_interval_slots(), of.ledger_slots(), of.ledger_mib(), of.limit_ledger_size);
+        Self { rests_when_idle: choices(settings) == choices(&Settings::defaults()), ..self }
     }
 
     /// Runs until the runtime ends. With an interval of 0 it does nothing.
@@ -107,10 +143,11 @@ impl Taker {
             }
             Some(lost) => {
                 self.last = Some(view.finalized.slot().get().min(lost.name.slot));
+                self.taken = None;
                 Ok(())
             }
             None if is_deferred => Ok(()),
-            None => self.due(view).map_or(Ok(()), |bank| self.take(&bank)),
+            None => self.due(view).map_or(Ok(()), |bank| self.take(&bank, view)),
         };
         if let Err(error) = looked.and_then(|()| self.certify(&view.finalized)) {
             let directory = self.directory.display();
@@ -146,13 +183,25 @@ impl Taker {
         due.filter(|bank| bank.block_id().is_some())
     }
 
-    fn take(&mut self, bank: &Bank) -> anyhow::Result<()> {
+    fn is_covered(&self, bank: &Bank, view: &View) -> bool {
+        let Some(taken) = self.taken.filter(|_| self.rests_when_idle) else { return false };
+        let root = Root::new(&self.directory, taken.slot);
+        taken.covers(Position::of(bank), view.vote_view.last_busy_slot(), self.interval)
+            && (root.offer().exists() || root.draft().exists())
+    }
+
+    fn take(&mut self, bank: &Bank, view: &View) -> anyhow::Result<()> {
         self.last = Some(bank.slot().get());
+        if self.is_covered(bank, view) {
+            return Ok(());
+        }
+
         let pack = || archive::pack(bank, &Root::new(&self.directory, bank.slot()), &self.directory);
         let packed = if self.parts > SMALL_PARTS_MAX { background_pool()?.install(pack) } else { pack() };
         match packed {
             Ok((name, parts)) => {
                 self.parts = parts.len();
+                self.taken = Some(Position::of(bank));
                 let draft = bank.can_be_rebuilt().then(|| Draft::new(bank, parts, &*self.blocks)).flatten();
                 self.waiting = Some(Waiting { name, bank_hash: bank.hash(), draft });
             }
@@ -236,5 +285,15 @@ mod tests {
         let mut race = Race::default();
         let deferred = [4, 8, 108, 208, 308, 408, 412].map(|tip| race.defers(tip, 8));
         assert_eq!(deferred, [false, false, true, true, false, true, false]);
+    }
+
+    #[test]
+    fn a_snapshot_lasts_until_a_transaction_a_new_epoch_or_the_eighth_interval() {
+        let at = |slot, epoch| Position { slot: Slot::new(slot), epoch: Epoch::new(epoch) };
+        let covers = |later, busy| at(100, 0).covers(later, Slot::new(busy), 100);
+        assert!(covers(at(200, 0), 100) && covers(at(703, 0), 0));
+        assert!(!covers(at(200, 0), 101));
+        assert!(!covers(at(200, 1), 0));
+        assert!(!covers(at(800, 0), 0));
     }
 }

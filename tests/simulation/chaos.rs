@@ -261,3 +261,17 @@ fn a_node_replaces_the_ancestors_of_a_confirmed_block_that_is_dead_in_seed_88816
     let outcome = votes::play(&scenario).0;
     assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
 }
+
+/// Node 2's version of slot 183 descends from a dead block, so it never replays the fork that nodes 0 and 1 confirm.
+/// Each of them names only the other's block IDs, and neither has the third of the stake that node 2 would trust.
+#[test]
+fn a_node_is_stranded_until_a_third_of_the_stake_names_a_block_id_in_seed_31005553() {
+    let mut scenario = votes::scenario(&VotesConfig { seed: 31_005_553, ..VotesConfig::default() });
+    let outcome = votes::play(&scenario).0;
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
+
+    // The same forks form if node 0 has 33.4 %, but then node 2 traces its way back.
+    scenario.cluster.stakes = vec![334_000, 218_427, 157_836, 289_737];
+    let outcome = votes::play(&scenario).0;
+    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+}

@@ -11,7 +11,7 @@ use std::{
     sync::Arc,
 };
 use sundog_gossip::KnownPeer;
-use sundog_ledger::MemoryStore;
+use sundog_ledger::{Ledger, MemoryStore};
 use sundog_node::{Effect, Event, Input, Lie, Node, RestartOrder, Saboteur, TowerPolicy, View};
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_runtime::genesis::{GenesisConfig, GenesisRules, GenesisValidator, LocalnetGenesis};
@@ -212,6 +212,12 @@ impl Host {
         }
         chain.reverse();
         chain
+    }
+
+    /// The parent that a slot's shreds in its ledger name.
+    pub(super) fn stored_parent(&self, slot: Slot) -> Option<Slot> {
+        let shred = Ledger::new(self.store.clone()).highest_data_shred(slot).ok()??;
+        sundog_types::shred::View::read(&shred).ok()?.parent()
     }
 
     /// Records an event.

@@ -98,7 +98,8 @@ impl World {
             }
             // Only Tower BFT permits a halt, and only after a Byzantine leader.
             if self.votor.is_none() && self.hosts.iter().any(|host| !host.lies.is_empty()) {
-                watch.update(passed, || self.judge.halt(|voter| Some(self.hosts[voter].node.as_ref()?.tower_bft())));
+                let tower = |voter: usize| Some(self.hosts[voter].node.as_ref()?.tower_bft());
+                watch.update(passed, || self.judge.halt(tower, |voter, slot| self.hosts[voter].stored_parent(slot)));
             }
             let locked = self.slots_until(self.judge.conflicting_until());
             if locked > 0 {

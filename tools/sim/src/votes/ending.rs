@@ -44,7 +44,11 @@ impl VotesWorld {
         let passed = slot - healed;
         let asked = passed > recovery.explained() || slot.is_multiple_of(LOOKED_SLOTS.into());
         if !self.plan.is_truthful() {
-            self.watch.update(passed, || self.judge.halt(|voter| self.hosts[voter].machine.as_ref()));
+            let stored_parent = |voter: usize, slot| {
+                let block = self.hosts[voter].stored(&self.chain, slot)?;
+                Some(self.chain[self.chain[block].parent].slot)
+            };
+            self.watch.update(passed, || self.judge.halt(|voter| self.hosts[voter].machine.as_ref(), stored_parent));
         }
         if asked {
             // A host that does not know yet that the faults are over may vote on its own fork once more, which doubles

@@ -84,6 +84,9 @@ impl Forecast {
         let voted: BTreeSet<BlockId> = self.votes().map(|vote| vote.block).collect();
         let confirmed = voted.iter().copied().find(|block| self.chain.has_won(*block, |_| self.voters_at(*block)));
         for node in 0..self.views.len() {
+            let confirmed = confirmed.filter(|block| {
+                !self.chain.is_stranded(&self.views[node], &self.views, *block) || self.can_name_block_id(*block)
+            });
             for block in self.views[node].confirmed.take().into_iter().chain(confirmed) {
                 self.adopt(node, block);
             }
@@ -91,6 +94,19 @@ impl Forecast {
                 self.repair(node, *block);
             }
         }
+    }
+
+    /// Whether more than a third of the stake will name the block ID of a fresh block on this fork, which lets even a
+    /// stranded node trace its ancestors. A leader votes for its own block without one.
+    fn can_name_block_id(&self, block: BlockId) -> bool {
+        let voters = self.voters_at(block);
+        let builds_on_it =
+            |view: &&View| voters.contains(view.voter) || self.chain.tree.descends(self.reset_block(view), block);
+        self.views.iter().filter(builds_on_it).any(|leader| {
+            let others = self.chain.honest().filter(|voter| voters.contains(*voter) && *voter != leader.voter);
+            let (stake, total) = self.chain.stake(others.collect(), self.slot);
+            stake * 3 > total
+        })
     }
 
     /// The blocks that a node needs to replay `tip`, unless one is invalid, lost, or conflicts with its root.

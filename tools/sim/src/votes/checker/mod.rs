@@ -12,6 +12,7 @@ mod forecast;
 mod judge;
 pub(super) mod stack;
 mod standstill;
+mod stranded;
 mod view;
 mod violation;
 mod voters;

@@ -9,6 +9,7 @@ use super::{
 use crate::tree::BlockId;
 use std::fmt;
 use sundog_tower::Consensus;
+use sundog_types::Slot;
 
 /// Why the rules let no voter continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -16,7 +17,7 @@ use sundog_tower::Consensus;
 pub enum Standstill {
     /// No fork has two thirds of the stake, and no voter sees the 38 % on other forks that it needs to leave its own.
     Divided,
-    /// The votes are divided among versions of a block, none of which has 52 %.
+    /// The votes are divided among versions of a block, none of which has 52 %, or a voter cannot replace the one that lost.
     Versions,
     /// Voters off the heaviest fork are bound by lockouts of more than 512 slots, which liars helped to deepen.
     Bound,
@@ -57,14 +58,24 @@ impl Checker {
     /// validator led, and voted on the fresh blocks whenever it may. Assumes that all votes have landed.
     #[must_use]
     pub fn standstill(&self) -> Option<Standstill> {
-        self.halt(|_| None)
+        self.halt(|_| None, |_, _| None)
     }
 
     /// As [`Self::standstill`], but starts from the blocks and votes that each running node has received.
-    pub(crate) fn halt<'a>(&self, node: impl Fn(usize) -> Option<&'a Consensus>) -> Option<Standstill> {
+    /// `stored_parent` looks up a slot's parent in a voter's ledger.
+    pub(crate) fn halt<'a>(
+        &self,
+        node: impl Fn(usize) -> Option<&'a Consensus>,
+        stored_parent: impl Fn(usize, Slot) -> Option<Slot>,
+    ) -> Option<Standstill> {
         let view =
             |voter| node(voter).map_or_else(|| self.inferred_view(voter), |node| self.observed_view(voter, node));
-        let views: Vec<View> = self.honest().map(view).collect();
+        let mut views: Vec<View> = self.honest().map(view).collect();
+        for view in &mut views {
+            let slots = self.tree.all().map(|block| self.slot(block));
+            view.stored_parents = slots.filter_map(|slot| Some((slot, stored_parent(view.voter, slot)?))).collect();
+        }
+
         let recovers = |wait_out| Forecast::new(self, views.clone(), wait_out).recovers();
         if recovers(WaitOut::Short) || self.dumped_common_fork(&views) {
             None
@@ -145,7 +156,7 @@ impl Checker {
 mod tests {
     use super::{super::Voter, *};
     use crate::tree::BlockKey;
-    use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
+    use sundog_types::{Hash, Pubkey, vote::VoteOnWire};
 
     /// Block 102 is the second version of slot 2.
     fn key(block: u8) -> BlockKey {
@@ -223,6 +234,33 @@ mod tests {
             |blocks: &[(u8, u8)]| cluster([30, 20, 20, 30], blocks, &[(0, 1), (1, 2), (2, 3), (3, 2)]).standstill();
         assert_eq!(halt(&[(1, 0), (2, 0), (3, 0)]), None);
         assert_eq!(halt(&[(1, 0), (2, 0), (3, 0), (101, 0), (103, 0)]), Some(Standstill::Versions));
+    }
+
+    /// Voters 0 and 1 confirm the fork 1, 4, 5, and need voter 2, which has only replayed block 1. Slot 4 has other
+    /// versions on slots 2 and 3. `stored` lists the ledgers' entries as voter, slot and parent.
+    fn halt_with_ledgers(stakes: [u64; 4], stored: &[(usize, u64, u64)]) -> Option<Standstill> {
+        let blocks = [(1, 0), (101, 0), (2, 101), (3, 0), (4, 1), (104, 2), (204, 3), (5, 4)];
+        let stored_parent = |voter, slot: Slot| {
+            stored.iter().find(|entry| (entry.0, entry.1) == (voter, slot.get())).map(|entry| Slot::new(entry.2))
+        };
+        cluster(stakes, &blocks, &[(0, 5), (1, 5), (2, 1)]).halt(|_| None, stored_parent)
+    }
+
+    #[test]
+    fn a_duplicate_block_on_a_dead_or_lost_fork_strands_a_node_unless_a_third_names_a_block_id() {
+        for stored in [&[(2, 4, 2), (2, 2, 1)][..], &[(2, 4, 2)]] {
+            assert_eq!(halt_with_ledgers([24, 33, 16, 27], stored), Some(Standstill::Versions));
+            assert_eq!(halt_with_ledgers([23, 34, 16, 27], stored), None, "a node that fails to trace is to blame");
+        }
+    }
+
+    #[test]
+    fn a_node_that_fails_to_repair_replay_or_dump_a_block_is_not_stranded() {
+        let halt = |stored| halt_with_ledgers([24, 33, 16, 27], stored);
+        assert_eq!(halt(&[(2, 5, 4)]), None, "it can repair the confirmed fork");
+        assert_eq!(halt(&[(2, 4, 2), (0, 2, 1)]), None, "a peer serves slot 2");
+        assert_eq!(halt(&[(2, 4, 3), (2, 3, 0)]), None, "slot 3 is valid");
+        assert_eq!(halt(&[(2, 4, 1)]), None, "peers answer for slot 4 if it is dead");
     }
 
     #[test]

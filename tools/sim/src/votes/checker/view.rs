@@ -3,8 +3,9 @@
 
 use super::{Checker, voters::Voters};
 use crate::tree::BlockId;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use sundog_tower::{Consensus, switch::Switch};
+use sundog_types::Slot;
 
 /// One validator's part of the block tree.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +14,8 @@ pub(super) struct View {
     pub(super) root: BlockId,
     /// The root and the replayed blocks above it.
     pub(super) replayed: BTreeSet<BlockId>,
+    /// The parent of each slot in its ledger, replayed or not.
+    pub(super) stored_parents: BTreeMap<Slot, Slot>,
     /// Duplicate blocks that it has not seen duplicate-confirmed. Fork choice skips them.
     pub(super) excluded: BTreeSet<BlockId>,
     /// By voter: the newest vote that landed in a replayed block. Only landed votes weigh in fork choice.

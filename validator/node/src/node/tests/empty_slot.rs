@@ -10,6 +10,17 @@ fn sixteen_empty_slots_cost_a_leader_what_is_pinned() {
     rig.work.clear();
     rig.run_until(|node| node.slots().highest().get() == 64);
 
-    let pinned = [("view", 0)];
+    let pinned = [
+        ("check_transactions", 16),
+        ("durable write", 19),
+        ("execute", 16),
+        ("freeze", 16),
+        ("poh command", 20),
+        ("root", 16),
+        ("shred", 32),
+        ("tower save", 16),
+        ("view", 48),
+        ("write", 109),
+    ];
     assert_eq!(rig.work, BTreeMap::from(pinned));
 }

@@ -19,11 +19,11 @@ const scratch = mkdtempSync(join(tmpdir(), 'sundog-getting-started-'));
 const project = join(scratch, 'project');
 const cluster = () => JSON.parse(readFileSync(join(project, 'localnet/cluster.json'), 'utf8'));
 /** The variables of the reader's shell. Its PATH has neither cargo nor sundog. */
-let env = { HOME: scratch, PATH: join(scratch, 'bin'), npm_config_offline: 'true', npm_config_audit: 'false' };
+let env = { CHECKOUT: ROOT, HOME: scratch, PATH: join(scratch, 'bin'), npm_config_offline: 'true', npm_config_audit: 'false' };
 
 before(() => {
   for (const directory of [project, env.PATH]) mkdirSync(directory);
-  for (const tool of ['node', 'npm', 'sh']) {
+  for (const tool of ['cp', 'node', 'npm', 'sh']) {
     symlinkSync(execFileSync('sh', ['-c', `command -v ${tool}`], { encoding: 'utf8' }).trim(), join(env.PATH, tool));
   }
   const packages = process.env.SUNDOG_RELEASE ?? join(scratch, 'dist');
@@ -69,6 +69,8 @@ function follow(heading) {
     if (language === 'js') {
       const [, file] = /Save this as `(.+?)`/.exec(section);
       writeFileSync(join(project, file), code.replaceAll(USUAL_RPC, cluster().nodes[0].rpc));
+    } else if (language === 'text') {
+      assert.ok(outputs.at(-1).includes(code), `${code}is not in\n${outputs.at(-1)}`);
     } else {
       outputs.push(...code.trim().split('\n').map(run));
     }
@@ -82,7 +84,7 @@ async function rpc(method, ...params) {
   return (await response.json()).result;
 }
 
-test('the page leads to a deployed program, and to a failed transaction that is explained', async () => {
+test('the page leads to a deployed program, and to a failed transaction that is traced to its line', async () => {
   follow('Install');
   const [started] = follow('Start');
   const { nodes, page, genesis_hash: genesisHash } = cluster();
@@ -105,6 +107,8 @@ test('the page leads to a deployed program, and to a failed transaction that is 
   assert.match(explained, /Invalid UTF-8/);
   const response = await fetch(new URL(`watch/transaction/${env.FAILED}`, link));
   assert.match(await response.text(), /Invalid UTF-8/);
+
+  follow('Trace a failure to its line');
 
   const [stopped] = follow('Stop and reset');
   assert.match(stopped, /the ledger is kept in localnet;.*--reset/);

@@ -1,4 +1,4 @@
-//! Finds the files of a protocol crate that import each other.
+//! Finds the files of a crate that import each other.
 //!
 //! A name is followed through re-exports to the file that defines it, so going through `lib.rs` hides nothing.
 
@@ -8,7 +8,6 @@ use super::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-const CRATES: [&str; 5] = ["poh", "tower", "gossip", "turbine", "gulfstream"];
 /// The most re-exports that are followed for one name. Globs can form a loop.
 const HOPS_MAX: usize = 6;
 
@@ -18,7 +17,7 @@ type Module<'a> = Vec<&'a str>;
 /// No two files import each other, apart from a module and those below it.
 pub fn cycles(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
-    for folder in CRATES {
+    for (folder, ..) in tree::CRATES {
         let modules = Modules::of(folder, files);
         let imports = modules.imports();
         for (first, second) in &imports {

@@ -87,7 +87,7 @@ fn a_scattered_type_is_found_and_told_apart_from_others_of_its_name() {
 }
 
 #[test]
-fn no_two_files_of_a_protocol_import_each_other() {
+fn no_two_files_of_a_crate_import_each_other() {
     holds(&imports::cycles(tree::files()));
 }
 

@@ -1,11 +1,7 @@
 //! The settings of a gossip machine.
 
-use crate::{
-    limits::PacketLimits,
-    push::FANOUT,
-    roster::Roster,
-    table::{Limits, UNSTAKED_LASTS},
-};
+use crate::table::{Limits, UNSTAKED_LASTS};
+use crate::{cluster_info::Roster, ingress::rate_limiter::PacketLimits, push::FANOUT};
 use std::{net::SocketAddr, time::Duration};
 use sundog_types::{
     Pubkey,
@@ -37,7 +33,7 @@ pub struct GossipConfig {
     /// Addresses of nodes to start from; their identities are learned.
     pub entrypoints: Vec<SocketAddr>,
     /// Peers of an earlier run, the best first: asked while they are not in the table. At most
-    /// [`crate::entrypoints::KNOWN_MAX`] are used.
+    /// [`crate::pull::entrypoints::KNOWN_MAX`] are used.
     pub known: Vec<KnownPeer>,
     /// Whether to talk to loopback and private addresses.
     pub allow_private: bool,

@@ -1,7 +1,9 @@
-//! What every part needs while it handles an input: the time, the random number generator, the counters and the outbox.
+//! What every part needs while it handles an input: the time, the random number generator, the rate limiter, the
+//! counters and the outbox.
 //!
 //! Agave's threads each call `timestamp()` and own a generator. Sharing one of each makes a seeded run repeatable.
 
+use crate::ingress::rate_limiter::{PacketLimits, RateLimiter};
 use crate::{drops::DropReason, metrics::Metrics, ports::Effect, wire::Protocol};
 use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
@@ -11,14 +13,15 @@ use sundog_types::Now;
 pub(crate) struct Context {
     pub(crate) now: Now,
     pub(crate) rng: ChaCha8Rng,
+    pub(crate) rate_limiter: RateLimiter,
     pub(crate) metrics: Metrics,
     /// The caller's buffer, which is moved here for the length of one input so that no effect is copied.
     pub(crate) effects: Vec<Effect>,
 }
 
 impl Context {
-    pub(crate) fn new(now: Now, rng: ChaCha8Rng) -> Self {
-        Self { now, rng, metrics: Metrics::default(), effects: Vec::new() }
+    pub(crate) fn new(now: Now, rng: ChaCha8Rng, limits: PacketLimits) -> Self {
+        Self { now, rng, rate_limiter: RateLimiter::new(limits), metrics: Metrics::default(), effects: Vec::new() }
     }
 
     /// Takes the caller's buffer until [`Self::end`].

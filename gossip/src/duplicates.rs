@@ -36,7 +36,7 @@ pub const REPORTED_MAX: usize = 512;
 
 /// A proof that still lacks chunks.
 #[derive(Debug)]
-pub(crate) struct Partial {
+struct Partial {
     order: u64,
     wallclock: u64,
     num_chunks: u8,
@@ -46,9 +46,9 @@ pub(crate) struct Partial {
 
 /// What one node has published about duplicate slots.
 #[derive(Debug)]
-pub(crate) struct Reporter {
+struct Reporter {
     last_heard: u64,
-    pub(crate) partial: BTreeMap<u64, Partial>,
+    partial: BTreeMap<u64, Partial>,
     reported: BoundedMap<u64, ()>,
     /// Chunks for slots up to this one are ignored.
     floor: u64,
@@ -93,7 +93,7 @@ impl Reporter {
 pub struct Duplicates {
     /// The root and the last slot of interest.
     window: Option<(u64, u64)>,
-    pub(crate) reporters: BTreeMap<Pubkey, Reporter>,
+    reporters: BTreeMap<Pubkey, Reporter>,
     next: u64,
 }
 
@@ -126,6 +126,16 @@ impl Duplicates {
     pub fn held_bytes(&self) -> usize {
         let of = |reporter: &Reporter| reporter_bytes(reporter.partial.len(), reporter.reported.len());
         held_by::<Pubkey, Reporter>(self.reporters.len()) + self.reporters.values().map(of).sum::<usize>()
+    }
+
+    /// How many nodes have reported a duplicate block.
+    pub fn reporters(&self) -> usize {
+        self.reporters.len()
+    }
+
+    /// How many proofs lack chunks.
+    pub fn partial(&self) -> usize {
+        self.reporters.values().map(|reporter| reporter.partial.len()).sum()
     }
 
     /// Handles a chunk that is in the table under `place`. Returns the whole proof if this was the last chunk. Counts

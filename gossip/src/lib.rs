@@ -7,20 +7,21 @@
 //! Agave's, byte for byte.
 //!
 //! ```text
-//!  datagram --> accept --> check() --> Gossip::handle
-//!            rate limits  signatures        |
-//!             +-----------------+-----------+------+-------------------+
-//!             v                 v                  v                   v
-//!      CrdsGossipPush     CrdsGossipPull       PingCache         HealthMonitor --> warnings
-//!      push, prune        request, response    ping, pong        clock skew, wrong chain
-//!             ^                 ^                  | verified contact infos
-//!             v                 v                  v
-//!           +----------------------------------------+ --> peers, votes
-//!  our -->  | ClusterInfo: the table, our own values | --> PeerSlots --> who has which slots
-//!  values   +----------------------------------------+ --> Duplicates --> duplicate block proofs
+//!  datagram --> ingress/ ----------------> machine/
+//!               rate limits, signatures       |
+//!                  +---------------+----------+-------+---------------+
+//!                  v               v                  v               v
+//!                push/           pull/              ping/          health/ --> warnings
+//!             push, prune   request, response     ping, pong       clock skew, wrong chain
+//!                  ^               ^                  | verified contact infos
+//!                  v               v                  v
+//!                +--------------------------------------+ --> peers, votes
+//!  publish/ ---> | cluster_info/, which owns the table/ | --> peer_slots.rs --> who has which slots
+//!  our values    +--------------------------------------+ --> duplicates.rs --> duplicate block proofs
 //! ```
 //!
-//! [`Gossip`] routes between these parts. Each owns its state, and none can reach the machine.
+//! The diagram shows where each part is in `src/`. [`Gossip`] routes between the parts. Each owns its state, and none
+//! can reach the machine. They share only what is in `context.rs`, such as the time and the rate limiter.
 //!
 //! | to see how a node | read | in Agave |
 //! |---|---|---|
@@ -28,13 +29,13 @@
 //! | prunes relayers | [`Received::select_prunes`](push::received::Received::select_prunes) | `ReceivedCache::prune` |
 //! | serves a pull request | [`Pull::answer`](pull::Pull::answer) | `CrdsGossipPull::generate_pull_responses` |
 //! | inserts a value | [`Table::offer`](table::Table::offer) | `Crds::insert` |
-//! | verifies an address | [`ping`] | `PingCache` |
+//! | verifies an address | [`Pings`](ping::Pings) | `PingCache` |
 //! | tracks its peers' slots | [`peer_slots`] | `ClusterSlots` |
 //! | assembles duplicate proofs | [`duplicates`] | `DuplicateShredHandler` |
 //!
-//! A new node pulls from its [`entrypoints`], and falls back on peers from its last run. After a restart, the cluster
-//! still holds its old values, so it continues from their indexes and wallclocks. If it sees a newer instance with the
-//! same identity, it tells its caller to stop.
+//! A new node pulls from its [entrypoints](pull::entrypoints), and falls back on peers from its last run. After a
+//! restart, the cluster still holds its old values, so it continues from their indexes and wallclocks. If it sees a
+//! newer instance with the same identity, it tells its caller to stop.
 //!
 //! # Example
 //! A new node sends a pull request to its entrypoint. The caller owns the socket and the clock.
@@ -64,64 +65,51 @@
 //! - Only [`check()`] makes a [`Checked`], so the machine sees only sanitized messages with valid signatures.
 //! - A datagram never makes us send more than its own size to unverified addresses, and a contact info enters the
 //!   table only after its address has answered a ping.
-//! - Input is [rate limited](limits) by address, identity and origin, so one peer cannot crowd out another.
+//! - Input is [rate limited](ingress::rate_limiter) by address, identity and origin, so no peer can crowd out another.
 //! - Verified, pinged and unverified peers have separate budgets. Unstaked callers cannot use up the pull budget.
 //! - A value with our identity enters the table only if this instance published it.
 //! - A node's values are evicted only for a node with more stake.
 //! - Everything that grows with what others send is bounded by named constants, in total by [`held::held_bytes_max`];
 //!   evictions and drops are counted by reason. The optional log of messages has its own capacity.
 //! - Same inputs, same seed: same effects.
-//! - Simulations run the same code as a node, with one exception: [`roster`].
+//! - Simulations run the same code as a node, with one exception: [`Roster`].
 //!
 //! # What this crate does not know
 //! Sockets, threads and disks; what a vote means (it only passes votes on); which shreds prove a duplicate slot; which
 //! slots this node has, and what it does with the knowledge of who has them; where stakes come from; where known peers
 //! are stored; TCP, over which a node learns its public address before gossip begins.
 
-pub mod check;
-pub mod clocks;
-mod cluster_info;
+pub mod cluster_info;
 mod compat;
 pub mod config;
 mod context;
-mod crds_gossip_pull;
-mod crds_gossip_push;
 pub mod drops;
 pub mod duplicates;
-pub mod entrypoints;
-pub mod filters;
-mod health;
-pub mod limits;
+pub mod health;
+pub mod ingress;
 pub mod machine;
-#[doc(hidden)]
-pub mod message_log;
 pub mod metrics;
 pub mod peer_slots;
 pub mod ping;
-mod ping_cache;
 pub mod ports;
-pub mod prompt;
 mod publish;
 pub mod pull;
 pub mod push;
-pub mod registry;
-pub mod roster;
-mod rounds;
 pub mod table;
-pub mod trouble;
 pub mod wire;
 
-pub use check::{Checked, check, check_all, check_with};
+pub use cluster_info::Roster;
 pub use config::{Contact, GossipConfig, KnownPeer};
 pub use drops::DropReason;
-pub use limits::PacketLimits;
+pub use health::{Trouble, TroubleKind};
+pub use ingress::{Checked, check, check_all, check_with, rate_limiter::PacketLimits};
 pub use machine::{Gossip, held};
 pub use metrics::Metrics;
 pub use ports::{Effect, Input};
-pub use roster::Roster;
-pub use trouble::{Trouble, TroubleKind};
 pub use wire::bloom;
 pub use wire::value::{CrdsData, CrdsValue};
 
 #[doc(hidden)]
-pub use compat::{known, recent, slots_heard};
+pub use compat::{
+    check, clocks, entrypoints, filters, known, limits, prompt, recent, registry, roster, slots_heard, trouble,
+};

@@ -1,6 +1,6 @@
 //! Counters of gossip.
 
-use crate::{drops::ChunkDrop, trouble::TroubleKind, wire::value::Kind};
+use crate::{drops::ChunkDrop, health::TroubleKind, wire::value::Kind};
 use sundog_types::metrics::{Count, Tally, Value};
 
 #[doc(hidden)]

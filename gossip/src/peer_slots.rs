@@ -34,7 +34,7 @@ const PLACES_PER_ROUND: usize = 2_048;
 const WORDS: usize = SPAN as usize / 64;
 
 /// The slots that one node has published, within [`SPAN`] above `root`; slot `s` has bit `s % SPAN`.
-pub(crate) struct Marks {
+struct Marks {
     root: u64,
     words: Box<[u64; WORDS]>,
 }
@@ -73,7 +73,7 @@ pub struct PeerSlots {
     root: Option<u64>,
     window: u64,
     /// Full: nodes that have left the table are forgotten. If there are none, newcomers are ignored.
-    pub(crate) origins: BTreeMap<Pubkey, Marks>,
+    origins: BTreeMap<Pubkey, Marks>,
     capacity: usize,
     /// Nodes with slots that were left in the table for later. Full: those of further nodes are not read again.
     postponed: BTreeSet<Pubkey>,
@@ -135,10 +135,18 @@ impl PeerSlots {
     /// Forgets nodes without stake, once stakes are known: they are ignored.
     pub fn forget_unstaked(&mut self, table: &Table) {
         let staked = |node: &Pubkey| !table.is_unstaked(node);
-        self.origins.retain(|node, _| staked(node));
+        self.retain_origins(staked);
         self.postponed.retain(staked);
         self.rereading.retain(staked);
         self.place = 0;
+    }
+
+    pub(crate) fn retain_origins(&mut self, keep: impl Fn(&Pubkey) -> bool) {
+        self.origins.retain(|node, _| keep(node));
+    }
+
+    pub(crate) fn origins_len(&self) -> usize {
+        self.origins.len()
     }
 
     /// Sets the root. Only slots within `window` above it are of interest.
@@ -225,7 +233,7 @@ impl PeerSlots {
                     found.push((origin, new));
                 }
             }
-            self.place = (self.place + 1) % crate::check::EPOCH_SLOTS_PLACES;
+            self.place = (self.place + 1) % crate::ingress::sanitize::EPOCH_SLOTS_INDEXES;
             if self.place == 0 {
                 self.rereading.pop_first();
             }

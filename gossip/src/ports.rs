@@ -1,10 +1,7 @@
 //! Inputs and effects of gossip.
 
-use crate::{
-    check::Checked,
-    trouble::Trouble,
-    wire::{duplicate::DuplicateProof, kinds::Vote, value::CrdsData},
-};
+use crate::wire::{duplicate::DuplicateProof, kinds::Vote, value::CrdsData};
+use crate::{health::Trouble, ingress::Checked};
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};

@@ -1,10 +1,10 @@
-//! Sanitizing with an error type of its own.
+//! The released paths of [`crate::ingress`], and sanitizing with an error type of its own.
 
-use crate::{
-    CrdsData, DropReason,
-    check::{BOUND, is_sane},
-    wire::codec::DecodeError,
-};
+use crate::{CrdsData, DropReason, wire::codec::DecodeError};
+
+pub use crate::ingress::sanitize::{BOUND, DUPLICATE_INDEXES as DUPLICATE_PLACES, is_sane};
+pub use crate::ingress::sanitize::{EPOCH_SLOTS_INDEXES as EPOCH_SLOTS_PLACES, VOTE_INDEXES as VOTE_PLACES};
+pub use crate::ingress::{Checked, check, check_all, check_with};
 
 /// Why a value fails sanitization.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

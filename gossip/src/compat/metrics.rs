@@ -3,10 +3,9 @@
 use crate::{
     DropReason, Metrics, TroubleKind,
     drops::ChunkDrop,
-    duplicates::Duplicates,
+    health::trouble::Reports,
     metrics::Copies,
     table::{Offered, Table},
-    trouble::Reports,
     wire::value::Kind,
 };
 use sundog_types::{Now, metrics::Tally};
@@ -67,19 +66,6 @@ impl Copies {
     /// The pushed values that were redundant.
     pub fn more(&self, kind: Kind) -> u64 {
         self.more[kind]
-    }
-}
-
-#[doc(hidden)]
-impl Duplicates {
-    /// How many nodes have reported a duplicate block.
-    pub fn reporters(&self) -> usize {
-        self.reporters.len()
-    }
-
-    /// How many proofs lack chunks.
-    pub fn partial(&self) -> usize {
-        self.reporters.values().map(|reporter| reporter.partial.len()).sum()
     }
 }
 

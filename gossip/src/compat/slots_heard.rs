@@ -26,12 +26,12 @@ impl SlotsHeard {
 
     /// How many nodes are tracked.
     pub fn len(&self) -> usize {
-        self.slots.origins.len()
+        self.slots.origins_len()
     }
 
     /// Whether no node is tracked.
     pub fn is_empty(&self) -> bool {
-        self.slots.origins.is_empty()
+        self.len() == 0
     }
 
     /// An estimate of the memory in use.
@@ -42,7 +42,7 @@ impl SlotsHeard {
     /// Sets the stakes, and forgets unstaked nodes.
     pub fn set_stakes(&mut self, stakes: Stakes) {
         self.stakes = stakes;
-        self.slots.origins.retain(|node, _| is_staked(&self.stakes, node));
+        self.slots.retain_origins(|node| is_staked(&self.stakes, node));
     }
 
     /// Limits reports to `window` slots above the root.

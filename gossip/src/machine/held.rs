@@ -1,23 +1,13 @@
 //! How much memory a gossip machine takes at most, whatever others send.
 
-use super::WAITING_MAX;
-use crate::{
-    clocks::CLOCKS_BYTES_MAX, duplicates::DUPLICATES_BYTES_MAX, limits::INTAKE_BYTES_MAX,
-    peer_slots::peer_slots_bytes_max, ping::PINGS_BYTES_MAX, publish::PUBLISHER_BYTES_MAX, pull::PULL_BYTES_MAX,
-    push::PUSH_BYTES_MAX, table::Limits, wire::value::CrdsValue,
-};
-use sundog_types::{bounded::Recent, peer::Peer, ping::Place};
-
-/// Bytes that a decoded contact info takes at most: one that fills its datagram with sockets.
-const CONTACT_BYTES_MAX: usize = 8_192;
-
-const WAITING_BYTES_MAX: usize =
-    WAITING_MAX * CONTACT_BYTES_MAX + Recent::<Place, CrdsValue>::held_bytes_at(WAITING_MAX);
+use crate::{duplicates::DUPLICATES_BYTES_MAX, peer_slots::peer_slots_bytes_max, table::Limits};
+use crate::{health::clocks::CLOCKS_BYTES_MAX, ingress::rate_limiter::RATE_LIMITER_BYTES_MAX};
+use crate::{ping::PINGS_BYTES_MAX, publish::PUBLISHER_BYTES_MAX, pull::PULL_BYTES_MAX, push::PUSH_BYTES_MAX};
+use sundog_types::peer::Peer;
 
 /// The part that does not depend on the limits of the table.
-const FIXED_BYTES_MAX: usize = WAITING_BYTES_MAX
-    + PINGS_BYTES_MAX
-    + INTAKE_BYTES_MAX
+const FIXED_BYTES_MAX: usize = PINGS_BYTES_MAX
+    + RATE_LIMITER_BYTES_MAX
     + PULL_BYTES_MAX
     + PUSH_BYTES_MAX
     + DUPLICATES_BYTES_MAX

@@ -1,21 +1,12 @@
 //! Routes each incoming message through the parts, like Agave's `ClusterInfo::process_packets`.
 
-use super::Gossip;
-use crate::{
-    cluster_info::GossipRoute,
-    crds_gossip_pull::{check_caller, should_insert_caller},
-    crds_gossip_push::{Delivery, view},
-    drops::DropReason,
-    health::shred_version_mismatch,
-    limits::Sender,
-    message_log::Body,
-    ports::Effect,
-    pull::Caller,
-    wire::{
-        CrdsFilter, Protocol,
-        value::{CrdsData, CrdsValue},
-    },
-};
+use super::{Gossip, message_log::Body};
+use crate::pull::{Caller, check_caller, should_insert_caller};
+use crate::push::{Delivery, View};
+use crate::wire::value::{CrdsData, CrdsValue};
+use crate::wire::{CrdsFilter, Protocol};
+use crate::{cluster_info::GossipRoute, health::shred_version_mismatch, ingress::rate_limiter::Sender};
+use crate::{drops::DropReason, ports::Effect};
 use std::net::SocketAddr;
 use sundog_types::{Pubkey, ping::Pong};
 
@@ -23,21 +14,21 @@ impl Gossip {
     pub(super) fn handle_message(&mut self, from: SocketAddr, message: Protocol) -> Result<(), DropReason> {
         self.inspect_contacts(from, &message);
 
-        let Self { cx, cluster, ping_cache, .. } = self;
+        let Self { cx, cluster, pings, .. } = self;
         match message {
             Protocol::PushMessage(relayer, values) => self.handle_push_message(from, relayer, &values),
             Protocol::PruneMessage(_, prune) => {
-                self.push.handle_prune(cx, &prune, &cluster.table, &mut ping_cache.limits)?;
+                self.push.handle_prune(cx, &prune, cluster)?;
                 self.recorder.record(cx.now.unix_ms, from, Some(prune.pubkey), |_| Body::Prune(prune.prunes.into()));
             }
             Protocol::PullRequest(filter, caller) => self.handle_pull_request(from, &filter, &caller)?,
             Protocol::PullResponse(responder, values) => self.handle_pull_response(from, responder, &values),
             Protocol::PingMessage(ping) => {
-                ping_cache.handle_ping(cx, from, &ping)?;
+                pings.handle_ping(cx, from, &ping)?;
 
                 // An entrypoint answers our first request with a ping. Now that it has our pong, it will serve us.
                 if self.entrypoints.ask_after_ping(cx.now, from) {
-                    self.pull.pull_from(cx, from, cluster, &mut ping_cache.limits);
+                    self.pull.pull_from_entrypoint(cx, from, cluster);
                 }
             }
             Protocol::PongMessage(pong) => self.handle_pong(from, &pong)?,
@@ -47,17 +38,17 @@ impl Gossip {
 
     /// Shows contact infos to the health monitor first, because the ones that reveal a problem are about to be dropped.
     fn inspect_contacts(&mut self, from: SocketAddr, message: &Protocol) {
-        let Self { cx, cluster, ping_cache, health, entrypoints, .. } = self;
+        let Self { cx, cluster, pings, health, entrypoints, .. } = self;
         let is_request = matches!(message, Protocol::PullRequest(..));
 
-        for peer in message.values().iter().filter_map(CrdsValue::contact).filter(|peer| peer.from != cluster.id) {
+        for peer in message.values().iter().filter_map(CrdsValue::contact).filter(|peer| peer.from != cluster.id()) {
             // A relayed contact info may be old, so it says nothing about its origin's clock.
-            let is_skewed = peer.gossip() == Some(from) && health.sample_clock(cx, peer, ping_cache, &cluster.table);
+            let is_skewed = peer.gossip() == Some(from) && health.sample_clock(cx, peer, pings, cluster.table());
 
             // We will not serve this caller. Show it our wallclock, or it would never find out why.
-            let should_explain = is_skewed && is_request && ping_cache.limits.allows_pull(cx.now, peer.from);
+            let should_explain = is_skewed && is_request && cx.rate_limiter.allows_pull(cx.now, peer.from);
             if should_explain && let Some(ours) = cluster.my_contact_info() {
-                cx.send_message(from, &Protocol::PullResponse(cluster.id, vec![ours.clone()]));
+                cx.send_message(from, &Protocol::PullResponse(cluster.id(), vec![ours.clone()]));
             }
 
             if let Some(warning) = shred_version_mismatch(cx.now, from, peer, cluster, entrypoints) {
@@ -70,14 +61,14 @@ impl Gossip {
         // The relayer field is not signed. If we trusted it, anyone could get an honest relayer pruned.
         let relayer = self.verified(relayer, from);
 
-        let sender = self.ping_cache.sender(self.cx.now, &from);
+        let sender = self.pings.sender(&self.cx, &from);
         for value in values {
             let outcome = self.insert(value, GossipRoute::PushMessage, sender);
             self.cx.count_drop(outcome);
             self.recorder.record_value(value, outcome);
 
             let delivery = Delivery { label: value.label(), relayer, outcome };
-            self.push.record_delivery(&mut self.cx, delivery, &mut self.cluster.table);
+            self.push.record_delivery(&mut self.cx, delivery, &mut self.cluster);
         }
         self.recorder.record(self.cx.now.unix_ms, from, relayer, |values| Body::Push(values.into()));
     }
@@ -89,29 +80,29 @@ impl Gossip {
         value: &CrdsValue,
     ) -> Result<(), DropReason> {
         let contact = value.contact().ok_or(DropReason::OtherChain)?;
-        if contact.from == self.cluster.id {
+        if contact.from == self.cluster.id() {
             self.cluster.check_duplicate_instance(&mut self.cx, value);
             return Err(DropReason::OwnName);
         }
-        check_caller(self.cx.now, contact, self.cluster.shred_version)?;
-        if !self.ping_cache.space.allows(&from) {
+        check_caller(self.cx.now, contact, self.cluster.shred_version())?;
+        if !self.pings.space().allows(&from) {
             return Err(DropReason::Address);
         }
 
         // An unverified caller that advertises another address would cost two pings, which can outweigh its request.
-        let is_verified = self.ping_cache.check(&mut self.cx, (contact.from, from));
-        if (is_verified || contact.gossip() == Some(from)) && should_insert_caller(contact, &self.cluster.table) {
-            self.insert_all(from, [value], GossipRoute::PullRequest);
+        let is_verified = self.pings.check(&mut self.cx, (contact.from, from));
+        if (is_verified || contact.gossip() == Some(from)) && should_insert_caller(contact, self.cluster.table()) {
+            self.insert_contact(from, value, GossipRoute::PullRequest);
         }
 
         if !is_verified {
             return Err(DropReason::Unproven);
         }
-        if !self.ping_cache.limits.allows_pull(self.cx.now, contact.from) {
+        if !self.cx.rate_limiter.allows_pull(self.cx.now, contact.from) {
             return Err(DropReason::IdentityRate);
         }
 
-        let staked = self.cluster.table.stake(&contact.from) > 0;
+        let staked = self.cluster.table().stake(&contact.from) > 0;
         let caller = Caller { address: from, staked, wallclock: contact.wallclock };
         let sent = self.pull.respond(&mut self.cx, filter, &caller, &self.cluster);
         self.recorder.record(self.cx.now.unix_ms, from, Some(contact.from), |_| Body::PullRequest(sent));
@@ -119,7 +110,7 @@ impl Gossip {
     }
 
     fn handle_pull_response(&mut self, from: SocketAddr, responder: Pubkey, values: &[CrdsValue]) {
-        let route = if self.ping_cache.limits.was_requested(self.cx.now, &from) {
+        let route = if self.cx.rate_limiter.was_requested(self.cx.now, &from) {
             GossipRoute::PullResponse
         } else {
             // Anyone can send a response, so an unsolicited one must meet the stricter rules for pushes.
@@ -127,7 +118,7 @@ impl Gossip {
             GossipRoute::PushMessage
         };
 
-        let sender = self.ping_cache.sender(self.cx.now, &from);
+        let sender = self.pings.sender(&self.cx, &from);
         for value in values {
             let outcome = self.insert(value, route, sender);
             self.cx.count_drop(outcome);
@@ -140,33 +131,36 @@ impl Gossip {
 
     /// The identity that a message claims, if it came from that node's verified address.
     fn verified(&self, claimed: Pubkey, from: SocketAddr) -> Option<Pubkey> {
-        let address = view(self.cx.now, &self.cluster, &self.ping_cache.pings).address(&claimed);
+        let address = View::new(self.cx.now, &self.cluster, &self.pings).verified_address(&claimed);
         (address == Some(from)).then_some(claimed)
     }
 
     fn handle_pong(&mut self, from: SocketAddr, pong: &Pong) -> Result<(), DropReason> {
-        let released = self.ping_cache.handle_pong(&mut self.cx, from, pong, &self.cluster.table)?;
-        self.health.record_pong(self.cx.now, &(pong.from, from));
-        self.insert_all(from, &released, GossipRoute::PullResponse);
+        let is_staked = self.cluster.table().stake(&pong.from) > 0;
+        self.pings.pong(self.cx.now, from, pong, is_staked)?;
+        self.cx.metrics.proven += 1;
+
+        let node = (pong.from, from);
+        self.health.record_pong(self.cx.now, &node);
+        if let Some(contact) = self.pings.take_waiting(&node) {
+            self.insert_contact(from, &contact, GossipRoute::PullResponse);
+        }
         Ok(())
     }
 
-    fn insert_all<'a>(&mut self, from: SocketAddr, values: impl IntoIterator<Item = &'a CrdsValue>, via: GossipRoute) {
-        let sender = self.ping_cache.sender(self.cx.now, &from);
-        for value in values {
-            let outcome = self.insert(value, via, sender);
-            self.cx.count_drop(outcome);
-        }
+    fn insert_contact(&mut self, from: SocketAddr, contact: &CrdsValue, route: GossipRoute) {
+        let outcome = self.insert(contact, route, self.pings.sender(&self.cx, &from));
+        self.cx.count_drop(outcome);
     }
 
     /// Inserts a peer's value into the table, and hands it to the part that consumes its kind.
     fn insert(&mut self, value: &CrdsValue, route: GossipRoute, sender: Sender) -> Result<(), DropReason> {
-        let Self { cx, cluster, ping_cache, .. } = self;
+        let Self { cx, cluster, pings, .. } = self;
 
         // Filter first, so that a useless value costs neither a ping nor its origin's rate limit.
         cluster.filter(cx, value, route)?;
-        ping_cache.verify_gossip_addr(cx, value, sender, &cluster.table)?;
-        if !ping_cache.limits.allows_value(cx.now, value.origin(), value.label().kind) {
+        pings.verify_gossip_addr(cx, value, sender, cluster.table())?;
+        if !cx.rate_limiter.allows_value(cx.now, value.origin(), value.label().kind) {
             return Err(DropReason::OriginRate);
         }
         let old_address = cluster.insert(cx, value, route)?;
@@ -179,8 +173,8 @@ impl Gossip {
                 self.push.add_peer(cx, peer, peer.gossip() != old_address, cluster);
             }
             CrdsData::Vote(_, vote) => cx.effects.push(Effect::vote(vote)),
-            CrdsData::EpochSlots(_, slots) => self.cluster_slots.handle_epoch_slots(cx, slots, &cluster.table),
-            CrdsData::DuplicateShred(index, chunk) => self.duplicates.handle_chunk(cx, *index, chunk, &cluster.table),
+            CrdsData::EpochSlots(_, slots) => self.peer_slots.handle_epoch_slots(cx, slots, cluster.table()),
+            CrdsData::DuplicateShred(index, chunk) => self.duplicates.handle_chunk(cx, *index, chunk, cluster.table()),
             _ => {}
         }
         Ok(())

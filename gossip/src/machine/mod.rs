@@ -4,32 +4,24 @@
 
 pub mod held;
 mod ingest;
+#[doc(hidden)]
+pub mod message_log;
+mod rounds;
 
-use crate::{
-    cluster_info::ClusterInfo,
-    config::{ConfigError, GossipConfig},
-    context::Context,
-    crds_gossip_pull::CrdsGossipPull,
-    crds_gossip_push::CrdsGossipPush,
-    drops::DropReason,
-    duplicates::Duplicates,
-    entrypoints::Entrypoints,
-    health::HealthMonitor,
-    message_log::{MessageLog, Recorder},
-    metrics::Metrics,
-    peer_slots::PeerSlots,
-    ping_cache::PingCache,
-    rounds::{Round, Rounds},
-    table::Table,
-    trouble::Trouble,
-    wire::contact::ALPENGLOW_KEY,
-};
+use crate::config::{ConfigError, GossipConfig};
+use crate::health::{HealthMonitor, Trouble};
+use crate::pull::{Pull, entrypoints::Entrypoints};
+use crate::push::{Push, View};
+use crate::{cluster_info::ClusterInfo, duplicates::Duplicates, peer_slots::PeerSlots, ping::Pings, table::Table};
+use crate::{context::Context, drops::DropReason, metrics::Metrics, wire::contact::ALPENGLOW_KEY};
+use message_log::{MessageLog, Recorder};
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
+use rounds::Rounds;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_types::{Effects, Machine, Now, Pubkey, machine::earliest, peer::Peer, sign::Sign};
 
-pub use crate::ping_cache::WAITING_MAX;
+pub use crate::ping::WAITING_MAX;
 #[doc(hidden)]
 pub use crate::ports::{Effect, Input};
 
@@ -37,15 +29,16 @@ pub use crate::ports::{Effect, Input};
 pub struct Gossip {
     cx: Context,
     cluster: ClusterInfo,
-    ping_cache: PingCache,
-    push: CrdsGossipPush,
-    pull: CrdsGossipPull,
+    pings: Pings,
+    push: Push,
+    pull: Pull,
     entrypoints: Entrypoints,
-    cluster_slots: PeerSlots,
+    peer_slots: PeerSlots,
     duplicates: Duplicates,
     health: HealthMonitor,
     rounds: Rounds,
     recorder: Recorder,
+    signer: Arc<dyn Sign>,
 }
 
 impl Gossip {
@@ -60,17 +53,18 @@ impl Gossip {
         let ping_secret = rng.r#gen();
 
         Ok(Self {
-            cx: Context::new(now, rng),
+            cx: Context::new(now, rng, config.packet_limits),
             cluster: ClusterInfo::new(&config, signer.clone(), now),
-            ping_cache: PingCache::new(&config, signer.clone(), ping_secret),
-            push: CrdsGossipPush::new(config.fanout, signer.clone()),
-            pull: CrdsGossipPull::new(&config, now),
+            pings: Pings::new(signer.clone(), ping_secret).with_config(&config),
+            push: Push::new(config.fanout),
+            pull: Pull::from_config(&config, now),
             entrypoints: Entrypoints::new(&config, &signer.identity(), now),
-            cluster_slots: PeerSlots::new(config.limits.origins),
+            peer_slots: PeerSlots::new(config.limits.origins),
             duplicates: Duplicates::default(),
             health: HealthMonitor::default(),
             rounds: Rounds::new(&config, now),
             recorder: Recorder::default(),
+            signer,
         })
     }
 
@@ -78,40 +72,40 @@ impl Gossip {
     /// looks for missing peers more often, because a validator that it does not know gets none of its votes.
     #[doc(hidden)]
     pub const fn set_direct_votes(&mut self, are_direct: bool) {
-        self.cluster.publisher.advertises_direct_votes = are_direct;
-        self.entrypoints.set_eager(are_direct);
+        self.cluster.advertise_direct_votes(are_direct);
+        self.entrypoints.set_eager_probes(are_direct);
     }
 
     /// Prepares for a cluster that starts all at once while a test suite waits. Rounds run more often until every
     /// staked node is known. No peers are reported before that, so that no node misses the first block.
     #[doc(hidden)]
     pub const fn set_fast_start(&mut self, is_fast: bool) {
-        self.rounds.is_starting_fast = is_fast;
+        self.rounds.set_fast_start(is_fast);
     }
 
     /// Turns [`Self::message_log`] on or off.
     #[doc(hidden)]
     pub const fn set_message_log(&mut self, is_enabled: bool) {
-        self.recorder.is_enabled = is_enabled;
+        self.recorder.set_enabled(is_enabled);
     }
 
     /// The latest pushes, pulls and prunes that arrived.
     #[doc(hidden)]
     #[must_use]
     pub const fn message_log(&self) -> &MessageLog {
-        &self.recorder.log
+        self.recorder.log()
     }
 
     /// Where a node takes Alpenglow's messages.
     #[must_use]
     pub fn alpenglow_socket(&self, node: &Pubkey) -> Option<SocketAddr> {
-        self.cluster.table.contact(node)?.socket(ALPENGLOW_KEY).filter(|socket| self.ping_cache.space.allows(socket))
+        self.cluster.table().contact(node)?.socket(ALPENGLOW_KEY).filter(|socket| self.pings.space().allows(socket))
     }
 
     /// The peers as of the last round, ourselves included, by identity.
     #[must_use]
     pub const fn peers(&self) -> &Arc<Vec<Peer>> {
-        self.cluster.registry.peers()
+        self.cluster.peers()
     }
 
     /// The counters.
@@ -128,24 +122,24 @@ impl Gossip {
     /// The newest values of all known nodes.
     #[must_use]
     pub const fn table(&self) -> &Table {
-        &self.cluster.table
+        self.cluster.table()
     }
 
     /// How many contact infos wait for their address to answer a ping; at most [`WAITING_MAX`].
     #[must_use]
     pub fn waiting_len(&self) -> usize {
-        self.ping_cache.waiting_len()
+        self.pings.waiting_len()
     }
 
     /// The chain we are on; 0 while none is adopted.
     #[must_use]
     pub const fn shred_version(&self) -> u16 {
-        self.cluster.shred_version
+        self.cluster.shred_version()
     }
 
     /// How many values were pushed to each peer since it became active, by stake bucket. No more than 300 entries.
     pub fn pushed_to(&self) -> impl Iterator<Item = (usize, Pubkey, u64)> {
-        self.push.overlay.active.peers()
+        self.push.active()
     }
 
     /// Bytes held at most by everything that grows with what others send. Not included are what the settings give
@@ -153,10 +147,11 @@ impl Gossip {
     #[must_use]
     pub fn held_bytes(&self) -> usize {
         self.cluster.held_bytes()
-            + self.ping_cache.held_bytes()
-            + self.push.overlay.held_bytes()
-            + self.pull.responder.held_bytes()
-            + self.cluster_slots.held_bytes()
+            + self.cx.rate_limiter.held_bytes()
+            + self.pings.held_bytes()
+            + self.push.held_bytes()
+            + self.pull.held_bytes()
+            + self.peer_slots.held_bytes()
             + self.duplicates.held_bytes()
             + self.health.held_bytes()
     }
@@ -165,62 +160,63 @@ impl Gossip {
     /// Refusals are counted.
     ///
     /// # Errors
-    /// The same as [`crate::limits::Intake::accept`].
+    /// The same as [`RateLimiter::accept`](crate::ingress::rate_limiter::RateLimiter::accept).
     pub fn accept(&mut self, now: Now, from: SocketAddr, bytes: usize) -> Result<(), DropReason> {
-        let sender = self.ping_cache.sender(now, &from);
-        self.ping_cache.limits.accept(now, sender, bytes).inspect_err(|why| self.cx.metrics.dropped[*why] += 1)
+        let sender = self.cx.rate_limiter.sender(now, &from, self.pings.has_proven(&from));
+        self.cx.rate_limiter.accept(now, sender, bytes).inspect_err(|why| self.cx.metrics.dropped[*why] += 1)
     }
 
     /// One iteration of the gossip loop. Agave: `ClusterInfo::run_gossip`.
     fn run_round(&mut self) {
-        let Self { cx, cluster, ping_cache, push, pull, entrypoints, health, rounds, .. } = self;
+        let Self { cx, cluster, pings, push, pull, entrypoints, health, rounds, .. } = self;
         let now = cx.now;
 
-        health.record_round_delay(now, now.since(rounds.next_round));
-        let Round { should_refresh, should_purge } = rounds.start(now, || cluster.is_missing_staked_nodes());
-        if rounds.is_starting_fast {
-            entrypoints.hurry(now);
+        health.record_round_delay(now, now.since(rounds.next_round()));
+        let round = rounds.start(now, || cluster.is_missing_staked_nodes());
+        if round.is_starting_fast {
+            entrypoints.retry_soon(now);
         }
 
         // Look for a clock change first, because a refresh would overwrite the evidence.
-        if (should_refresh || should_purge)
+        if (round.should_refresh || round.should_purge)
             && let Some(by) = cluster.recover_from_clock_change(cx)
         {
             health.warn(cx, Trouble::ClockSetBack { by });
         }
-        if should_refresh {
+        if round.should_refresh {
             cluster.refresh_my_contact_info(cx);
         }
 
-        if should_purge {
+        if round.should_purge {
             cluster.purge(cx);
-            ping_cache.purge(now);
-            entrypoints.forget_silent(now, &cluster.table);
+            pings.forget_old(now);
+            cx.rate_limiter.forget_old(now);
+            entrypoints.forget_silent(now, cluster.table());
 
-            health.check_clock(cx, entrypoints, ping_cache);
+            health.check_clock(cx, entrypoints, pings);
             if let Some(warning) = entrypoints.trouble(now).filter(|_| cluster.is_alone()) {
                 health.warn(cx, warning);
             }
         }
 
-        for address in entrypoints.due(now, cluster.is_alone(), &cluster.table) {
-            if ping_cache.space.allows(&address) {
-                pull.pull_from(cx, address, cluster, &mut ping_cache.limits);
+        for address in entrypoints.due(now, cluster.is_alone(), cluster.table()) {
+            if pings.space().allows(&address) {
+                pull.pull_from_entrypoint(cx, address, cluster);
             }
         }
-        pull.pull_from_peers(cx, cluster, ping_cache);
+        pull.pull_from_peers(cx, cluster, pings);
 
         cluster.publish_due(cx);
-        self.cluster_slots.report_deferred(cx, &cluster.table);
-        push.flush(cx, cluster, &ping_cache.pings);
-        push.send_prunes(cx, cluster, &ping_cache.pings);
+        self.peer_slots.report_deferred(cx, cluster.table());
+        push.flush(cx, cluster, pings);
+        push.send_prunes(cx, &View::new(now, cluster, pings), &*self.signer);
 
         // With a partial peer list, the leader would leave some nodes out of its first block.
-        if !rounds.is_starting_fast {
+        if !round.is_starting_fast {
             cluster.report_peers(cx);
         }
-        if should_refresh {
-            push.refresh_active_set(cx, cluster, ping_cache);
+        if round.should_refresh {
+            push.refresh_active_set(cx, cluster, pings);
         }
     }
 }
@@ -240,32 +236,22 @@ impl Machine for Gossip {
                 self.cx.count_drop(outcome);
             }
 
-            Input::PublishVote { transaction, slot } => {
-                if let Some(vote) = cluster.publisher.vote(now, transaction, slot) {
-                    cluster.publish(cx, vote);
-                }
-            }
+            Input::PublishVote { transaction, slot } => cluster.publish_vote(cx, transaction, slot),
             Input::PublishDuplicate { slot, proof } => cluster.publish_duplicate_proof(cx, slot, &proof),
             Input::Publish(data) => cluster.publish(cx, *data),
-            Input::Completed(slots) => {
-                cluster.publisher.slots.complete(&slots);
-                cluster.publish_due(cx);
-            }
-            Input::Lowest(slot) => cluster.publisher.lowest.slot = slot,
-            Input::Addresses(addresses) => {
-                cluster.publisher.move_to(&addresses);
-                cluster.refresh_my_contact_info(cx);
-            }
+            Input::Completed(slots) => cluster.publish_completed_slots(cx, &slots),
+            Input::Lowest(slot) => cluster.set_lowest_slot(slot),
+            Input::Addresses(addresses) => cluster.set_addresses(cx, &addresses),
 
             Input::Root { slot, window } => {
-                self.cluster_slots.set_root(slot, window);
+                self.peer_slots.set_root(slot, window);
                 self.duplicates.set_root(slot, window);
             }
             Input::Stakes(stakes) => {
-                self.pull.responder.set_staked(stakes.values().filter(|stake| **stake > 0).count());
+                self.pull.set_staked(stakes.values().filter(|stake| **stake > 0).count());
                 cluster.set_stakes(stakes);
-                self.push.overlay.active.set_own_stake(cluster.table.stake(&cluster.id));
-                self.cluster_slots.forget_unstaked(&cluster.table);
+                self.push.set_own_stake(cluster.own_stake());
+                self.peer_slots.forget_unstaked(cluster.table());
             }
         }
 
@@ -274,21 +260,21 @@ impl Machine for Gossip {
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
         self.cx.begin(now, out);
-        if now.reached(self.rounds.next_round) {
+        if now.reached(self.rounds.next_round()) {
             self.run_round();
-        } else if self.cluster.push_deadline.is_some_and(|deadline| now.reached(deadline)) {
-            self.push.flush(&mut self.cx, &mut self.cluster, &self.ping_cache.pings);
+        } else if self.cluster.push_deadline().is_some_and(|deadline| now.reached(deadline)) {
+            self.push.flush(&mut self.cx, &mut self.cluster, &self.pings);
         }
         self.cx.end(out);
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        earliest(Some(self.rounds.next_round), self.cluster.push_deadline)
+        earliest(Some(self.rounds.next_round()), self.cluster.push_deadline())
     }
 
     fn check_invariants(&self) {
-        self.cluster.table.check_invariants();
-        self.push.overlay.check_invariants(&self.cluster.table);
-        self.ping_cache.check_invariants();
+        self.cluster.table().check_invariants();
+        self.push.check_invariants(self.cluster.table());
+        self.pings.check_invariants();
     }
 }

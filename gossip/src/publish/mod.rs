@@ -5,8 +5,8 @@ mod slots;
 mod votes;
 
 use crate::{
-    check::{DUPLICATE_PLACES, is_sane},
     config::{Contact, GossipConfig},
+    ingress::sanitize::{DUPLICATE_INDEXES, is_sane},
     table::Stakes,
     wire::{
         codec::Wire as _,
@@ -14,20 +14,20 @@ use crate::{
         duplicate::DuplicateProof,
         kinds::{LowestSlot, Vote},
         slots::EpochSlots,
-        value::{CrdsData, CrdsValue, Label, VALUE_BYTES_MAX},
+        value::{CrdsData, CrdsValue, Kind, Label, VALUE_BYTES_MAX},
     },
 };
 use earlier::Earlier;
 use slots::OwnSlots;
 use solana_transaction::versioned::VersionedTransaction;
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 use sundog_types::{Now, Pubkey, Signature, Slot, peer::Addresses, sign::Sign};
 use votes::OwnVotes;
 
 /// The lowest slot we have.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct OwnLowest {
-    pub slot: Slot,
+struct OwnLowest {
+    slot: Slot,
     /// The one published last, by this run or an earlier one.
     published: Slot,
     /// Whether this run has published one.
@@ -38,20 +38,20 @@ pub struct OwnLowest {
 pub struct Publisher {
     signer: Arc<dyn Sign>,
     me: Pubkey,
-    pub contact: Contact,
+    contact: Contact,
     /// Our stake, in lamports; `None` while no stakes are known.
     stake: Option<u64>,
     votes: OwnVotes,
-    pub slots: OwnSlots,
-    pub lowest: OwnLowest,
+    slots: OwnSlots,
+    lowest: OwnLowest,
     /// For each place, the slot of the proof whose chunk is there. Full: a newer proof takes the places of the oldest.
     duplicates: Vec<Option<Slot>>,
     next_duplicate: u16,
     /// The wallclock and place of the newest chunk received from an earlier run.
     earlier_duplicate: Option<(u64, u16)>,
-    pub earlier: Earlier,
+    earlier: Earlier,
     /// Whether our vote port is also advertised for votes that validators send straight to each other.
-    pub(crate) advertises_direct_votes: bool,
+    advertises_direct_votes: bool,
 }
 
 impl Publisher {
@@ -67,7 +67,7 @@ impl Publisher {
             votes: OwnVotes::default(),
             slots: OwnSlots::new(now),
             lowest: OwnLowest::default(),
-            duplicates: vec![None; usize::from(DUPLICATE_PLACES)],
+            duplicates: vec![None; usize::from(DUPLICATE_INDEXES)],
             next_duplicate: 0,
             earlier_duplicate: None,
             earlier: Earlier::default(),
@@ -101,6 +101,15 @@ impl Publisher {
         self.stake = (!stakes.is_empty()).then(|| stakes.get(&self.me).copied().unwrap_or(0));
     }
 
+    pub(crate) const fn advertise_direct_votes(&mut self, is_enabled: bool) {
+        self.advertises_direct_votes = is_enabled;
+    }
+
+    /// When this instance started, in microseconds since the Unix epoch.
+    pub(crate) fn outset_us(&self) -> u64 {
+        self.contact.outset_us
+    }
+
     /// Our contact info for a chain.
     #[must_use]
     pub fn contact(&self, shred_version: u16) -> CrdsData {
@@ -128,11 +137,21 @@ impl Publisher {
         let mut chunks = Vec::new();
         for chunk in proof.chunks(self.me, slot.get(), 0) {
             let place = self.next_duplicate;
-            self.next_duplicate = (place + 1) % DUPLICATE_PLACES;
+            self.next_duplicate = (place + 1) % DUPLICATE_INDEXES;
             self.duplicates[usize::from(place)] = Some(slot);
             chunks.push(CrdsData::DuplicateShred(place, chunk));
         }
         chunks
+    }
+
+    /// Queues completed slots for [`Self::slots_due`]. Returns how many slots a full queue has dropped so far.
+    pub(crate) fn queue_slots(&mut self, slots: &[Slot]) -> u64 {
+        self.slots.complete(slots);
+        self.slots.forgotten
+    }
+
+    pub(crate) fn set_lowest_slot(&mut self, slot: Slot) {
+        self.lowest.slot = slot;
     }
 
     /// The values about our slots that are due.
@@ -176,11 +195,21 @@ impl Publisher {
                 let silent = self.duplicates.iter().all(Option::is_none);
                 if silent && self.earlier_duplicate.is_none_or(|earlier| earlier < (wallclock, *place)) {
                     self.earlier_duplicate = Some((wallclock, *place));
-                    self.next_duplicate = (*place + 1) % DUPLICATE_PLACES;
+                    self.next_duplicate = (*place + 1) % DUPLICATE_INDEXES;
                 }
             }
             _ => {}
         }
+    }
+
+    /// The latest wallclock that an earlier run used for a label.
+    pub(crate) fn earlier_wallclock(&self, label: &Label) -> Option<u64> {
+        self.earlier.floor(label)
+    }
+
+    /// The kind and index of each value that we must sign again, because one from an earlier run outranks it.
+    pub(crate) fn republish_due(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
+        self.earlier.losing(now)
     }
 
     /// The label under which `data` will be stored.
@@ -204,7 +233,7 @@ impl Publisher {
 
 /// What [`Publisher::held_bytes`] never exceeds.
 pub const PUBLISHER_BYTES_MAX: usize =
-    slots::OWN_SLOTS_BYTES_MAX + earlier::EARLIER_BYTES_MAX + DUPLICATE_PLACES as usize * size_of::<Option<Slot>>();
+    slots::OWN_SLOTS_BYTES_MAX + earlier::EARLIER_BYTES_MAX + DUPLICATE_INDEXES as usize * size_of::<Option<Slot>>();
 
 #[cfg(test)]
 mod tests {
@@ -243,14 +272,14 @@ mod tests {
     #[test]
     fn a_full_ring_gives_the_places_of_the_oldest_proof_to_the_newest() {
         let mut publisher = publisher();
-        let proofs = u64::from(DUPLICATE_PLACES) / 3 + 1;
+        let proofs = u64::from(DUPLICATE_INDEXES) / 3 + 1;
         for slot in 0..proofs {
             for data in publisher.duplicate(Slot::new(slot), &proof()) {
                 let label = publisher.label(&data);
-                assert!(matches!(data, CrdsData::DuplicateShred(place, _) if place < DUPLICATE_PLACES), "{label:?}");
+                assert!(matches!(data, CrdsData::DuplicateShred(place, _) if place < DUPLICATE_INDEXES), "{label:?}");
             }
         }
-        assert_eq!(publisher.duplicates.len(), usize::from(DUPLICATE_PLACES));
+        assert_eq!(publisher.duplicates.len(), usize::from(DUPLICATE_INDEXES));
         assert!(publisher.held_bytes() <= PUBLISHER_BYTES_MAX);
         assert!(publisher.duplicate(Slot::new(proofs - 1), &proof()).is_empty(), "still published");
         // The ring is not a multiple of three: the newest proof overwrote one chunk of the oldest.

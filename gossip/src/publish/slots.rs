@@ -1,7 +1,7 @@
 //! Publishes the slots that we have complete, in a ring of places (protocol/gossip.md#epoch-slots).
 
 use crate::{
-    check::EPOCH_SLOTS_PLACES,
+    ingress::sanitize::EPOCH_SLOTS_INDEXES,
     wire::{
         codec::Wire as _,
         slots::{CompressedSlots, SLOTS_PER_PART},
@@ -236,7 +236,7 @@ pub const OWN_SLOTS_BYTES_MAX: usize = held_by::<u64, ()>(PENDING_MAX)
     + SLOTS_PER_PART as usize / 8 * 2;
 
 const fn next(place: u8) -> u8 {
-    (place + 1) % EPOCH_SLOTS_PLACES
+    (place + 1) % EPOCH_SLOTS_INDEXES
 }
 
 #[cfg(test)]
@@ -306,7 +306,7 @@ mod tests {
                     held.insert(place, parts);
                 }
             }
-            assert!(held.len() < usize::from(EPOCH_SLOTS_PLACES), "the ring did not come round");
+            assert!(held.len() < usize::from(EPOCH_SLOTS_INDEXES), "the ring did not come round");
             let heard: BTreeSet<u64> = held.values().flat_map(|parts| value(parts).slots()).collect();
             assert_eq!(heard, told, "seed {seed}");
         }
@@ -339,12 +339,12 @@ mod tests {
             slot += 5_000;
             own.complete(&slots(batch));
             for (place, parts) in own.due(now) {
-                turns += usize::from(place == 0 && held.len() == usize::from(EPOCH_SLOTS_PLACES));
+                turns += usize::from(place == 0 && held.len() == usize::from(EPOCH_SLOTS_INDEXES));
                 held.insert(place, parts);
             }
             now = now.after(EVERY);
         }
-        assert_eq!(held.len(), usize::from(EPOCH_SLOTS_PLACES));
+        assert_eq!(held.len(), usize::from(EPOCH_SLOTS_INDEXES));
         assert!(held.values().flat_map(|parts| value(parts).slots()).any(|said| said > slot - 5_000));
     }
 

@@ -1,6 +1,6 @@
 //! Chooses the place for our next vote (protocol/gossip.md#kinds).
 
-use crate::check::VOTE_PLACES;
+use crate::ingress::sanitize::VOTE_INDEXES;
 use sundog_types::Slot;
 
 /// Places for votes that a publisher uses (protocol/gossip.md#kinds).
@@ -37,17 +37,17 @@ impl OwnVotes {
         let free = || (0..VOTES).find(|place| cast(*place).is_none());
         let place = same.or_else(free).or_else(|| oldest(true)).or_else(|| oldest(false)).unwrap_or(0);
         self.places[usize::from(place)] = Some(Cast { wallclock, slot, earlier: false });
-        (self.first + place) % VOTE_PLACES
+        (self.first + place) % VOTE_INDEXES
     }
 
     /// Moves on to other places, since others may refuse votes in the current ones.
     pub fn restart(&mut self) {
-        *self = Self { first: (self.first + VOTES) % VOTE_PLACES, ..Self::default() };
+        *self = Self { first: (self.first + VOTES) % VOTE_INDEXES, ..Self::default() };
     }
 
     /// Notes that others hold a vote of an earlier run in this place. Votes of this run stay.
     pub fn note_earlier(&mut self, place: u8, slot: Slot, wallclock: u64) {
-        let place = (place + VOTE_PLACES - self.first) % VOTE_PLACES;
+        let place = (place + VOTE_INDEXES - self.first) % VOTE_INDEXES;
         if let Some(known) = self.places.get_mut(usize::from(place))
             && known.is_none_or(|cast| cast.earlier && cast.wallclock < wallclock)
         {

@@ -71,17 +71,17 @@ enum Chosen {
 
 /// The peers of one bucket, the oldest first.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Entry {
+pub(super) struct Entry {
     peers: Vec<Active>,
     /// The peers that pruned an origin: a bit for each place in `peers`.
-    pub(crate) pruned: BTreeMap<Pubkey, u16>,
+    pub(super) pruned: BTreeMap<Pubkey, u16>,
     looked_up: Option<Now>,
 }
 
 /// The peers of all buckets up to that of our own stake.
 pub struct ActiveSet {
-    pub(crate) entries: Vec<Entry>,
-    pub(crate) own_stake: u64,
+    pub(super) entries: Vec<Entry>,
+    pub(super) own_stake: u64,
 }
 
 /// The peers that a rotation may choose from.

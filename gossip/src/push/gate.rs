@@ -54,7 +54,7 @@ impl StakeGate {
 mod tests {
     use super::*;
     use crate::{
-        check::EPOCH_SLOTS_PLACES,
+        ingress::sanitize::EPOCH_SLOTS_INDEXES,
         wire::{
             contact::ContactInfo,
             kinds::{LowestSlot, SnapshotHashes, Vote},
@@ -108,7 +108,7 @@ mod tests {
                 CrdsData::ContactInfo(Box::new(ContactInfo::new(from, 1, 7, &Addresses::default()))),
                 CrdsData::SnapshotHashes(hashes),
                 vote(from),
-                CrdsData::EpochSlots(EPOCH_SLOTS_PLACES - 1, EpochSlots { from, parts: Vec::new(), wallclock: 1 }),
+                CrdsData::EpochSlots(EPOCH_SLOTS_INDEXES - 1, EpochSlots { from, parts: Vec::new(), wallclock: 1 }),
                 CrdsData::LowestSlot(0, LowestSlot::new(from, 1, 1)),
             ]
         };

@@ -1,175 +1,235 @@
-//! Pushes new values to a few peers at a time, who pass them on (protocol/gossip.md#push).
+//! Sends new values to a few peers, who relay them: Agave's `CrdsGossipPush` (protocol/gossip.md#push).
+//!
+//! A value's *origin* is the node that signed it, and a *relayer* is any node that pushes it to us. Pushing to nine
+//! peers delivers most values nine times. So receivers prune their slowest relayers, which thins the flood to a few
+//! paths per origin. Rotating the active set grows new paths in case those fail.
 //!
 //! ```text
-//!  table's history --cursor--> fresh? may be pushed? --bucket--> active set --> up to nine peers
-//!                                                                   ^ rotated, without peers that pruned the origin
-//!  pushed copies ---> who was in time? --> after twenty: the best stay, the others are sent a prune
+//!  sending     new values in the table --> StakeGate --> ActiveSet, less the peers that pruned the origin --> push
+//!  receiving   push --> Received scores the relayer --> after 20 values, Due queues the slow ones --> prune
 //! ```
 
 pub mod active;
+mod compat;
 pub mod gate;
+mod prune;
 pub mod received;
 
-use crate::{
-    ping::Pings,
-    registry::AddressSpace,
-    roster::Roster,
-    table::Table,
-    wire::{contact::ContactInfo, value::CrdsValue},
-};
-use active::ActiveSet;
+use crate::cluster_info::{ClusterInfo, Roster};
+use crate::ping::{Pings, send_ping};
+use crate::wire::{Carrier, contact::ContactInfo, pack};
+use crate::{context::Context, table::Table};
+use active::{ActiveSet, Candidates, stake_bucket};
 use bytes::Bytes;
-pub use gate::StakeGate;
 use received::{Due, Received};
 use std::net::SocketAddr;
-use sundog_types::{Now, Pubkey, ping::Place};
+use sundog_types::{Now, Pubkey, peer::Peer};
 
 #[doc(hidden)]
-pub use crate::table::{FRESH_FOR, is_fresh};
+pub use crate::{ping::gossip_node as gossip_place, table::FRESH_FOR, table::is_fresh};
+pub use gate::StakeGate;
+pub(crate) use prune::Delivery;
 
 /// How many peers one value is pushed to.
 pub const FANOUT: usize = 9;
 
-/// Values pushed in one round. The rest goes out in the next round.
+/// The most values that one round pushes. The rest wait for the next round.
 pub const VALUES_PER_ROUND: usize = 4_096;
 
-/// Tracks which peers we push to, how much of the table's history is pushed, and who pushes to us.
+/// Pushes values, and exchanges the prunes that decide who gets them.
+#[doc(alias = "CrdsGossipPush")]
 pub struct Push {
     /// The peers that we push to.
-    pub(crate) active: ActiveSet,
-    /// Who pushes which origins' values to us.
-    pub(crate) received: Received,
-    /// The prunes that wait to be sent.
-    pub(crate) due: Due,
+    active_set: ActiveSet,
+    /// The scores of the peers that push to us.
+    received: Received,
+    due_prunes: Due,
+    /// The table numbers its inserts. This is the first one that we have not pushed.
     cursor: u64,
     fanout: usize,
 }
 
-/// Values, and all addresses that are sent exactly these.
+/// A batch of encoded values, and every address that gets exactly this batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Parcel {
     pub to: Vec<SocketAddr>,
-    /// The encoded values.
     pub values: Vec<Bytes>,
 }
 
-/// What pushes depend on, besides the active set.
+/// One value on its way to one receiver.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Route {
+    to: SocketAddr,
+    value_index: usize,
+}
+
+/// What a push reads from the other parts.
 pub struct View<'a> {
     pub now: Now,
     pub table: &'a Table,
-    /// Which nodes have proven where they listen.
     pub pings: &'a Pings,
-    /// Which nodes may publish which kinds.
+    /// Decides which values of unstaked origins are relayed.
     pub gate: &'a StakeGate,
-    /// The members, if they are given.
+    /// The fixed peer list of a large simulation.
     pub roster: Option<&'a Roster>,
 }
 
-impl View<'_> {
-    fn is_pushed(&self, value: &CrdsValue) -> bool {
-        is_fresh(value.wallclock(), self.now.unix_ms) && self.gate.may_push(value.data())
+impl<'a> View<'a> {
+    pub(crate) fn new(now: Now, cluster: &'a ClusterInfo, pings: &'a Pings) -> Self {
+        Self { now, table: cluster.table(), pings, gate: cluster.gate(), roster: cluster.roster() }
     }
 
-    /// Where `peer` listens, if that is proven.
-    pub(crate) fn address(&self, peer: &Pubkey) -> Option<SocketAddr> {
+    /// A peer's gossip address, if it has answered a ping there.
+    pub(crate) fn verified_address(&self, peer: &Pubkey) -> Option<SocketAddr> {
         let address = match self.roster {
             Some(roster) => roster.gossip_of(peer)?,
             None => self.table.contact(peer)?.gossip()?,
         };
-        self.pings.is_proven(self.now, &(*peer, address)).then_some(address)
+        self.pings.is_verified(self.now, &(*peer, address)).then_some(address)
     }
 }
 
 impl Push {
-    /// Has no peers to push to yet. Each value will go to `fanout` peers.
+    /// Starts with an empty active set. Each value will go to `fanout` peers.
     #[must_use]
     pub fn new(fanout: usize) -> Self {
-        let (active, received, due) = Default::default();
-        Self { active, received, due, cursor: 0, fanout }
+        let active_set = ActiveSet::default();
+        Self { active_set, received: Received::default(), due_prunes: Due::default(), cursor: 0, fanout }
     }
 
-    /// Whether everything in the table's history has been pushed.
+    /// Pushes the values that were inserted since the last call.
+    pub(crate) fn flush(&mut self, cx: &mut Context, cluster: &mut ClusterInfo, pings: &Pings) {
+        cluster.clear_push_deadline();
+        if !self.is_done(cluster.table()) {
+            for parcel in self.collect(&View::new(cx.now, cluster, pings)) {
+                send_parcel(cx, &cluster.id(), &parcel);
+            }
+        }
+    }
+
+    /// Whether the cursor has caught up with the table.
     #[must_use]
     pub const fn is_done(&self, table: &Table) -> bool {
         self.cursor == table.next_order()
     }
 
+    /// Advances the cursor by up to [`VALUES_PER_ROUND`] values, and chooses their receivers. Agave:
+    /// `new_push_messages`.
+    pub fn collect(&mut self, view: &View<'_>) -> Vec<Parcel> {
+        let mut new_values = view.table.since(self.cursor);
+        let mut values = Vec::new();
+        let mut routes = Vec::new();
+
+        for (_, value) in new_values.by_ref().take(VALUES_PER_ROUND) {
+            if !is_fresh(value.wallclock(), view.now.unix_ms) || !view.gate.may_push(value.data()) {
+                continue;
+            }
+
+            // Each stake bucket has its own peers, so that high-stake nodes hear from each other first.
+            let bucket = self.active_set.bucket(view.table.stake(&value.origin()));
+            self.active_set.look_up(view.now, bucket, |peer| view.verified_address(peer));
+
+            let add_route = |to| routes.push(Route { to, value_index: values.len() });
+            self.active_set.receivers(bucket, &value.origin(), self.fanout, add_route);
+            values.push(value.bytes());
+        }
+
+        self.cursor = new_values.next().map_or(view.table.next_order(), |(first_unsent, _)| first_unsent);
+        group_into_parcels(routes, &values)
+    }
+
+    /// Adds a peer to the active set if there is room, so that a small cluster need not wait for a rotation.
+    /// `has_moved` says that its address is new to us.
+    pub(crate) fn add_peer(&mut self, cx: &mut Context, peer: &ContactInfo, has_moved: bool, cluster: &ClusterInfo) {
+        let Some(address) = peer.gossip() else { return };
+        if peer.shred_version != cluster.shred_version() || !self.active_set.welcome(peer.from, address) {
+            return;
+        }
+
+        // The peer drops our other values until it has our contact info.
+        if has_moved && let Some(ours) = cluster.my_contact_info() {
+            send_parcel(cx, &cluster.id(), &Parcel { to: vec![address], values: vec![ours.bytes().clone()] });
+        }
+    }
+
+    /// Rotates the active set. Unverified candidates are skipped, but pinged so that they qualify next time.
+    pub(crate) fn refresh_active_set(&mut self, cx: &mut Context, cluster: &ClusterInfo, pings: &mut Pings) {
+        let mut due_pings = Vec::new();
+        let mut is_verified = |peer: &Peer| {
+            let Some(address) = peer.addresses.gossip else { return false };
+            let node = (peer.identity, address);
+            due_pings.extend(pings.ping_if_due(cx.now, node).map(|ping| (address, ping)));
+            pings.is_verified(cx.now, &node)
+        };
+
+        let top_bucket = stake_bucket(cluster.table().largest_stake());
+        let candidates = Candidates { now: cx.now, me: cluster.id(), peers: cluster.peers(), top: top_bucket };
+        self.active_set.rotate(&candidates, &mut is_verified, &mut cx.rng);
+
+        for (address, ping) in due_pings {
+            send_ping(cx, address, ping);
+        }
+    }
+
+    pub(crate) fn set_own_stake(&mut self, lamports: u64) {
+        self.active_set.set_own_stake(lamports);
+    }
+
+    /// Each active peer's stake bucket and identity, and how many values we have pushed to it.
+    pub fn active(&self) -> impl Iterator<Item = (usize, Pubkey, u64)> {
+        self.active_set.peers()
+    }
+
+    /// An upper bound on the memory in use, in bytes.
+    #[must_use]
+    pub fn held_bytes(&self) -> usize {
+        self.active_set.held_bytes() + self.received.held_bytes() + self.due_prunes.held_bytes()
+    }
+
     pub(crate) fn check_invariants(&self, table: &Table) {
         assert!(self.cursor <= table.next_order(), "gossip: the push cursor must not pass the newest value");
     }
-
-    /// The values that are new in the table since the last call, with their receivers; at most [`VALUES_PER_ROUND`].
-    pub fn collect(&mut self, view: &View<'_>) -> Vec<Parcel> {
-        let (mut values, mut chosen) = (Vec::new(), Vec::new());
-        let first = self.cursor;
-        self.cursor = view.table.next_order();
-        for (taken, (order, value)) in view.table.since(first).enumerate() {
-            if taken == VALUES_PER_ROUND {
-                self.cursor = order;
-                break;
-            }
-            if !view.is_pushed(value) {
-                continue;
-            }
-            let origin = value.origin();
-            let bucket = self.active.bucket(view.table.stake(&origin));
-            self.active.look_up(view.now, bucket, |peer| view.address(peer));
-            let before = chosen.len();
-            self.active.receivers(bucket, &origin, self.fanout, |address| chosen.push((address, values.len())));
-            if chosen.len() > before {
-                values.push(value.bytes().clone());
-            }
-        }
-        parcels(chosen, &values)
-    }
-
-    /// Queues a prune for each redundant relayer of an origin.
-    pub(crate) fn queue_prunes(&mut self, origin: &Pubkey, table: &Table) {
-        for late in self.received.select_prunes(origin, self.active.own_stake, |node| table.stake(node)) {
-            self.due.note(late, *origin);
-        }
-    }
-
-    /// Bytes held, at most.
-    #[must_use]
-    pub fn held_bytes(&self) -> usize {
-        self.active.held_bytes() + self.received.held_bytes() + self.due.held_bytes()
-    }
 }
 
-/// What [`Push::held_bytes`] never exceeds.
+/// The maximum of [`Push::held_bytes`].
 pub const PUSH_BYTES_MAX: usize = active::ACTIVE_BYTES_MAX + received::RECEIVED_BYTES_MAX + received::DUE_BYTES_MAX;
 
-fn numbers(run: &[(SocketAddr, usize)]) -> impl Iterator<Item = usize> {
-    run.iter().map(|(_, number)| *number)
+/// Groups the receivers that get the same values, so that their datagrams are packed only once.
+fn group_into_parcels(mut routes: Vec<Route>, values: &[&Bytes]) -> Vec<Parcel> {
+    // A batch is everything that goes to one receiver.
+    routes.sort_unstable();
+    let mut batches: Vec<&[Route]> = routes.chunk_by(|a, b| a.to == b.to).collect();
+    batches.sort_by(|a, b| value_indexes(a).cmp(value_indexes(b)));
+
+    let mut parcels = Vec::new();
+    for equal_batches in batches.chunk_by(|a, b| value_indexes(a).eq(value_indexes(b))) {
+        let to = equal_batches.iter().map(|batch| batch[0].to).collect();
+        let values = value_indexes(equal_batches[0]).map(|index| values[index].clone()).collect();
+        parcels.push(Parcel { to, values });
+    }
+    parcels
 }
 
-/// Groups receivers that get the same values, so that these are packed once.
-fn parcels(mut chosen: Vec<(SocketAddr, usize)>, values: &[Bytes]) -> Vec<Parcel> {
-    chosen.sort_unstable();
-    let mut runs: Vec<&[(SocketAddr, usize)]> = chosen.chunk_by(|a, b| a.0 == b.0).collect();
-    runs.sort_by(|a, b| numbers(a).cmp(numbers(b)));
-    let alike = runs.chunk_by(|a, b| numbers(a).eq(numbers(b)));
-    let parcel = |runs: &[&[(SocketAddr, usize)]]| Parcel {
-        to: runs.iter().map(|run| run[0].0).collect(),
-        values: numbers(runs[0]).map(|number| values[number].clone()).collect(),
-    };
-    alike.map(parcel).collect()
+fn value_indexes(batch: &[Route]) -> impl Iterator<Item = usize> {
+    batch.iter().map(|route| route.value_index)
 }
 
-/// The node and gossip address of `contact`, if we may talk to that address.
-#[must_use]
-pub fn gossip_place(contact: &ContactInfo, space: AddressSpace) -> Option<Place> {
-    let address = contact.gossip().filter(|address| space.allows(address))?;
-    Some((contact.from, address))
+fn send_parcel(cx: &mut Context, our_id: &Pubkey, parcel: &Parcel) {
+    cx.metrics.pushed_out += (parcel.to.len() * parcel.values.len()) as u64;
+
+    let datagrams = pack(Carrier::Push, our_id, &parcel.values);
+    for address in &parcel.to {
+        for datagram in &datagrams {
+            cx.send(*address, datagram.clone());
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::contact::ContactInfo;
     use crate::{
-        CrdsData,
+        CrdsData, CrdsValue,
         table::{Limits, Stakes},
         wire::slots::EpochSlots,
     };
@@ -220,7 +280,7 @@ mod tests {
         let mut push = Push::new(FANOUT);
         for number in 1..=40 {
             table.offer(NOW, contact(number));
-            push.active.welcome(signer(number).identity(), listens(number));
+            push.active_set.welcome(signer(number).identity(), listens(number));
         }
         for number in 1..=5 {
             prove(&mut pings, number);

@@ -62,7 +62,7 @@ const SPAN: Duration = Duration::from_secs(16);
 /// Tracks who relays which origins' values.
 #[doc(alias = "ReceivedCache")]
 pub struct Received {
-    pub(crate) origins: Recent<Pubkey, Watched>,
+    pub(super) origins: Recent<Pubkey, Watched>,
 }
 
 impl Default for Received {
@@ -72,13 +72,13 @@ impl Default for Received {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Watched {
+pub(super) struct Watched {
     first_copies: u32,
-    pub(crate) relayers: Vec<Relayer>,
+    pub(super) relayers: Vec<Relayer>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Relayer {
+pub(super) struct Relayer {
     node: Pubkey,
     /// Values that it was the first or second to bring.
     score: u32,
@@ -186,7 +186,7 @@ pub const DUE_BYTES_MAX: usize = held_by::<Pubkey, Vec<Pubkey>>(DUE_MAX) + 4 * D
 #[derive(Default)]
 pub struct Due {
     by_relayer: BTreeMap<Pubkey, Vec<Pubkey>>,
-    pub(crate) origins: usize,
+    pub(super) origins: usize,
 }
 
 impl Due {

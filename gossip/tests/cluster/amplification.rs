@@ -18,7 +18,7 @@ use sundog_gossip::{
     CrdsData, CrdsValue, Effect, Gossip, Input,
     bloom::Bloom,
     check,
-    ping::{HEARSAY_OF_ADDRESS, HEARSAY_OF_HOST},
+    ping::{ADVERTISED_ADDRESS_RATE, ADVERTISED_HOST_RATE},
     wire::{CrdsFilter, Protocol, Prune, contact::ContactInfo, kinds::LowestSlot},
 };
 use sundog_types::{
@@ -216,12 +216,12 @@ impl Account {
             let (got, sent) = (got.copied().unwrap_or(0), sent.copied().unwrap_or(0));
             let named = self.named.get(address).copied().unwrap_or(0);
             assert!(sent - named <= got, "{address}: {sent} bytes out, {named} of them hearsay, {got} in");
-            let pings = HEARSAY_OF_ADDRESS.burst as usize + HEARSAY_OF_ADDRESS.per_second as usize * seconds;
+            let pings = ADVERTISED_ADDRESS_RATE.burst as usize + ADVERTISED_ADDRESS_RATE.per_second as usize * seconds;
             assert!(named <= (pings + of_staked) * PING_BYTES, "{address}: {named} bytes in {seconds} s");
             *of_hosts.entry(address.ip()).or_default() += named;
         }
         for (host, named) in of_hosts {
-            let pings = HEARSAY_OF_HOST.burst as usize + HEARSAY_OF_HOST.per_second as usize * seconds;
+            let pings = ADVERTISED_HOST_RATE.burst as usize + ADVERTISED_HOST_RATE.per_second as usize * seconds;
             assert!(named <= (pings + 2 * of_staked) * PING_BYTES, "{host}: {named} bytes in {seconds} s");
         }
     }

@@ -18,7 +18,7 @@ use sundog_gossip::{
     bloom::Bloom,
     check,
     held::held_bytes_max,
-    ping::HOST_PROVEN_MAX,
+    ping::NODES_PER_HOST_MAX,
     table::{Limits, UNSTAKED_VALUES_MAX, VALUES_PER_ORIGIN},
     wire::{
         CrdsFilter, Protocol, Prune,
@@ -295,7 +295,7 @@ fn one_host_with_ten_thousand_answering_nodes_gets_a_few_places() {
             target.pass(Duration::from_millis(100));
         }
     }
-    assert!(strangers > 100 && strangers <= HOST_PROVEN_MAX as usize, "{strangers} nodes of one host");
+    assert!(strangers > 100 && strangers <= NODES_PER_HOST_MAX as usize, "{strangers} nodes of one host");
     assert!(target.dropped(DropReason::HostFull) > 0);
     target.is_well();
     assert!(target.joins(20, |_| {}) <= Duration::from_millis(500));

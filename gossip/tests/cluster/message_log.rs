@@ -4,7 +4,7 @@ use super::{World, address, behaviour::vote, identity};
 use std::time::Duration;
 use sundog_gossip::{
     CrdsData, CrdsValue, Input, check,
-    message_log::{Body, LoggedValue},
+    machine::message_log::{Body, LoggedValue},
     wire::Protocol,
 };
 

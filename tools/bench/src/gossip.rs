@@ -10,7 +10,7 @@ use solana_keypair::Keypair;
 use std::{net::SocketAddr, time::Duration};
 use sundog_gossip::{
     CrdsData, CrdsValue, check_all,
-    filters::{self, FilterSize},
+    pull::filters::{self, FilterSize},
     table::{Limits, Table},
     wire::{Protocol, contact::ContactInfo, kinds::Vote},
 };

@@ -11,7 +11,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
-use sundog_gossip::message_log::MessageLog;
+use sundog_gossip::machine::message_log::MessageLog;
 use sundog_ledger::FrozenBlock;
 use sundog_telemetry::{
     BlockKey, Who,

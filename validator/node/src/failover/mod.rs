@@ -17,7 +17,7 @@ use crate::{
     node::Node,
     restart::fingerprint,
 };
-use sundog_gossip::{KnownPeer, entrypoints::KNOWN_MAX};
+use sundog_gossip::{KnownPeer, pull::entrypoints::KNOWN_MAX};
 use sundog_runtime::Bank;
 use sundog_types::{Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS, store::Batch};
 

@@ -15,7 +15,7 @@ use std::{
 };
 use sundog_gossip::{
     Contact, CrdsData, DropReason, Effect, Gossip, GossipConfig, Input, Trouble, config::ConfigError,
-    registry::AddressSpace,
+    ping::AddressSpace,
 };
 use sundog_net::ip_echo;
 use sundog_node::version;

@@ -6,7 +6,7 @@ use super::numbers;
 use serde_json::{Value, json};
 use sundog_gossip::{
     DropReason,
-    message_log::{Body, LoggedValue, Message},
+    machine::message_log::{Body, LoggedValue, Message},
 };
 use sundog_node::View;
 use sundog_telemetry::Numbering;

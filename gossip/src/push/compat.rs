@@ -1,14 +1,8 @@
-//! Released methods for push and pull.
+//! Released methods that Sundog itself no longer uses. They are here because they need private fields.
 
-use crate::{
-    pull::Pull,
-    push::{
-        Push,
-        active::{ActiveSet, Candidates, stake_bucket},
-        received::{Due, Received},
-    },
-    table::Table,
-};
+use super::active::{ActiveSet, Candidates, stake_bucket};
+use super::received::{Due, Received};
+use crate::{push::Push, table::Table};
 use rand_chacha::ChaCha8Rng;
 use std::net::SocketAddr;
 use sundog_types::{Now, Pubkey, peer::Peer};
@@ -17,51 +11,38 @@ use sundog_types::{Now, Pubkey, peer::Peer};
 impl Push {
     /// Sets our stake. [`Self::rotate`] finds the largest stake among the peers that it is given.
     pub fn set_stakes(&mut self, own: u64, _largest: u64) {
-        self.active.set_own_stake(own);
+        self.active_set.set_own_stake(own);
     }
 
     /// Adds a peer to the active set, if there is room.
     pub fn welcome(&mut self, peer: Pubkey, address: SocketAddr) -> bool {
-        self.active.welcome(peer, address)
+        self.active_set.welcome(peer, address)
     }
 
-    /// Rotates the active set.
+    /// Rotates the active set, choosing among the eligible `peers`. `caller` is the time and our own identity.
     pub fn rotate(
         &mut self,
         caller: (Now, Pubkey),
         peers: &[Peer],
-        fit: &mut dyn FnMut(&Peer) -> bool,
+        is_eligible: &mut dyn FnMut(&Peer) -> bool,
         rng: &mut ChaCha8Rng,
     ) {
         let (now, me) = caller;
-        let largest = peers.iter().map(|peer| peer.stake).fold(self.active.own_stake, u64::max);
-        self.active.rotate(&Candidates { now, me, peers, top: stake_bucket(largest) }, fit, rng);
+        let largest = peers.iter().map(|peer| peer.stake).fold(self.active_set.own_stake, u64::max);
+        self.active_set.rotate(&Candidates { now, me, peers, top: stake_bucket(largest) }, is_eligible, rng);
     }
 
-    /// Applies a prune message, and returns how many origins it pruned.
-    pub fn prune(&mut self, peer: &Pubkey, origins: &[Pubkey], (me, table): (&Pubkey, &Table)) -> usize {
-        let noted = |origin: &&Pubkey| {
-            *origin != me && table.seen(origin).is_some() && self.active.prune(peer, origin, table.stake(origin))
-        };
-        origins.iter().filter(noted).count()
-    }
-
-    /// Scores a relayer. `route` is a value's origin and its relayer, and `before` counts the earlier copies.
-    pub fn received(&mut self, now: Now, route: (&Pubkey, &Pubkey), before: u8, table: &Table) {
+    /// Scores a relayer that delivered a value after `earlier_copies` others. `route` is the origin and the relayer.
+    pub fn received(&mut self, now: Now, route: (&Pubkey, &Pubkey), earlier_copies: u8, table: &Table) {
         let (origin, relayer) = route;
-        if self.received.note(now, origin, relayer, before) {
+        if self.received.note(now, origin, relayer, earlier_copies) {
             self.queue_prunes(origin, table);
         }
     }
 
     /// Takes the next prune to send: a relayer and its origins.
     pub fn take_due(&mut self) -> Option<(Pubkey, Vec<Pubkey>)> {
-        self.due.take()
-    }
-
-    /// The active set, as [`ActiveSet::peers`] lists it.
-    pub fn active(&self) -> impl Iterator<Item = (usize, Pubkey, u64)> {
-        self.active.peers()
+        self.due_prunes.take()
     }
 }
 
@@ -111,13 +92,5 @@ impl Received {
     /// How many relayers of an origin are tracked.
     pub fn relayers_len(&self, origin: &Pubkey) -> usize {
         self.origins.get(origin).map_or(0, |(_, watched)| watched.relayers.len())
-    }
-}
-
-#[doc(hidden)]
-impl Pull {
-    /// Starts with full budgets.
-    pub fn new() -> Self {
-        Self::default()
     }
 }

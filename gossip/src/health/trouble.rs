@@ -1,57 +1,54 @@
-//! What an operator should know: problems that gossip notices and cannot fix.
+//! The warnings that gossip logs for the operator, about problems that it can detect but not fix.
 
-use crate::clocks::ClockOff;
+use super::clocks::ClockOff;
 use std::{fmt, net::SocketAddr, time::Duration};
 use sundog_types::Now;
 
-#[doc(hidden)]
-pub use self::{REPORT_EVERY as TELL_EVERY, Reports as Told};
-
-/// Each kind of trouble is reported at most this often.
+/// The shortest time between two warnings of one kind. A lasting problem would otherwise flood the log.
 pub const REPORT_EVERY: Duration = Duration::from_secs(60);
 
 sundog_types::reasons! {
-    /// Kinds of trouble.
+    /// A [`Trouble`] without its details. It labels the metric, and keys the rate limit.
     pub enum TroubleKind {
-        /// This machine's clock is off.
+        /// Most peers disagree with our clock.
         Clock = "clock",
-        /// This machine's clock was set back.
+        /// Our clock was set back.
         ClockSetBack = "clock_set_back",
-        /// This machine receives messages late.
+        /// We handle messages late, because the process was suspended or is short of CPU.
         Late = "late",
-        /// A node that matters to us is on another chain.
+        /// An entrypoint or a staked node has another shred version.
         ShredVersion = "shred_version",
-        /// No entrypoint answers.
+        /// No entrypoint responds.
         Entrypoints = "entrypoints",
     }
 }
 
-/// Something that isolates this node. Its text says what happened and what to do.
+/// A problem that isolates this node. Its `Display` text gives the cause and the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trouble {
-    /// This machine's clock is off.
+    /// Most peers disagree with our clock.
     ClockOff(ClockOff),
-    /// This machine's clock was far ahead, and has been corrected.
+    /// Our clock was far ahead, and has been corrected.
     ClockSetBack {
-        /// How far the latest wallclock that this node published is ahead of the corrected clock.
+        /// How far our latest published wallclock is ahead of the corrected clock.
         by: Duration,
     },
-    /// This machine receives messages late.
+    /// We handle messages late, because the process was suspended or is short of CPU.
     Late { by: Duration },
-    /// An entrypoint, or a node with stake on our chain, announces another chain.
+    /// An entrypoint or a staked node has another shred version, so it is on another chain.
     OtherShredVersion {
         /// Its gossip address.
         address: SocketAddr,
         theirs: u16,
         ours: u16,
     },
-    /// No entrypoint answers, and no other node is known.
+    /// No entrypoint responds, and no other node is known.
     EntrypointsSilent {
         /// How many entrypoints there are.
         entrypoints: usize,
         /// How long they have been silent.
         silent: Duration,
-        /// How many peers of an earlier run are asked instead.
+        /// How many peers from our previous run we are trying instead.
         known: usize,
     },
 }
@@ -74,6 +71,7 @@ impl fmt::Display for Trouble {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::ClockOff(ClockOff { by_ms, agreeing, known }) => {
+                // Round up, so that a skew just over the limit does not print as the limit itself.
                 let tenths = by_ms.unsigned_abs().div_ceil(100);
                 let direction = if *by_ms > 0 { "ahead of" } else { "behind" };
                 write!(
@@ -116,19 +114,20 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// When each kind was last reported.
+/// Rate limits warnings, by remembering when each kind was last reported.
 #[derive(Default)]
 pub struct Reports([Option<Now>; TroubleKind::COUNT]);
 
 impl Reports {
-    /// Whether a trouble of this kind may be reported now. If so, that counts as a report.
+    /// Whether a warning of this kind may be logged now. If so, the next one has to wait for [`REPORT_EVERY`].
     pub fn allow(&mut self, now: Now, kind: TroubleKind) -> bool {
-        let last = &mut self.0[kind as usize];
-        let due = last.is_none_or(|at| now.since(at) >= REPORT_EVERY);
-        if due {
-            *last = Some(now);
+        let last_report = &mut self.0[kind as usize];
+        if last_report.is_some_and(|at| now.since(at) < REPORT_EVERY) {
+            return false;
         }
-        due
+
+        *last_report = Some(now);
+        true
     }
 }
 

@@ -1,80 +1,82 @@
-//! Building pull filters: which hashes we have, in as many datagrams as a round may take (protocol/gossip.md#filters).
+//! Builds the Bloom filters that tell a peer which values we already have (protocol/gossip.md#filters).
 //!
-//! Hashes are divided into partitions by their first bits. There are so many partitions that our hashes in one of them
-//! fit the filter that shares a datagram with our contact info. Each round asks for one partition in eight, chosen at
-//! random, but for at least eight: that is what Agave sends however small its table is, and here it covers a
-//! small table.
+//! A filter of a large table does not fit into a datagram. So we partition the hashes by their leading bits, and each
+//! request covers one partition. A round asks for a random sample of the partitions, and later rounds get to the rest.
 
-use crate::{
-    bloom::Bloom,
-    table::Table,
-    wire::{CrdsFilter, PACKET_BYTES, hash_prefix},
-};
+use crate::table::Table;
+use crate::wire::{CrdsFilter, PACKET_BYTES, bloom::Bloom, hash_prefix};
 use rand::seq::index;
 use rand_chacha::ChaCha8Rng;
 
-/// Filters sent in one round, at most. A full table makes 512 partitions, of which one in eight is asked for; the
-/// reference's figure is 1,024 for an unbounded table.
-pub const FILTERS_MAX: usize = 64;
+/// A round samples one in this many partitions.
+const SAMPLE_RATE: usize = 8;
 
-/// Each round asks for one partition in this many,
-const PARTITIONS_PER_FILTER: usize = 8;
-
-/// but for at least this many if there are so many: Agave has 64 partitions for a small table, and asks for one
-/// in eight.
+/// A round samples at least this many partitions, so a small table is covered at once. Agave never sends fewer.
 const FILTERS_MIN: usize = 8;
 
-/// The smallest filter has room for this many hashes. A nearly empty table asks with a small datagram.
+/// The most filters in a round: one in eight of a full table's 512 partitions. Agave allows 1,024.
+pub const FILTERS_MAX: usize = 64;
+
+/// The smallest filter has room for this many hashes, which keeps the requests of a new node small.
 const ITEMS_MIN: usize = 100;
 
-/// Agave 4 and Firedancer refuse filters that are sized for fewer hashes than this.
-pub const STRICT_ITEMS_MIN: usize = 65_536;
+/// Agave 4 and Firedancer reject filters that are sized for a table with fewer hashes than this.
+pub const AGAVE_ITEMS_MIN: usize = 65_536;
 
-/// What decides the size of filters, besides the table.
+/// The constraints on the size of a round's filters.
 #[derive(Clone, Copy, Debug)]
 pub struct FilterSize {
-    /// Filters are sized for at least this many hashes.
+    /// A smaller table is partitioned as if it had this many hashes.
     pub items_min: usize,
-    /// Bytes of the caller's contact info, which shares the datagram.
+    /// The size of our contact info, which shares the datagram with the filter.
     pub caller_bytes: usize,
 }
 
-/// Filters for one round, in random order: one for the whole table if it fits, else a sample of its partitions.
+/// Builds the filters for one round, in random order.
 ///
 /// # Panics
-/// If a contact info of that size leaves no room for a filter; ours never does.
+/// If the contact info leaves no room for a filter. Ours is never that large.
 #[must_use]
 pub fn build(table: &Table, size: FilterSize, rng: &mut ChaCha8Rng) -> Vec<CrdsFilter> {
     let items = table.hashes_len().max(size.items_min).max(ITEMS_MIN);
-    let room = Bloom::capacity(filter_bits(size.caller_bytes));
-    assert!(room > 0, "a contact info of {} bytes leaves no room for a filter", size.caller_bytes);
-    let partitions = items.div_ceil(room).next_power_of_two();
+    let capacity = Bloom::capacity(available_bits(size.caller_bytes));
+    assert!(capacity > 0, "a contact info of {} bytes leaves no room for a filter", size.caller_bytes);
+
+    // The first `mask_bits` bits of a hash are the number of its partition.
+    let partitions = items.div_ceil(capacity).next_power_of_two();
     let mask_bits = partitions.trailing_zeros();
-    let count = partitions.div_ceil(PARTITIONS_PER_FILTER).clamp(FILTERS_MIN, FILTERS_MAX).min(partitions);
-    let mut filter_of = vec![None; partitions];
-    let mut filters = Vec::with_capacity(count);
-    for number in index::sample(rng, partitions, count) {
-        filter_of[number] = Some(filters.len());
-        let (bloom, mask) = (Bloom::random(items.min(room), rng), CrdsFilter::mask_of(number as u64, mask_bits));
-        let mut filter = CrdsFilter { bloom, mask, mask_bits };
+    let sample_size = partitions.div_ceil(SAMPLE_RATE).clamp(FILTERS_MIN, FILTERS_MAX).min(partitions);
+
+    let mut filters = Vec::with_capacity(sample_size);
+    let mut filter_index_by_partition = vec![None; partitions];
+    for partition in index::sample(rng, partitions, sample_size) {
+        let mask = CrdsFilter::mask_of(partition as u64, mask_bits);
+        let mut filter = CrdsFilter { bloom: Bloom::random(items.min(capacity), rng), mask, mask_bits };
         let (low, high) = filter.range();
-        table.by_prefix(low..=high).for_each(|value| filter.bloom.add(value.hash()));
+        for value in table.by_prefix(low..=high) {
+            filter.bloom.add(value.hash());
+        }
+
+        filter_index_by_partition[partition] = Some(filters.len());
         filters.push(filter);
     }
+
+    // Add the values that we recently purged or rejected, or peers would keep sending them back.
     for hash in table.gone() {
-        let number = hash_prefix(hash).checked_shr(u64::BITS - mask_bits).unwrap_or(0) as usize;
-        if let Some(chosen) = filter_of[number] {
-            filters[chosen].bloom.add(hash);
+        let partition = hash_prefix(hash).checked_shr(u64::BITS - mask_bits).unwrap_or(0) as usize;
+        if let Some(index) = filter_index_by_partition[partition] {
+            filters[index].bloom.add(hash);
         }
     }
     filters
 }
 
-/// Bits of the largest filter that shares a datagram with a value of `caller_bytes`.
-fn filter_bits(caller_bytes: usize) -> u32 {
-    let fixed = 4 + Bloom::wire_len(0) + 8 + 4;
-    let room = PACKET_BYTES.saturating_sub(fixed + caller_bytes);
-    u32::try_from(room / 8 * 64).expect("a datagram is small")
+/// How many bits of Bloom filter fit into a request. They are encoded in whole 64-bit words.
+fn available_bits(caller_bytes: usize) -> u32 {
+    // These are the message's tag, an empty Bloom filter, `mask` and `mask_bits`.
+    let overhead_bytes = size_of::<u32>() + Bloom::wire_len(0) + size_of::<u64>() + size_of::<u32>();
+    let words = PACKET_BYTES.saturating_sub(overhead_bytes + caller_bytes) / size_of::<u64>();
+    u32::try_from(words).expect("a datagram is small") * u64::BITS
 }
 
 #[cfg(test)]

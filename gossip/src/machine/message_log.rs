@@ -2,18 +2,19 @@
 //!
 //! The receiver keeps the record, because only it knows that a message arrived and which values were new. The log
 //! holds no payloads or text, and the protocol never reads it.
+//!
+//! The node hands its readers a clone of the log. To keep that cheap, messages are stored in immutable chunks that all
+//! clones share, and only the unfinished chunk is copied on write.
 
-use crate::{
-    drops::DropReason,
-    wire::value::{CrdsData, CrdsValue, Kind},
-};
+use crate::drops::DropReason;
+use crate::wire::value::{CrdsData, CrdsValue, Kind};
 use std::{collections::VecDeque, net::SocketAddr, sync::Arc};
 use sundog_types::Pubkey;
 
-/// A copy of the log shares its full chunks, so the next message copies at most this many.
+/// How many messages fill a chunk.
 const CHUNK_MESSAGES: usize = 16;
-/// Full chunks of each kind, about half a minute of pushes among three nodes. The oldest chunk is evicted. A log
-/// usually takes 200 kB, and under 2 MB if every datagram is full.
+/// How many chunks a history keeps: about half a minute of pushes among three nodes. The oldest is evicted.
+/// A log usually takes 200 kB, and under 2 MB if every datagram is full.
 const CHUNKS_MAX: usize = 32;
 
 /// A message that the node accepted.
@@ -33,10 +34,10 @@ pub struct Message {
 #[non_exhaustive]
 pub enum Body {
     Push(Arc<[LoggedValue]>),
-    /// With the number of values that we sent in response.
+    /// Holds the number of values that we sent in response.
     PullRequest(usize),
     PullResponse(Arc<[LoggedValue]>),
-    /// With the origins that the sender no longer wants from us.
+    /// Holds the origins that the sender no longer wants from us.
     Prune(Arc<[Pubkey]>),
 }
 
@@ -65,6 +66,7 @@ pub struct MessageLog {
 #[derive(Clone, Debug, Default)]
 pub struct History {
     chunks: Arc<VecDeque<Arc<[Message]>>>,
+    /// The unfinished chunk.
     newest: Vec<Message>,
     total: u64,
 }
@@ -84,6 +86,7 @@ impl History {
     fn push(&mut self, message: Message) {
         self.total += 1;
         self.newest.push(message);
+
         if self.newest.len() == CHUNK_MESSAGES {
             let chunks = Arc::make_mut(&mut self.chunks);
             if chunks.len() == CHUNKS_MAX {
@@ -96,15 +99,24 @@ impl History {
 
 /// Writes the log. It is off by default, because a simulation of gossip alone has thousands of nodes and no reader.
 #[derive(Default)]
-pub(crate) struct Recorder {
-    pub(crate) is_enabled: bool,
-    pub(crate) log: MessageLog,
+pub(super) struct Recorder {
+    is_enabled: bool,
+    log: MessageLog,
     /// The values of the message that is being handled.
     values: Vec<LoggedValue>,
 }
 
 impl Recorder {
-    pub(crate) fn record_value(&mut self, value: &CrdsValue, outcome: Result<(), DropReason>) {
+    pub(super) const fn set_enabled(&mut self, is_enabled: bool) {
+        self.is_enabled = is_enabled;
+    }
+
+    pub(super) const fn log(&self) -> &MessageLog {
+        &self.log
+    }
+
+    /// Adds a value to the message that the next [`Self::record`] logs.
+    pub(super) fn record_value(&mut self, value: &CrdsValue, outcome: Result<(), DropReason>) {
         if self.is_enabled {
             let label = value.label();
             let slot = if let CrdsData::Vote(_, vote) = value.data() { vote.slot() } else { None };
@@ -112,8 +124,8 @@ impl Recorder {
         }
     }
 
-    /// Ends a message. `body` gets the values that were recorded since the last one.
-    pub(crate) fn record(
+    /// Logs a message. `body` builds its contents from the recorded values, and runs only if the log is enabled.
+    pub(super) fn record(
         &mut self,
         at: u64,
         address: SocketAddr,

@@ -2,25 +2,25 @@
 //!
 //! Every value enters the table here, whether we signed it or a peer sent it, so every insert also schedules a push
 //! and invalidates the peer list if it has to. Agave's `ClusterInfo` (`cluster_info.rs`) has the same role.
+//!
+//! A value's *origin* is the node that signed it, and its *label* is its key in the table. An *instance* is one run of
+//! a node, and a contact info's `outset` is the time when that run started.
 
-use crate::{
-    config::GossipConfig,
-    context::Context,
-    drops::DropReason,
-    ports::Effect,
-    publish::Publisher,
-    push::StakeGate,
-    registry::{AddressSpace, Outdated, Registry},
-    roster::Roster,
-    table::{Offered, Stakes, Table, is_fresh, is_from_the_future},
-    wire::{
-        contact::ContactInfo,
-        duplicate::DuplicateProof,
-        value::{CrdsData, CrdsValue, Kind, Label},
-    },
-};
+pub mod registry;
+mod roster;
+
+use crate::table::{Offered, Stakes, Table, is_fresh, is_from_the_future};
+use crate::wire::value::{CrdsData, CrdsValue, Kind, Label};
+use crate::wire::{contact::ContactInfo, duplicate::DuplicateProof};
+use crate::{config::GossipConfig, context::Context, drops::DropReason, ports::Effect};
+use crate::{ping::AddressSpace, publish::Publisher, push::StakeGate};
+use registry::{Outdated, Registry};
+use solana_transaction::versioned::VersionedTransaction;
 use std::{net::SocketAddr, sync::Arc, time::Duration};
+use sundog_types::peer::{Addresses, Peer};
 use sundog_types::{Now, Pubkey, Slot, machine::earliest, sign::Sign};
+
+pub use roster::Roster;
 
 /// The kind of message that carried a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,19 +32,23 @@ pub(crate) enum GossipRoute {
 }
 
 pub(crate) struct ClusterInfo {
-    pub(crate) id: Pubkey,
+    id: Pubkey,
     /// Zero until we adopt an entrypoint's.
-    pub(crate) shred_version: u16,
-    pub(crate) table: Table,
-    pub(crate) registry: Registry,
-    pub(crate) gate: StakeGate,
-    pub(crate) publisher: Publisher,
-    pub(crate) roster: Option<Roster>,
+    shred_version: u16,
+    table: Table,
+    /// The peer list.
+    registry: Registry,
+    /// Restricts what unstaked nodes may publish in a large cluster.
+    gate: StakeGate,
+    publisher: Publisher,
+    /// `None` except in very large simulations.
+    roster: Option<Roster>,
     /// Our contact info, if the roster keeps our values out of the table. Pull requests still have to carry it.
     untracked_contact: Option<CrdsValue>,
+    /// How long a relayed value waits for others to share its datagram.
     push_delay: Duration,
     /// When the values inserted since the last push must go out.
-    pub(crate) push_deadline: Option<Now>,
+    push_deadline: Option<Now>,
 }
 
 impl ClusterInfo {
@@ -63,6 +67,34 @@ impl ClusterInfo {
             push_delay: config.push_delay,
             push_deadline: None,
         }
+    }
+
+    pub(crate) fn id(&self) -> Pubkey {
+        self.id
+    }
+
+    pub(crate) const fn shred_version(&self) -> u16 {
+        self.shred_version
+    }
+
+    pub(crate) const fn table(&self) -> &Table {
+        &self.table
+    }
+
+    pub(crate) const fn peers(&self) -> &Arc<Vec<Peer>> {
+        self.registry.peers()
+    }
+
+    pub(crate) fn gate(&self) -> &StakeGate {
+        &self.gate
+    }
+
+    pub(crate) fn roster(&self) -> Option<&Roster> {
+        self.roster.as_ref()
+    }
+
+    pub(crate) fn own_stake(&self) -> u64 {
+        self.table.stake(&self.id)
     }
 
     /// Whether no other node is known.
@@ -114,6 +146,14 @@ impl ClusterInfo {
 
     pub(crate) fn held_bytes(&self) -> usize {
         self.table.held_bytes() + self.publisher.held_bytes() + self.registry.held_bytes()
+    }
+
+    pub(crate) fn push_deadline(&self) -> Option<Now> {
+        self.push_deadline
+    }
+
+    pub(crate) fn clear_push_deadline(&mut self) {
+        self.push_deadline = None;
     }
 
     fn push_by(&mut self, deadline: Now) {
@@ -214,6 +254,11 @@ impl ClusterInfo {
         Ok(old_address)
     }
 
+    /// Counts a pushed copy of a value, and returns how many arrived before it.
+    pub(crate) fn count_copy(&mut self, label: &Label, relayer: &Pubkey) -> u8 {
+        self.table.count_copy(label, relayer)
+    }
+
     /// Learns from a value with our signature, which is an echo or comes from another instance of this node.
     fn observe_own_value(&mut self, cx: &mut Context, value: &CrdsValue) {
         self.check_duplicate_instance(cx, value);
@@ -221,6 +266,7 @@ impl ClusterInfo {
         let current = self.table.get(&value.label()).map(|entry| &entry.value);
         self.publisher.note_earlier(cx.now, value, current);
 
+        // After a restart, this may be a vote that our saved tower lacks.
         if let CrdsData::Vote(_, vote) = value.data() {
             cx.effects.push(Effect::vote(vote));
         }
@@ -231,7 +277,7 @@ impl ClusterInfo {
     pub(crate) fn check_duplicate_instance(&self, cx: &mut Context, value: &CrdsValue) {
         let Some(other) = value.contact() else { return };
         let our_address = self.my_contact_info().and_then(|own| own.contact()?.gossip());
-        if (other.outset, other.gossip()) > (self.publisher.contact.outset_us, our_address) {
+        if (other.outset, other.gossip()) > (self.publisher.outset_us(), our_address) {
             cx.effects.push(Effect::AnotherInstance { outset_us: other.outset, gossip: other.gossip() });
         }
     }
@@ -263,6 +309,32 @@ impl ClusterInfo {
         self.registry.outdate(Outdated::Peers);
     }
 
+    pub(crate) fn set_addresses(&mut self, cx: &mut Context, addresses: &Addresses) {
+        self.publisher.move_to(addresses);
+        self.refresh_my_contact_info(cx);
+    }
+
+    /// Sets whether our contact info has a socket for votes that validators send straight to each other.
+    pub(crate) const fn advertise_direct_votes(&mut self, is_enabled: bool) {
+        self.publisher.advertise_direct_votes(is_enabled);
+    }
+
+    /// Sets the lowest slot that peers can repair from us. [`Self::publish_due`] publishes it.
+    pub(crate) fn set_lowest_slot(&mut self, slot: Slot) {
+        self.publisher.set_lowest_slot(slot);
+    }
+
+    pub(crate) fn publish_completed_slots(&mut self, cx: &mut Context, slots: &[Slot]) {
+        cx.metrics.slots_unpublished = self.publisher.queue_slots(slots);
+        self.publish_due(cx);
+    }
+
+    pub(crate) fn publish_vote(&mut self, cx: &mut Context, transaction: VersionedTransaction, slot: Slot) {
+        if let Some(vote) = self.publisher.vote(cx.now, transaction, slot) {
+            self.publish(cx, vote);
+        }
+    }
+
     /// Signs and inserts a value, to be pushed at once.
     pub(crate) fn publish(&mut self, cx: &mut Context, data: CrdsData) {
         let previous = self.last_wallclock(cx.now, &data);
@@ -283,13 +355,12 @@ impl ClusterInfo {
         for data in self.publisher.slots_due(cx.now) {
             self.publish(cx, data);
         }
-        cx.metrics.slots_unpublished = self.publisher.slots.forgotten;
         if let Some(data) = self.publisher.lowest_due() {
             self.publish(cx, data);
         }
 
         // Peers may hold a value from our previous run with a later wallclock, and reject ours until we overtake it.
-        for (kind, index) in self.publisher.earlier.losing(cx.now) {
+        for (kind, index) in self.publisher.republish_due(cx.now) {
             if let Some(entry) = self.table.get(&Label { origin: self.id, kind, index }) {
                 cx.metrics.republished += 1;
                 self.publish(cx, entry.value.data().clone());
@@ -319,7 +390,7 @@ impl ClusterInfo {
         let label = self.publisher.label(data);
         let current = self.table.get(&label).map(|entry| entry.value.wallclock());
         let current = current.filter(|wallclock| !is_from_the_future(now, *wallclock));
-        current.max(self.publisher.earlier.floor(&label))
+        current.max(self.publisher.earlier_wallclock(&label))
     }
 
     fn publish_after(&mut self, cx: &mut Context, data: CrdsData, previous_wallclock: Option<u64>) {
@@ -360,7 +431,8 @@ pub(crate) mod tests {
 
     /// A node that has published its contact info.
     pub(crate) fn node(number: u8) -> (Context, ClusterInfo) {
-        let mut cx = Context::new(START, rand_chacha::ChaCha8Rng::from_seed([number; 32]));
+        let mut cx =
+            Context::new(START, rand_chacha::ChaCha8Rng::from_seed([number; 32]), config(number).packet_limits);
         let mut cluster = ClusterInfo::new(&config(number), signer(number), START);
         cluster.refresh_my_contact_info(&mut cx);
         (cx, cluster)

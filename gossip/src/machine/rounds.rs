@@ -1,6 +1,8 @@
 //! The timers of the gossip loop, which Agave keeps as local variables of `ClusterInfo::gossip`.
 //!
 //! Each timer restarts when its work runs, so a node that was suspended does not make up for missed rounds in a burst.
+//!
+//! In a *fast start*, rounds run far more often until every staked node is known. Test clusters use it to start sooner.
 
 use crate::config::GossipConfig;
 use std::time::Duration;
@@ -15,25 +17,28 @@ const FAST_ROUND_INTERVAL: Duration = Duration::from_millis(5);
 /// The longest fast start, so that a staked node that is down cannot hold up the rest.
 const FAST_START_MAX: Duration = Duration::from_millis(400);
 
-pub(crate) struct Rounds {
+/// When the next round, refresh and purge are due.
+pub(super) struct Rounds {
     round_interval: Duration,
     refresh_interval: Duration,
     started: Now,
-    pub(crate) is_starting_fast: bool,
-    pub(crate) next_round: Now,
+    is_starting_fast: bool,
+    next_round: Now,
     next_refresh: Now,
     next_purge: Now,
 }
 
-/// The occasional work that falls into a round.
-pub(crate) struct Round {
+/// What one round has to do besides pushing and pulling.
+pub(super) struct Round {
     /// Our contact info and the active set are due for a refresh.
-    pub(crate) should_refresh: bool,
-    pub(crate) should_purge: bool,
+    pub(super) should_refresh: bool,
+    /// Expired values and pings are due for removal.
+    pub(super) should_purge: bool,
+    pub(super) is_starting_fast: bool,
 }
 
 impl Rounds {
-    pub(crate) const fn new(config: &GossipConfig, now: Now) -> Self {
+    pub(super) const fn new(config: &GossipConfig, now: Now) -> Self {
         Self {
             round_interval: config.round_every,
             refresh_interval: config.refresh_every,
@@ -45,8 +50,16 @@ impl Rounds {
         }
     }
 
+    pub(super) const fn set_fast_start(&mut self, is_fast: bool) {
+        self.is_starting_fast = is_fast;
+    }
+
+    pub(super) fn next_round(&self) -> Now {
+        self.next_round
+    }
+
     /// Starts a round and schedules the next.
-    pub(crate) fn start(&mut self, now: Now, is_missing_staked_nodes: impl FnOnce() -> bool) -> Round {
+    pub(super) fn start(&mut self, now: Now, is_missing_staked_nodes: impl FnOnce() -> bool) -> Round {
         if self.is_starting_fast {
             self.is_starting_fast = now.since(self.started) < FAST_START_MAX && is_missing_staked_nodes();
         }
@@ -61,7 +74,7 @@ impl Rounds {
         if should_purge {
             self.next_purge = now.after(PURGE_INTERVAL);
         }
-        Round { should_refresh, should_purge }
+        Round { should_refresh, should_purge, is_starting_fast: self.is_starting_fast }
     }
 }
 

@@ -1,0 +1,179 @@
+//! Fetches the values that pushes missed: Agave's `CrdsGossipPull` (protocol/gossip.md#pull).
+//!
+//! The node that sends a request is the *caller*. It includes its contact info and a Bloom filter of the values that it
+//! has, and the response holds what the filter lacks. A new node joins by pulling from its [`entrypoints`].
+//!
+//! This file sends our requests, which [`filters`] builds. `response.rs` serves the requests of other nodes.
+
+mod budget;
+pub mod entrypoints;
+pub mod filters;
+mod response;
+
+use crate::config::{GossipConfig, YOUNG_FOR};
+use crate::{cluster_info::ClusterInfo, context::Context, ping::Pings, wire::Protocol};
+use budget::{Budget, SCAN_RATE, response_rate};
+use filters::{AGAVE_ITEMS_MIN, FilterSize};
+use rand::Rng as _;
+use rand_chacha::ChaCha8Rng;
+use std::{net::SocketAddr, time::Duration};
+use sundog_types::peer::{Peer, Version};
+use sundog_types::{Now, Pubkey};
+
+#[doc(hidden)]
+pub use crate::{compat::wire::VALUES_BYTES, push::active::stake_bucket};
+pub use budget::{CALLERS_MAX, Caller};
+pub use response::{Answer, CALLER_SKEW_MS, Request};
+pub(crate) use response::{check_caller, should_insert_caller};
+
+/// A peer that has been silent for longer is probably offline.
+const ACTIVE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Sends pull requests, and serves those of other nodes.
+#[doc(alias = "CrdsGossipPull")]
+pub struct Pull {
+    our_version: Version,
+    /// Filters are sized for at least this many hashes.
+    filter_items_min: usize,
+    interval: Duration,
+    /// The shorter interval of our first few seconds, when nearly every value is missing.
+    joining_interval: Duration,
+    started: Now,
+    next_pull: Now,
+    /// Limits the bytes that we send in responses.
+    response_budget: Budget,
+    /// Limits the values that we test against callers' filters.
+    scan_budget: Budget,
+}
+
+impl Pull {
+    pub(crate) fn from_config(config: &GossipConfig, now: Now) -> Self {
+        Self {
+            our_version: config.contact.version,
+            filter_items_min: config.pull_items_min,
+            interval: config.pull_every,
+            joining_interval: config.pull_every_young,
+            started: now,
+            next_pull: now,
+            response_budget: Budget::new(response_rate(0)),
+            scan_budget: Budget::new(SCAN_RATE),
+        }
+    }
+
+    /// If a pull is due, sends each filter to a peer that is sampled by stake.
+    pub(crate) fn pull_from_peers(&mut self, cx: &mut Context, cluster: &ClusterInfo, pings: &mut Pings) {
+        if !cx.now.reached(self.next_pull) {
+            return;
+        }
+        self.next_pull = cx.now.after(if self.is_joining(cx.now) { self.joining_interval } else { self.interval });
+
+        // Any peer may be sampled, so one that does not run Sundog decides the size of all filters.
+        let is_other_client = |peer: &Peer| peer.version.client != self.our_version.client;
+        let needs_large_filter = self.is_filter_too_small_for_agave() && cluster.peers().iter().any(is_other_client);
+        let items_min = if needs_large_filter { AGAVE_ITEMS_MIN } else { self.filter_items_min };
+
+        for request in self.new_requests(cx, cluster, items_min) {
+            let Some(peer) = choose_peer(cx.now, &cluster.id(), cluster.peers(), &mut cx.rng) else { return };
+            let Some(address) = peer.addresses.gossip else { continue };
+            if pings.check(cx, (peer.identity, address)) {
+                send_request(cx, address, &request);
+            }
+        }
+    }
+
+    /// We do not know an entrypoint's client yet, so it may get both filter sizes. Sundog responds to the small one
+    /// with its whole table, while Agave responds only to the large one.
+    pub(crate) fn pull_from_entrypoint(&self, cx: &mut Context, address: SocketAddr, cluster: &ClusterInfo) {
+        let large_size = self.is_filter_too_small_for_agave().then_some(AGAVE_ITEMS_MIN);
+        for items_min in [self.filter_items_min].into_iter().chain(large_size) {
+            if let Some(request) = self.new_requests(cx, cluster, items_min).first() {
+                send_request(cx, address, request);
+            }
+        }
+    }
+
+    fn new_requests(&self, cx: &mut Context, cluster: &ClusterInfo, items_min: usize) -> Vec<Protocol> {
+        let our_contact = cluster.pull_caller(cx.now, self.is_joining(cx.now));
+        let size = FilterSize { items_min, caller_bytes: our_contact.bytes().len() };
+
+        let filters = filters::build(cluster.table(), size, &mut cx.rng);
+        filters.into_iter().map(|filter| Protocol::PullRequest(filter, Box::new(our_contact.clone()))).collect()
+    }
+
+    fn is_joining(&self, now: Now) -> bool {
+        now.since(self.started) < YOUNG_FOR
+    }
+
+    /// Agave rejects small filters from version 4 on. We advertise the Agave version whose rules the chain follows, so
+    /// our own major version says which Agave we can meet.
+    fn is_filter_too_small_for_agave(&self) -> bool {
+        self.our_version.number[0] >= 4 && self.filter_items_min < AGAVE_ITEMS_MIN
+    }
+
+    /// Scales the response budget to the number of staked nodes.
+    pub fn set_staked(&mut self, staked_nodes: usize) {
+        self.response_budget.set_rate(response_rate(staked_nodes));
+    }
+
+    /// An upper bound on the memory in use, in bytes.
+    #[must_use]
+    pub fn held_bytes(&self) -> usize {
+        self.response_budget.held_bytes() + self.scan_budget.held_bytes()
+    }
+}
+
+/// The maximum of [`Pull::held_bytes`].
+pub const PULL_BYTES_MAX: usize = 2 * budget::BUDGET_BYTES_MAX;
+
+fn send_request(cx: &mut Context, to: SocketAddr, request: &Protocol) {
+    cx.rate_limiter.note_asked(cx.now, to);
+    cx.metrics.pull_requests_out += 1;
+    cx.send_message(to, request);
+}
+
+/// Samples a peer to pull from. The weight grows with the logarithm of its stake, so unstaked peers get a turn too.
+#[must_use]
+pub fn choose_peer<'a>(now: Now, our_id: &Pubkey, peers: &'a [Peer], rng: &mut ChaCha8Rng) -> Option<&'a Peer> {
+    let weight = |peer: &Peer| {
+        let is_silent = now.since(peer.last_seen) > ACTIVE_TIMEOUT;
+        if peer.identity == *our_id || peer.addresses.gossip.is_none() || (is_silent && peer.stake == 0) {
+            return 0;
+        }
+
+        // A silent validator may only be partitioned from us, so it keeps a small chance.
+        let stake_weight = (u64::from(stake_bucket(peer.stake)) + 1).pow(2);
+        if is_silent { stake_weight } else { 16 * stake_weight }
+    };
+    sample_index(peers.iter().map(weight), rng).map(|index| &peers[index])
+}
+
+/// Picks an index with a probability that is proportional to its weight. Returns `None` if no weight is positive.
+fn sample_index(mut weights: impl Iterator<Item = u64> + Clone, rng: &mut ChaCha8Rng) -> Option<usize> {
+    let total: u64 = weights.clone().sum();
+    let target = (total > 0).then(|| rng.gen_range(0..total))?;
+
+    let mut cumulative = 0;
+    weights.position(|weight| {
+        cumulative += weight;
+        target < cumulative
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster_info::tests::{address, config, node};
+
+    #[test]
+    fn an_entrypoint_that_may_run_agave_4_gets_both_filter_sizes() {
+        for (major, items_min, requests) in [(3, 512, 1), (4, 512, 2), (4, AGAVE_ITEMS_MIN, 1)] {
+            let (mut cx, cluster) = node(1);
+            let mut config = GossipConfig { pull_items_min: items_min, ..config(1) };
+            config.contact.version.number[0] = major;
+
+            Pull::from_config(&config, cx.now).pull_from_entrypoint(&mut cx, address(2), &cluster);
+            assert_eq!(cx.effects.len(), requests);
+            assert!(cx.rate_limiter.was_requested(cx.now, &address(2)));
+        }
+    }
+}

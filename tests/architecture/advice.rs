@@ -20,7 +20,7 @@ const PRINTED_BY: &[(&str, &str)] = &[
     ("tools/cli/src/commands/", ""),
     ("validator/telemetry/", "localnet"),
     ("validator/faults/", "localnet"),
-    ("validator/shell/src/run/api/", "localnet"),
+    ("validator/backend/", "localnet"),
     ("validator/", "validator"),
     ("api/export/", "export"),
     ("api/", "localnet"),

@@ -47,9 +47,24 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage validator/faults validator/telemetry validator/watch",
     ),
     (
+        "validator/handles",
+        Io::Yes,
+        "chain/ api/rpc turbine gulfstream validator/node validator/net validator/storage validator/os validator/telemetry",
+    ),
+    (
+        "validator/backend",
+        Io::Yes,
+        "chain/ api/rpc api/geyser gulfstream validator/node validator/handles validator/net validator/storage validator/os validator/telemetry",
+    ),
+    (
+        "validator/explorer",
+        Io::Yes,
+        "protocols chain/ api/rpc validator/node validator/backend validator/net validator/storage validator/os validator/telemetry",
+    ),
+    (
         "validator/shell",
         Io::Yes,
-        "protocols chain/ api/rpc api/geyser validator/node validator/net validator/storage validator/os validator/faults validator/telemetry",
+        "protocols chain/ api/rpc validator/node validator/handles validator/backend validator/explorer validator/net validator/storage validator/os validator/faults validator/telemetry",
     ),
     ("validator/debug", Io::Yes, "chain/types chain/ledger chain/runtime"),
     ("validator/alloc", Io::Yes, "validator/os"),

@@ -1,17 +1,9 @@
 //! Released paths of modules that have moved, and released functions that have a successor.
 
-use crate::{
-    recording::Writer,
-    run::{
-        driver::{Driver, World},
-        feed::Feed,
-        lanes::Ends,
-    },
-};
-use std::sync::Arc;
-use sundog_node::{Effect, Node, View};
-
-pub(crate) const NO_VOTE_PORT: &str = "`driver::run` has no port for Alpenglow's votes; use `validator::run`";
+use crate::recording::Writer;
+use crate::run::threads::{driver::Driver, world::World};
+use sundog_handles::lanes::Ends;
+use sundog_node::{Effect, Node};
 
 /// Runs a Tower BFT node until nobody can send it input any more, or its feed is closed. An Alpenglow node's first vote
 /// sends a reason to [`World::stop`] instead.
@@ -19,9 +11,32 @@ pub fn run(node: Node, recording: Writer, ends: &Ends, world: &World, effects: V
     Driver { world, votes: None, failover: None }.run(node, recording, ends, effects);
 }
 
+/// The modules of [`crate::run`] that are now in other crates.
+pub mod moved {
+    pub use sundog_backend::{chain::evidence, history};
+    pub use sundog_explorer::{explain, mechanisms, mechanisms::shreds};
+    pub use sundog_handles::{feed, lanes, notes, shell};
+
+    /// The node as the RPC sees it.
+    pub mod chain {
+        pub use {sundog_backend::NodeChain, sundog_handles::feed::events};
+    }
+
+    /// The node's gRPC streams.
+    pub mod streams {
+        pub use sundog_backend::{chain::streams::serve_within, follow, serve};
+    }
+
+    /// A transaction's path through a node.
+    pub mod trace {
+        pub use sundog_explorer::{failures::lasting_failures, trace::Trace};
+    }
+}
+
 /// Released paths of storage code.
 pub mod disk {
-    pub use crate::run::{api::history, storage_thread as storage, telemetry::written};
+    pub use crate::run::{storage_thread as storage, telemetry::written};
+    pub use sundog_backend::history;
     pub use sundog_storage::{queued, rooted};
 
     /// The file of known peers, and the task that keeps it current.
@@ -45,14 +60,6 @@ pub mod net {
         pub use sundog_net::udp::{Arrival, receive};
 
         /// The sockets that the node sends from.
-        pub type Outgoing = sundog_net::udp::Outgoing<crate::run::process::shell::Shell>;
-    }
-}
-
-#[doc(hidden)]
-impl Feed {
-    /// Announces a new view. Subscribers read it from the shell.
-    pub fn view(&self, _view: &Arc<View>) {
-        self.moved();
+        pub type Outgoing = sundog_net::udp::Outgoing<sundog_handles::shell::Shell>;
     }
 }

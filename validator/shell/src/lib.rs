@@ -5,7 +5,7 @@
 //! ```text
 //!   config/     flags, environment, file, defaults
 //!   bootstrap/  the first state of a node that joins
-//!   run/        the node's threads and input queues, start-up and shutdown
+//!   run/        the node's threads and servers, its metrics, start-up and shutdown
 //!   recording/  the node's inputs, for replay
 //! ```
 //!
@@ -15,7 +15,7 @@
 //!
 //! # What this crate does not know
 //! Any protocol's rules. Connections and the database are in
-//! [`sundog_net`] and [`sundog_storage`].
+//! [`sundog_net`] and [`sundog_storage`], and what clients are told is in [`sundog_backend`] and [`sundog_explorer`].
 
 pub mod bootstrap;
 mod compat;

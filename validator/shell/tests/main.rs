@@ -2,4 +2,3 @@
 
 mod quic;
 mod sync;
-mod trace;

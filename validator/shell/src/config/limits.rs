@@ -1,18 +1,9 @@
 //! Turns settings into limits on how much gossip a node processes.
 
-use super::{Settings, key, settings::LIMITS};
+use super::key;
+use super::settings::{LIMITS, Limit, Settings};
 use sundog_gossip::PacketLimits;
 use sundog_types::rate::Rate;
-
-/// A setting that limits gossip.
-pub(crate) struct Limit {
-    /// Its name in code.
-    pub name: &'static str,
-    /// The rate per second that it is set to.
-    pub setting: fn(&Settings) -> Option<u32>,
-    /// The rate that follows it.
-    pub rate: fn(&mut PacketLimits) -> &mut Rate,
-}
 
 /// The limits that the settings ask for. The burst of each limit changes in proportion to its rate per second.
 #[must_use]

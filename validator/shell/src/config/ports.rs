@@ -2,7 +2,7 @@
 
 use super::Settings;
 use std::net::TcpListener;
-use sundog_net::sockets::bind_exclusively;
+use sundog_net::sockets::{Ports, bind_exclusively};
 
 impl Settings {
     /// Fills in the defaults, except for the ports that may move when they are busy.
@@ -50,6 +50,25 @@ impl Settings {
             self.websocket_port()
         );
         Some(listener)
+    }
+}
+
+impl From<&Settings> for Ports {
+    fn from(settings: &Settings) -> Self {
+        Self {
+            gossip: settings.gossip_port,
+            serve_repair: settings.serve_repair_port,
+            tvu: settings.tvu_port,
+            tvu_quic: settings.tvu_quic_port,
+            tpu: settings.tpu_port,
+            tpu_quic: settings.tpu_quic_port,
+            tpu_vote: settings.tpu_vote_port,
+            repair: settings.repair_port,
+            rpc: settings.rpc_port,
+            websocket: settings.websocket_port,
+            metrics: settings.metrics_port,
+            grpc: settings.grpc_port,
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Every setting, each written once.
 
-use super::{env_name, limits::Limit};
+use super::env_name;
 use clap::Args;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -11,9 +11,20 @@ use std::{
 use sundog_gossip::PacketLimits;
 use sundog_light::Checkpoint;
 use sundog_node::SyncBounds;
+use sundog_types::rate::Rate;
 
 /// Connections of one server: a test suite that sends a thousand calls at once opens as many.
 const CONNECTIONS_MAX: usize = 2_048;
+
+/// A setting that limits gossip.
+pub(crate) struct Limit {
+    /// Its name in code.
+    pub name: &'static str,
+    /// The rate per second that it is set to.
+    pub setting: fn(&Settings) -> Option<u32>,
+    /// The rate that follows it.
+    pub rate: fn(&mut PacketLimits) -> &mut Rate,
+}
 
 /// An address, or the first one of a host name; IPv4 comes first.
 fn resolve(text: &str) -> Result<SocketAddr, String> {

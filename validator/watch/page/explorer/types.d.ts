@@ -1,4 +1,4 @@
-// The dashboard's state, and the nodes' answers (validator/shell/src/run/telemetry/explorer).
+// The dashboard's state, and the nodes' answers (validator/explorer).
 
 export type { Content } from '../elements.js';
 

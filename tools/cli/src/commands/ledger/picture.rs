@@ -1,7 +1,7 @@
 //! A slot's shreds as a page of text.
 
 use std::{collections::BTreeMap, fmt::Write as _};
-use sundog_shell::run::shreds::{ArrivedBy, ShredArrival, ShredKind, SlotShreds};
+use sundog_explorer::mechanisms::shreds::{ArrivedBy, ShredArrival, ShredKind, SlotShreds};
 use sundog_terminal::screen::folded;
 use sundog_types::shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND};
 

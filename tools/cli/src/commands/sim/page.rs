@@ -2,13 +2,11 @@
 
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
+use sundog_explorer::mechanisms::{self, turbine};
+use sundog_explorer::{failures::lasting_failures, numbers, trace::Trace};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::recording::write_replay;
 use sundog_net::page::Lookup;
-use sundog_shell::run::{
-    delivery, mechanisms, numbers,
-    trace::{Trace, lasting_failures},
-};
 use sundog_sim::World;
 use sundog_types::Signature;
 use sundog_watch::{Answer, Question, Recording, Who};
@@ -34,7 +32,7 @@ pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named:
                     lasting_failures(&marks.failures(number), &ledger),
                     foremost?,
                 )),
-                Question::Shreds(slot) => Ok(delivery::of_block(&ledger, foremost?, slot)?),
+                Question::Shreds(slot) => Ok(turbine::of_block(&ledger, foremost?, slot)?),
                 Question::Transaction(signature) => {
                     let trace = Trace::read(&signature, &marks.of(number, &signature), &ledger, host.view.as_ref()?);
                     serde_json::to_value(trace.ok()?.with_rejection(&signature, &marks.failures(number)))

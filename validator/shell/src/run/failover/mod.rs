@@ -13,7 +13,7 @@ use crate::{
     recording::Writer,
     run::{
         process::startup::{BootTemplate, Startup},
-        threads::{driver::World, lanes::Ends, round::Driven},
+        threads::{round::Driven, world::World},
     },
 };
 use anyhow::Context as _;
@@ -22,6 +22,7 @@ use quiesce::Pipeline;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{fmt::Write as _, path::PathBuf, sync::Arc, time::Duration};
+use sundog_handles::lanes::Ends;
 use sundog_net::{
     admin::{Pending, Responder, Scope, SetIdentity},
     quic::Port,

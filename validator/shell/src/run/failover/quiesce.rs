@@ -1,8 +1,9 @@
 //! Waits for the threads that work for a node, while that node takes no input.
 
-use crate::run::threads::{driver::World, lanes::Ends, storage_thread::Order};
+use crate::run::threads::{storage_thread::Order, world::World};
 use anyhow::ensure;
 use std::time::Duration;
+use sundog_handles::lanes::Ends;
 use sundog_node::Input;
 use sundog_poh::{RecorderConfig, RecorderInput};
 use sundog_types::store::Batch;

@@ -10,6 +10,7 @@ use std::{
     },
     time::Duration,
 };
+pub use sundog_backend::chain::Chain;
 use sundog_net::{
     faults::{Faults, Flow},
     ip_echo::{self, Answer, EchoError, Ports, Unreached},
@@ -170,16 +171,6 @@ pub fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Resu
 
 fn named(unreached: &[Unreached]) -> String {
     unreached.iter().map(Unreached::to_string).collect::<Vec<_>>().join(", ")
-}
-
-/// The chain that this node is on.
-#[derive(Clone, Copy, Debug)]
-pub struct Chain {
-    pub genesis: Hash,
-    pub shred_version: u16,
-    pub rules: sundog_runtime::Rules,
-    /// Whether the cluster is being restarted, so that other nodes may still be on the old version.
-    pub restarting: bool,
 }
 
 /// Asks every entrypoint in the background which chain it is on, until it answers, since it may start later than this

@@ -1,9 +1,7 @@
 //! Start-up, supervision and shutdown of a validator process.
 
-pub mod shell;
 pub(crate) mod startup;
 pub mod supervision;
 pub(crate) mod transports;
 pub mod validator;
 pub mod watch;
-pub(crate) mod wiring;

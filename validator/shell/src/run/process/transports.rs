@@ -1,8 +1,9 @@
 //! The sockets over which a node talks to its peers.
 
-use crate::run::{peers::peer_stake, process::shell::Shell};
+use crate::run::peers::peer_stake;
 use solana_keypair::Keypair;
 use std::{io, net::UdpSocket, sync::Arc};
+use sundog_handles::shell::Shell;
 use sundog_net::{
     faults::{Flow, QuicSocket},
     quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},

@@ -5,26 +5,18 @@ use crate::{
     config::Settings,
     recording::Writer,
     run::{
-        api::{
-            chain::NodeChain,
-            evidence,
-            feed::Feed,
-            readers::{self, ClientConnections, Listeners, Readers},
-        },
         failover::Failover,
         peers::{joining, peer_keeper::Keeper},
-        policies::Policies,
         process::{
-            shell::Shell,
             startup::{Startup, sync_bounds, tower_of},
             supervision::Ended,
             transports::Transports,
-            watch::Watch,
+            watch::{Watch, guard},
         },
         telemetry::metrics,
         threads::{
             driver::{Driver, World},
-            lanes::{Ends, Lane, Lanes},
+            readers::{self, ClientConnections, Listeners, Readers},
             recorder,
             snapshot_taker::Taker,
             storage_thread,
@@ -35,6 +27,9 @@ use crate::{
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{sync::Arc, thread::JoinHandle, time::Duration};
+use sundog_backend::{NodeChain, NodeHandle, chain::evidence};
+use sundog_handles::lanes::{Ends, Lane, Lanes};
+use sundog_handles::{feed::Feed, policies::Policies, shell::Shell};
 use sundog_ledger::Ledger;
 use sundog_net::{
     admin::{AdminPort, RpcService},
@@ -277,7 +272,8 @@ impl Parts {
 fn api(startup: Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed, runtime: &Handle) -> Readers {
     let Startup { settings, ledger_path, genesis, .. } = startup;
     let snapshots = snapshots::directory(ledger_path);
-    let chain = NodeChain::new(shell.clone(), startup.chain, feed.identity, ledger.clone(), startup.faucet)
+    let node = NodeHandle::new(shell, feed.new_view());
+    let chain = NodeChain::open(node, startup.chain, feed.identity, ledger.clone(), startup.faucet)
         .with_snapshots(snapshots.clone())
         .with_genesis(&genesis)
         .with_feed(feed)
@@ -291,19 +287,6 @@ fn api(startup: Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed, runtime
     runtime.spawn(taker.resting_when_idle(settings).run());
     runtime.spawn(Arc::clone(&sources.written).follow(Arc::clone(&sources.view)));
     Readers { chain, files, grpc: None, feed: feed.clone(), sources }
-}
-
-/// Runs a server, and ends the process if the server ends.
-pub(crate) fn guard(
-    fail: &mpsc::Sender<anyhow::Error>,
-    what: &'static str,
-    server: impl Future<Output = std::io::Result<()>> + Send + 'static,
-) {
-    let fail = fail.clone();
-    tokio::spawn(async move {
-        let error = server.await.err().map_or_else(|| "it ended".to_owned(), |e| e.to_string());
-        let _ = fail.send(anyhow::anyhow!("the {what} server failed: {error}")).await;
-    });
 }
 
 /// Ends the process once its ledger cannot be read.

@@ -1,6 +1,6 @@
-//! Ends the process if one of its threads ends before it was told to.
+//! Ends the process if one of its threads or servers ends before it was told to.
 
-use crate::run::api::feed::Feed;
+use sundog_handles::feed::Feed;
 use tokio::sync::mpsc;
 
 /// Held by a thread while it runs. If it is dropped before the node is told to end, by a panic or a failure, it ends
@@ -32,6 +32,19 @@ impl Drop for Watch {
             );
         }
     }
+}
+
+/// Runs a server, and ends the process if the server ends.
+pub(crate) fn guard(
+    fail: &mpsc::Sender<anyhow::Error>,
+    what: &'static str,
+    server: impl Future<Output = std::io::Result<()>> + Send + 'static,
+) {
+    let fail = fail.clone();
+    tokio::spawn(async move {
+        let error = server.await.err().map_or_else(|| "it ended".to_owned(), |e| e.to_string());
+        let _ = fail.send(anyhow::anyhow!("the {what} server failed: {error}")).await;
+    });
 }
 
 #[cfg(test)]

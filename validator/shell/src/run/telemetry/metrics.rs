@@ -1,10 +1,6 @@
 //! Prometheus metrics: what the machines count, and what the shell measures.
 
-use crate::run::{
-    process::shell::Shell,
-    telemetry::{notes::Notes, written::Recent},
-    threads::lanes::{Lane, Lanes},
-};
+use super::written::Recent;
 use arc_swap::ArcSwapOption;
 use prometheus_client::{
     collector::Collector,
@@ -18,6 +14,8 @@ use std::{
     path::PathBuf,
     sync::{Arc, Mutex},
 };
+use sundog_handles::lanes::{Lane, Lanes};
+use sundog_handles::{notes::Notes, shell::Shell};
 use sundog_ledger::Ledger;
 use sundog_net::{
     faults::Faults,
@@ -361,9 +359,9 @@ pub(crate) fn gossip_families(view: &View) -> Vec<Family> {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::run::telemetry::shreds::{ArrivedBy, ShredKind};
-    use crate::run::telemetry::{pages::serve, shreds::SlotShreds};
+    use crate::run::telemetry::pages::serve;
     use std::{fs, path::Path, time::Duration};
+    use sundog_explorer::mechanisms::shreds::{ArrivedBy, ShredKind, SlotShreds};
     use sundog_ledger::{MemoryStore, SlotMeta, put_duplicate, put_meta, put_timeline, set_root};
     use sundog_net::{catching_up::CatchingUp, client::Client, faults::Rules, scrape::value};
     use sundog_sim::{World, WorldConfig};

@@ -1,15 +1,6 @@
 //! What a node serves on its metrics port. Nothing here changes the node.
 
-use crate::run::api::chain::NodeChain;
-use crate::run::telemetry::{
-    delivery,
-    explorer::Explorer,
-    metrics::Sources,
-    numbers,
-    pushes::PushPage,
-    shreds::{ShredsError, SlotShreds},
-    trace::{Trace, lasting_failures},
-};
+use super::{metrics::Sources, pushes::PushPage};
 use axum::{
     Router,
     extract::{Path, State},
@@ -18,6 +9,8 @@ use axum::{
     routing::get,
 };
 use std::sync::Arc;
+use sundog_explorer::mechanisms::shreds::{ShredsError, SlotShreds};
+use sundog_explorer::{failures::lasting_failures, mechanisms::turbine, numbers, trace::Trace};
 use sundog_net::{
     capped::Capped,
     host,
@@ -40,16 +33,8 @@ pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
     serve_site(listener, sources.clone(), Arc::new(sources)).await
 }
 
-/// The same, with the explorer.
-pub(crate) async fn serve_with_explorer(
-    listener: Capped,
-    sources: Sources,
-    chain: Arc<NodeChain>,
-) -> std::io::Result<()> {
-    serve_site(listener, sources.clone(), Arc::new(Explorer::new(sources, chain))).await
-}
-
-async fn serve_site(listener: Capped, sources: Sources, site: Arc<dyn Site>) -> std::io::Result<()> {
+/// The same, with the dashboard answered by `site`.
+pub(crate) async fn serve_site(listener: Capped, sources: Sources, site: Arc<dyn Site>) -> std::io::Result<()> {
     let router = Router::new()
         .route("/metrics", get(metrics))
         .route("/shreds/{slot}", get(shreds))
@@ -139,7 +124,7 @@ impl Site for Sources {
                 lasting_failures(&failures(), &self.ledger),
                 &view,
             ))),
-            Question::Shreds(number) => delivery::of_block(&self.ledger, &view, number).map(Ok),
+            Question::Shreds(number) => turbine::of_block(&self.ledger, &view, number).map(Ok),
             Question::Transaction(signature) => {
                 let marks: Vec<_> = lock(&self.notes)
                     .marks

@@ -1,7 +1,6 @@
 //! Which accounts the last blocks wrote, by which two nodes with different states find out what differs.
 
 use super::delta::Delta;
-use crate::run::policies::Policies;
 use arc_swap::ArcSwapOption;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -12,6 +11,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
+use sundog_handles::policies::Policies;
 use sundog_node::View;
 use sundog_platform::lock;
 use sundog_runtime::Bank;

@@ -1,7 +1,6 @@
 //! The HTTP server in front of an idle node.
 
 use super::listen;
-use crate::run::api::chain;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use sundog_net::{faults::Faults, http::serve, served::Served};
@@ -16,7 +15,7 @@ use tokio::{
 /// A node that knows only its own identity.
 async fn served() -> (SocketAddr, Arc<Budget>) {
     let (capped, address) = listen(8).await;
-    let chain = chain::tests::idle(Pubkey::new_from_array([3; 32]));
+    let chain = super::idle_chain(Pubkey::new_from_array([3; 32]));
     let budget = Budget::new(BUDGET_BYTES);
     let files = Served::new(vec![7; 1_000], std::path::PathBuf::new(), Faults::off());
     let rpc = (Arc::new(Rpc::new()), Arc::new(chain) as Arc<dyn Chain>);

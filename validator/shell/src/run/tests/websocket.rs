@@ -1,11 +1,11 @@
 //! The WebSocket server in front of an idle node.
 
 use super::listen;
-use crate::run::api::{chain, feed::Feed};
 use futures_util::{SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use sundog_handles::feed::Feed;
 use sundog_net::websocket::{NO_ROOM, serve};
 use sundog_node::Event;
 use sundog_rpc::Budget;
@@ -33,7 +33,7 @@ type Client = WebSocketStream<TcpStream>;
 /// Subscriptions of a node that knows only its own identity, with this many places.
 async fn served(places: usize) -> (SocketAddr, Feed) {
     let (capped, address) = listen(places).await;
-    let chain = chain::tests::idle(Pubkey::default());
+    let chain = super::idle_chain(Pubkey::default());
     let feed = Feed::new(Pubkey::default());
     tokio::spawn(serve(capped, Arc::new(chain), Budget::new(BUDGET_BYTES), feed.clone(), places));
     (address, feed)
@@ -117,7 +117,7 @@ async fn a_bad_frame_gets_the_close_code_for_its_mistake() {
 async fn a_subscriber_that_disconnects_is_dropped_and_the_others_hear_of_a_shutdown() {
     let (capped, address) = listen(2).await;
     let places = capped.places();
-    let chain = Arc::new(chain::tests::idle(Pubkey::default()));
+    let chain = Arc::new(super::idle_chain(Pubkey::default()));
     tokio::spawn(serve(capped, chain, Budget::new(BUDGET_BYTES), Feed::new(Pubkey::default()), 2));
     let mut clients = [connect(address).await, connect(address).await];
     for client in &mut clients {
@@ -150,7 +150,7 @@ async fn a_subscriber_keeps_its_place_and_hears_what_happens() {
 async fn whoever_cannot_be_told_something_is_told_why_he_is_closed() {
     let (capped, address) = listen(2).await;
     let feed = Feed::new(Pubkey::default());
-    tokio::spawn(serve(capped, Arc::new(chain::tests::idle(Pubkey::default())), Budget::new(0), feed.clone(), 2));
+    tokio::spawn(serve(capped, Arc::new(super::idle_chain(Pubkey::default())), Budget::new(0), feed.clone(), 2));
     let mut client = connect(address).await;
     let call = json!({ "jsonrpc": "2.0", "id": 1, "method": "rootSubscribe" }).to_string();
     client.send(Message::text(call)).await.expect("sent");

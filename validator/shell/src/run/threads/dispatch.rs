@@ -3,14 +3,18 @@
 //! Handing a job to the pool wakes a worker and then the node again, which costs more than checking a signature. So a
 //! node that would otherwise sleep runs a few short jobs itself. As soon as inputs wait, everything goes to the pool.
 
-use super::{driver::CHECKS_AT_ONCE, lanes::Ends};
+use sundog_handles::lanes::Ends;
 use sundog_node::{Input, Job};
 use sundog_types::sign::Verifier;
+
+/// Checks of one round go to the pool in batches of this size, about a millisecond of work each. So no thread is woken
+/// for a single check, signatures are verified side by side, and several threads share a large round.
+pub const CHECKS_AT_ONCE: usize = 16;
 
 /// The most jobs that the node runs before it looks at its inputs again.
 const INLINE_MAX: usize = 4;
 
-/// The checks and short jobs of one round. It is emptied after each, so the lanes' shares bound it.
+/// The checks and short jobs of one round. It is emptied after each, so the lanes' inputs per round bound it.
 #[derive(Default)]
 pub(super) struct Dispatch {
     jobs: Vec<Job>,
@@ -56,9 +60,9 @@ impl Dispatch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::threads::lanes::Lanes;
     use bytes::Bytes;
     use std::time::Duration;
+    use sundog_handles::lanes::Lanes;
 
     /// The sizes of the batches that reach the pool, and the number of results that the node got without it.
     fn dispatch(checks: usize, is_busy: bool) -> (Vec<usize>, usize) {

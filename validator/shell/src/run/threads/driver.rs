@@ -1,57 +1,22 @@
 //! The node's thread: takes inputs from the lanes and carries out effects, and decides nothing itself.
 
+use super::round::{Driven, Round};
+pub use super::{dispatch::CHECKS_AT_ONCE, world::World};
+use super::{dispatch::Dispatch, storage_thread::Order};
 pub use crate::compat::run;
-use crate::{
-    compat::NO_VOTE_PORT,
-    recording::Writer,
-    run::{
-        api::feed::Feed,
-        failover::{Failover, Seat},
-        process::shell::Shell,
-        telemetry::notes::Scribe,
-        threads::{
-            dispatch::Dispatch,
-            lanes::Ends,
-            round::{Driven, Round},
-            storage_thread::Order,
-            workers::Workers,
-        },
-    },
-};
-use flume::Sender;
+use crate::recording::Writer;
+use crate::run::failover::{Failover, Seat};
 use std::{sync::Arc, time::Duration};
 use sundog_faults::Fault;
-use sundog_net::{quic::Dialer, sync::SyncNet, udp::Outgoing};
+use sundog_handles::{lanes::Ends, notes::Scribe};
+use sundog_net::quic::Dialer;
 use sundog_node::{Effect, Event, Node};
-use sundog_poh::RecorderInput;
 use sundog_runtime::bank::retained;
 use sundog_turbine::sync;
 
 /// The longest sleep of the node's thread.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
-/// Checks of one round go to the pool in batches of this size, about a millisecond of work each. So no thread is woken
-/// for a single check, signatures are verified side by side, and several threads share a large round.
-pub const CHECKS_AT_ONCE: usize = 16;
-
-/// Everything that carries out a node's effects.
-pub struct World {
-    /// What the rest of the process shares with the node.
-    pub shell: Shell,
-    pub workers: Workers,
-    /// The Proof of History thread.
-    pub recorder: Sender<RecorderInput>,
-    pub storage: Sender<Order>,
-    pub udp: Outgoing<Shell>,
-    /// Sends shreds over QUIC.
-    pub turbine: Arc<Dialer>,
-    /// Sends transactions over QUIC.
-    pub tpu: Arc<Dialer>,
-    pub sync: Arc<SyncNet>,
-    /// Tells subscribers and the log.
-    pub feed: Feed,
-    /// Takes the reason why the node must end.
-    pub stop: tokio::sync::mpsc::Sender<String>,
-}
+const NO_VOTE_PORT: &str = "`driver::run` has no port for Alpenglow's votes; use `validator::run`";
 
 /// Runs a node in a [`World`], with the connections that the released struct has no field for.
 pub(crate) struct Driver<'a> {
@@ -186,7 +151,8 @@ impl Driver<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::{lanes::Lanes, process::transports::Transports, watch::Watch};
+    use crate::run::{process::transports::Transports, watch::Watch, workers::Workers};
+    use sundog_handles::{feed::Feed, lanes::Lanes, shell::Shell};
     use sundog_net::{
         faults::Faults,
         sockets::{Ports, Sockets},

@@ -1,11 +1,12 @@
-//! The node's thread, and the threads that carry out its effects.
+//! The node's thread, the threads that carry out its effects, and those that serve clients.
 
 mod dispatch;
 pub mod driver;
 mod flusher;
-pub mod lanes;
+pub mod readers;
 pub mod recorder;
 pub mod round;
 pub mod snapshot_taker;
 pub mod storage_thread;
 pub mod workers;
+pub(crate) mod world;

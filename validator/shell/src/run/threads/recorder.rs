@@ -1,8 +1,9 @@
 //! The Proof of History thread: it hashes while the node leads, and sleeps otherwise.
 
-use crate::run::{process::watch::Watch, threads::lanes::Lanes};
+use crate::run::process::watch::Watch;
 use flume::{Receiver, RecvTimeoutError, Sender, bounded};
 use std::time::Duration;
+use sundog_handles::lanes::Lanes;
 use sundog_node::Input;
 use sundog_platform::clock::Clock;
 use sundog_poh::{Recorder, RecorderInput};

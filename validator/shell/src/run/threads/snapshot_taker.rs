@@ -4,16 +4,14 @@
 //! reads does not change. The archive gets its name once that block is final, and the parts are offered once the votes
 //! for it can be shown.
 
-use crate::{
-    config::Settings,
-    run::{policies::Policies, process::shell::Shell},
-};
+use crate::config::Settings;
 use std::{
     fs,
     path::PathBuf,
     sync::Arc,
     time::{Duration, SystemTime},
 };
+use sundog_handles::{policies::Policies, shell::Shell};
 use sundog_join::Draft;
 use sundog_light::{Checkpoint, prove::Blocks, wire};
 use sundog_node::{Input, View};

@@ -1,11 +1,12 @@
 //! The storage thread: writes in order, and reports when writes are durable.
 
 use super::flusher::Flusher;
-use crate::run::process::{shell::Shell, watch::Watch};
+use crate::run::process::watch::Watch;
 use arc_swap::ArcSwap;
 use flume::{Receiver, Sender, bounded};
 use std::sync::Arc;
 use sundog_faults::Fault;
+use sundog_handles::shell::Shell;
 use sundog_ledger::Ledger;
 use sundog_node::Input;
 use sundog_rpc::subscriptions::FrozenBlock;

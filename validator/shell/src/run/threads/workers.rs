@@ -1,6 +1,6 @@
 //! The threads that do the node's heavy work.
 
-use crate::run::process::{shell::Shell, watch::Watch};
+use crate::run::process::watch::Watch;
 use std::{
     collections::VecDeque,
     sync::{
@@ -8,6 +8,7 @@ use std::{
         atomic::{AtomicUsize, Ordering},
     },
 };
+use sundog_handles::shell::Shell;
 use sundog_node::{Input, Job};
 use sundog_platform::lock;
 

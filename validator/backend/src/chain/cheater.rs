@@ -1,0 +1,56 @@
+//! What the cheatcode methods of JSON-RPC ask of the node. The work is done in [`crate::cheats`].
+
+use super::NodeChain;
+use crate::{cheats::network_reset, view::bank_at};
+use std::sync::Arc;
+use sundog_cheats::Cheat;
+use sundog_rpc::cheater::{CheatError, Cheater, Landing};
+use sundog_rpc::{Chain as _, Commitment, fork_source::ForkSource};
+use sundog_types::{Pubkey, Slot};
+
+#[deny(clippy::missing_trait_methods)]
+impl Cheater for NodeChain {
+    fn apply(&self, cheats: Vec<Cheat>) -> Result<Slot, CheatError> {
+        // The client's next read must show the change, even at `finalized`.
+        self.cheats.land(cheats, self.served(Commitment::Finalized))
+    }
+
+    fn landing(&self) -> Option<&dyn Landing> {
+        Some(&self.client_view.as_ref()?.landing)
+    }
+
+    fn network_reset(&self) -> Vec<Vec<Cheat>> {
+        let Some(genesis) = &self.genesis else { return Vec::new() };
+        let view = self.view();
+        network_reset::plan(genesis, &view.confirmed, &view.peers)
+    }
+
+    fn is_protected(&self, address: &Pubkey, owner: &Pubkey) -> bool {
+        sundog_cheats::is_protected(&self.view().processed.cheat_state(), address, Some(owner))
+    }
+
+    fn forks(&self) -> bool {
+        self.imports.has_source()
+    }
+
+    fn fork_source(&self) -> Option<&dyn ForkSource> {
+        Some(&*self.imports)
+    }
+
+    fn is_missing(&self, address: &Pubkey, commitment: Commitment) -> bool {
+        self.imports.is_missing(&bank_at(&self.view(), self.served(commitment)).cheat_state(), address)
+    }
+
+    fn import(&self, addresses: &[Pubkey], commitment: Commitment) -> Result<(), CheatError> {
+        let commitment = self.served(commitment);
+        let bank = Arc::clone(bank_at(&self.view(), commitment));
+        let mut groups = self.imports.plan(&bank, addresses)?;
+        let Some(last) = groups.pop() else { return Ok(()) };
+
+        // The groups land in order, so once the last one has the commitment, they all do.
+        for group in groups {
+            self.cheats.land(group, Commitment::Confirmed)?;
+        }
+        self.cheats.land(last, commitment).map(drop)
+    }
+}

@@ -1,0 +1,149 @@
+//! [`NodeChain`], with one file for each interface through which clients reach it.
+
+mod bundles;
+mod cheater;
+pub mod evidence;
+mod history;
+mod rpc;
+pub mod streams;
+
+use crate::cheats::{CheatSender, imports::Imports};
+use crate::{clients::ClientView, faucet::Faucet, history::LedgerHistory, node::NodeHandle};
+use solana_keypair::Keypair;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, OnceLock};
+use sundog_geyser::Journal;
+use sundog_handles::feed::{Feed, News};
+use sundog_ledger::Ledger;
+use sundog_node::View;
+use sundog_rpc::{Prices, chain::NodeFacts};
+use sundog_runtime::GenesisConfig;
+use sundog_storage::rooted::Rooted;
+use sundog_telemetry::Failure;
+use sundog_types::{Hash, Pubkey, executed::ExecutedTransaction};
+use tokio::sync::{broadcast, watch};
+
+/// A running node as its clients see it. Clones share their state.
+///
+/// It starts as the *ledger view*, which has the ledger's slots and strict commitments. Sundog's own tools use that.
+/// [`Self::for_apps`] derives the view that apps get, which follows time travel and the other test conveniences
+/// (protocol/cheats.md#time-travel).
+#[derive(Clone)]
+pub struct NodeChain {
+    pub(crate) node: Arc<NodeHandle>,
+    facts: NodeFacts,
+    history: Arc<LedgerHistory>,
+    prices: Arc<Prices>,
+    bundles: Arc<Mutex<bundles::Receipts>>,
+    snapshot_directory: PathBuf,
+    /// The dashboard's port, and how it explains a failed preflight.
+    dashboard: Arc<OnceLock<(u16, ExplainRejection)>>,
+
+    /// The recent blocks and events that gRPC streams follow.
+    journal: watch::Sender<Journal>,
+    /// The node's events that are not in the journal yet.
+    unread: Option<Arc<tokio::sync::Mutex<broadcast::Receiver<News>>>>,
+
+    faucet: Option<Arc<Faucet>>,
+    cheats: Arc<CheatSender>,
+    imports: Arc<Imports>,
+    /// What `surfnet_resetNetwork` returns to, on a chain with cheatcodes.
+    genesis: Option<Arc<GenesisConfig>>,
+
+    /// The rules for apps. Both this and the next field are `None` in the ledger view.
+    client_view: Option<Arc<ClientView>>,
+    ledger_view: Option<Arc<Self>>,
+}
+
+/// Says why a transaction failed preflight, given the Unix time in milliseconds, its simulation and the current view.
+pub type ExplainRejection = fn(u64, ExecutedTransaction, &View) -> Failure;
+
+/// The chain that this node is on.
+#[derive(Clone, Copy, Debug)]
+pub struct Chain {
+    pub genesis: Hash,
+    pub shred_version: u16,
+    pub rules: sundog_runtime::Rules,
+    /// Whether the cluster is being restarted, so that other nodes may still be on the old version.
+    pub restarting: bool,
+}
+
+impl NodeChain {
+    /// The ledger view of a node that has published its first view, or is about to.
+    pub fn open(node: NodeHandle, chain: Chain, identity: Pubkey, ledger: Ledger, faucet: Option<Keypair>) -> Self {
+        let [major, minor, patch] = chain.rules.version();
+        let facts = NodeFacts {
+            identity,
+            version: format!("{major}.{minor}.{patch}"),
+            feature_set: chain.rules.feature_set(),
+            genesis_hash: chain.genesis,
+            shred_version: chain.shred_version,
+        };
+
+        let root = ledger.root().ok().flatten().unwrap_or_default();
+        let view = Arc::clone(&node.published);
+        let queued = Arc::clone(&node.queued_writes);
+        let node = Arc::new(node);
+        let faucet = faucet.map(|keypair| Arc::new(Faucet::new(keypair)));
+
+        Self {
+            cheats: Arc::new(CheatSender::new(Arc::clone(&node), faucet.clone())),
+            node,
+            facts,
+            history: Arc::new(LedgerHistory { ledger, view, rooted: Rooted::default(), queued }),
+            prices: Arc::default(),
+            bundles: Arc::new(Mutex::new(bundles::Receipts::new())),
+            snapshot_directory: PathBuf::new(),
+            dashboard: Arc::default(),
+            journal: watch::Sender::new(Journal::new(root)),
+            unread: None,
+            faucet,
+            imports: Arc::new(Imports::new(None)),
+            genesis: None,
+            client_view: None,
+            ledger_view: None,
+        }
+    }
+
+    /// Subscribes to the node's events. Call it before the node runs, so that streams miss none.
+    pub fn with_feed(self, feed: &Feed) -> Self {
+        Self { unread: Some(Arc::new(feed.subscribe().into())), ..self }
+    }
+
+    /// Sets the directory of the node's snapshots.
+    pub fn with_snapshots(self, snapshot_directory: PathBuf) -> Self {
+        Self { snapshot_directory, ..self }
+    }
+
+    /// Sets the URL from which a forked cluster's accounts are imported.
+    pub fn with_fork(self, url: Option<String>) -> Self {
+        Self { imports: Arc::new(Imports::new(url)), ..self }
+    }
+
+    /// Keeps the genesis if a cheatcode can return to it.
+    pub fn with_genesis(self, genesis: &Arc<GenesisConfig>) -> Self {
+        let has_cheatcodes = genesis.accounts.contains_key(&sundog_cheats::PROGRAM);
+        Self { genesis: has_cheatcodes.then(|| Arc::clone(genesis)), ..self }
+    }
+
+    /// Registers the dashboard once it listens. Only the first call has an effect.
+    pub fn set_dashboard(&self, port: u16, explain_rejection: ExplainRejection) {
+        self.dashboard.get_or_init(|| (port, explain_rejection));
+    }
+
+    /// The view that JSON-RPC and WebSocket clients get. It spawns its tasks on the current Tokio runtime.
+    pub fn for_apps(self: &Arc<Self>, feed: Feed) -> Self {
+        let client_view = ClientView::start(&self.node, &self.cheats, feed);
+        Self { client_view: Some(Arc::new(client_view)), ledger_view: Some(Arc::clone(self)), ..Self::clone(self) }
+    }
+
+    /// The stored blocks, by their slots in the ledger.
+    pub fn ledger_history(&self) -> &LedgerHistory {
+        &self.history
+    }
+
+    /// The node's newest published state.
+    pub fn view(&self) -> Arc<View> {
+        self.node.view()
+    }
+}

@@ -1,0 +1,206 @@
+//! The questions that JSON-RPC methods ask of the node, and the transactions that they send.
+//!
+//! One implementation serves both views of a [`NodeChain`]. The ledger view has no `client_view` and an empty timeline,
+//! so converting its slots to the numbers that clients see changes nothing.
+
+use super::NodeChain;
+use crate::{bank_facts::BankFacts, faucet::Request, view};
+use solana_signer::Signer as _;
+use solana_transaction::versioned::VersionedTransaction;
+use std::sync::Arc;
+use sundog_cheats::Timeline;
+use sundog_light::prove::Evidence;
+use sundog_platform::{clock::unix_ms, lock};
+use sundog_rpc::chain::{AirdropRefusal, Delay, SignatureStatus, Simulation, Submission, SubmitRefusal};
+use sundog_rpc::chain::{Health, Heights, NodeFacts, PerformanceSample};
+use sundog_rpc::votes::{ForksFacts, TowerFacts};
+use sundog_rpc::{BankView, BlockPrices, Chain, Commitment, History, block_engine::BlockEngine, cheater::Cheater};
+use sundog_storage::snapshots;
+use sundog_telemetry::Failure;
+use sundog_types::executed::{ExecutedTransaction, StatusMeta};
+use sundog_types::{Hash, Pubkey, Signature, Slot, peer::Peer, schedule::Leaders};
+
+// Half of the trait's methods have defaults, and a real node must not fall back to one by accident.
+#[deny(clippy::missing_trait_methods)]
+impl Chain for NodeChain {
+    fn node(&self) -> &NodeFacts {
+        &self.facts
+    }
+
+    fn identity(&self) -> Pubkey {
+        self.node.published.load().as_ref().map_or(self.facts.identity, |view| view.identity())
+    }
+
+    fn health(&self) -> Health {
+        self.view().health()
+    }
+
+    fn peers(&self) -> Arc<Vec<Peer>> {
+        Arc::clone(&self.view().peers)
+    }
+
+    fn leaders(&self) -> Arc<Leaders> {
+        Arc::clone(&self.view().leaders)
+    }
+
+    fn bank(&self, commitment: Commitment) -> Arc<dyn BankView> {
+        let bank = Arc::clone(view::bank_at(&self.view(), self.served(commitment)));
+        Arc::new(if self.client_view.is_some() { BankFacts::numbered(&bank) } else { BankFacts::new(bank) })
+    }
+
+    fn timeline(&self) -> Arc<Timeline> {
+        if self.client_view.is_some() { view::timeline(&self.view()) } else { Arc::default() }
+    }
+
+    fn ledger_view(&self) -> Option<Arc<dyn Chain>> {
+        Some(self.ledger_view.clone()?)
+    }
+
+    fn reads_latest(&self) -> bool {
+        self.client_view.is_some() && self.view().confirmed.cheats().reads_latest()
+    }
+
+    fn served(&self, requested: Commitment) -> Commitment {
+        if self.reads_latest() { requested.min(Commitment::Confirmed) } else { requested }
+    }
+
+    fn builds_on_confirmed(&self) -> bool {
+        self.view().builds_on_confirmed()
+    }
+
+    fn history(&self) -> &dyn History {
+        if self.client_view.is_some() { self } else { &*self.history }
+    }
+
+    fn evidence(&self) -> Option<&dyn Evidence> {
+        Some(self)
+    }
+
+    fn block_engine(&self) -> Option<&dyn BlockEngine> {
+        Some(self)
+    }
+
+    fn cheater(&self) -> Option<&dyn Cheater> {
+        let authority = self.node.published.load().as_ref()?.processed.cheat_authority()?;
+        (self.faucet.as_ref()?.keypair.pubkey() == authority).then_some(self)
+    }
+
+    fn rejected(&self, transaction: &VersionedTransaction, simulation: &Simulation) {
+        let refused = |error| StatusMeta { status: Err(error), ..StatusMeta::default() };
+        let meta = simulation.outcome.clone().unwrap_or_else(refused);
+        let simulated = ExecutedTransaction { transaction: transaction.clone(), meta };
+
+        let failure = match self.dashboard.get() {
+            Some((_, explain_rejection)) => explain_rejection(unix_ms(), simulated, &self.view()),
+            None => Failure::rejected(unix_ms(), simulated),
+        };
+        lock(&self.node.notes).failures.push(failure);
+    }
+
+    fn metrics_port(&self) -> Option<u16> {
+        self.dashboard.get().map(|(port, _)| *port)
+    }
+
+    fn newest_snapshot(&self) -> Option<Slot> {
+        snapshots::Name::all_in(&self.snapshot_directory).last().map(|newest| Slot::new(newest.slot))
+    }
+
+    fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
+        let signature = self.landed_signature(signature);
+        let mut status = self.history.signature_status(&self.view(), &signature, search_history)?;
+        let Some(client_view) = &self.client_view else { return Some(status) };
+
+        if client_view.pacer.is_holding(&signature) {
+            status.commitment = Commitment::Processed;
+            status.confirmations = 0;
+        }
+        Some(SignatureStatus { slot: self.number(status.slot)?, ..status })
+    }
+
+    fn status_delay(&self, signature: &Signature) -> Option<Delay> {
+        self.client_view.as_ref()?.status_delay(self.landed_signature(signature))
+    }
+
+    fn startup_delay(&self) -> Option<Delay> {
+        self.client_view.as_ref()?.starting.delay()
+    }
+
+    fn performance_samples(&self, limit: usize) -> Vec<PerformanceSample> {
+        let timeline = self.timeline();
+        let convert = |sample: &sundog_node::Sample| PerformanceSample {
+            slot: timeline.number(sample.slot),
+            transactions: sample.transactions,
+            non_vote_transactions: sample.transactions.saturating_sub(sample.votes),
+            slots: sample.slots,
+            seconds: sample.seconds,
+        };
+        self.view().samples.iter().take(limit).map(convert).collect()
+    }
+
+    fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)> {
+        let fees = self.prices.recent(&*self.history, self.view().confirmed.slot(), accounts);
+        fees.into_iter().filter_map(|(slot, fee)| Some((self.number(slot)?, fee))).collect()
+    }
+
+    fn block_prices(&self) -> Vec<(Slot, Arc<BlockPrices>)> {
+        let blocks = self.prices.blocks(&*self.history, self.view().confirmed.slot());
+        blocks.into_iter().filter_map(|(slot, prices)| Some((self.number(slot)?, prices))).collect()
+    }
+
+    fn tower(&self) -> TowerFacts {
+        self.view().tower()
+    }
+
+    fn forks(&self) -> ForksFacts {
+        self.view().forks()
+    }
+
+    fn heights(&self) -> Heights {
+        let highest = self.timeline().number(self.view().highest_seen);
+        Heights { retransmitted: highest, stored: highest }
+    }
+
+    /// Uses the node's verifier, whose cache spares the node from verifying the same signatures again.
+    fn is_signed(&self, transaction: &VersionedTransaction) -> bool {
+        let verifier = &self.node.verifier;
+        verifier.first_unsigned(std::slice::from_ref(transaction)).is_none() || verifier.is_impersonation(transaction)
+    }
+
+    fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
+        self.node.verifier.first_unsigned(transactions).unwrap_or(transactions.len())
+    }
+
+    fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
+        let Some(client_view) = &self.client_view else { return self.node.submit(submission) };
+        let signature = submission.signature;
+
+        // Clients resend a transaction until it is confirmed, and a resend must not take its status back.
+        if self.paces_confirmations() && self.history.signature_status(&self.view(), &signature, false).is_none() {
+            client_view.pacer.hold(signature);
+        }
+
+        self.node.submit(submission)?;
+        client_view.note_sent(signature);
+        Ok(())
+    }
+
+    fn airdrop(&self, to: &Pubkey, lamports: u64, blockhash: Option<Hash>) -> Result<Signature, AirdropRefusal> {
+        let faucet = self.faucet.as_ref().ok_or(AirdropRefusal::NoFaucet)?;
+        let signature = faucet.airdrop(&self.node, &Request { to: *to, lamports }, blockhash)?;
+
+        if let Some(client_view) = &self.client_view {
+            if self.paces_confirmations() {
+                client_view.pacer.hold(signature);
+            }
+            client_view.note_sent(signature);
+        }
+        Ok(signature)
+    }
+}
+
+impl NodeChain {
+    /// Whether confirmations are held back until their slot ends. Ending a slot takes a cheat, so we need the authority.
+    fn paces_confirmations(&self) -> bool {
+        self.cheater().is_some() && self.view().confirmed.cheats().settings().paces_confirmations
+    }
+}

@@ -1,0 +1,35 @@
+//! Answers RPC and gRPC clients from a running node, with the rules for cheats, forks and pacing.
+//!
+//! This crate is internal, apart from what `sundog-shell` re-exports.
+//!
+//! # Design
+//!
+//! ```text
+//!  sundog-rpc ----+              +--> bank_facts, history   read the published banks and the ledger
+//!  sundog-geyser -+-> NodeChain -+--> faucet, cheats/       sign transactions and submit them to the node
+//!  sundog-light --+              +--> clients/              decide when an app hears of a confirmation
+//! ```
+//!
+//! [`NodeChain`] is the only type that implements [`sundog_rpc::Chain`]. It reaches the node through a [`NodeHandle`].
+//!
+//! # Invariants
+//! - Nothing here runs on the node's thread.
+//! - State changes only through transactions, so cheats and imports go through consensus too.
+//!
+//! # What this crate does not know
+//! JSON, settings, or how the node's threads start and stop.
+
+mod bank_facts;
+pub mod chain;
+mod cheats;
+mod clients;
+mod compat;
+mod faucet;
+pub mod history;
+mod node;
+pub mod view;
+
+pub use bank_facts::BankFacts;
+pub use chain::NodeChain;
+pub use compat::{follow, serve};
+pub use node::NodeHandle;

@@ -1,0 +1,50 @@
+//! Names a transaction's error. A custom error is only a number, whose meaning depends on the program that returned it.
+
+use solana_instruction::error::InstructionError;
+use solana_sdk_ids::{stake, system_program};
+use solana_stake_interface::error::StakeError;
+use solana_system_interface::error::SystemError;
+use solana_transaction_error::TransactionError;
+use spl_token_2022_interface::error::TokenError;
+use std::fmt::{Debug, Display};
+use sundog_cheats::token::{TOKEN, TOKEN_2022};
+use sundog_telemetry::explanation::ExplainedError;
+use sundog_types::Pubkey;
+
+/// The name and message of an error. `program` is the innermost one that failed.
+pub(super) fn name_error(error: &TransactionError, program: Option<Pubkey>, logs: &[String]) -> ExplainedError {
+    let (code, known) = match error {
+        TransactionError::InstructionError(_, InstructionError::Custom(code)) => {
+            let known = match program {
+                Some(system_program::ID) => SystemError::try_from(*code).ok().map(named),
+                Some(stake::ID) => bincode::deserialize::<StakeError>(&code.to_le_bytes()).ok().map(named),
+                Some(TOKEN | TOKEN_2022) => TokenError::try_from(*code).ok().map(named),
+                _ => logs.iter().rev().find_map(|line| anchor_error(line, *code)),
+            };
+            (Some(*code), known)
+        }
+        TransactionError::InstructionError(_, error) => (None, Some(named(error))),
+        TransactionError::DuplicateInstruction(index) => {
+            let message = format!("instruction {} repeats an earlier one", u16::from(*index) + 1);
+            (None, Some(("DuplicateInstruction".to_owned(), message)))
+        }
+        error => (None, Some(named(error))),
+    };
+
+    // Always give a message. The error's own text counts instructions from 0, and our tree counts them from 1.
+    let (name, message) = known.unzip();
+    let message = message.or_else(|| code.map(|code| InstructionError::Custom(code).to_string()));
+    ExplainedError { text: error.to_string(), code, name, message }
+}
+
+/// The name and message that an Anchor program logged for an error code.
+fn anchor_error(line: &str, code: u32) -> Option<(String, String)> {
+    let (_, rest) = line.strip_prefix("Program log: AnchorError")?.split_once("Error Code: ")?;
+    let (name, message) = rest.split_once(&format!(". Error Number: {code}. Error Message: "))?;
+    Some((name.to_owned(), message.strip_suffix('.').unwrap_or(message).to_owned()))
+}
+
+/// An error's variant and its text.
+fn named(error: impl Debug + Display) -> (String, String) {
+    (format!("{error:?}").chars().take_while(char::is_ascii_alphanumeric).collect(), error.to_string())
+}

@@ -1,0 +1,73 @@
+//! Which leaders this node forwarded transactions to, and when those leaders were due.
+
+use crate::numbers;
+use serde_json::{Value, json};
+use sundog_node::View;
+use sundog_types::{Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS};
+
+/// The leader schedule is reported this far back, which covers the time that a transaction takes to be finalized.
+const PAST_SLOTS: u64 = 52;
+const UPCOMING_SLOTS: u64 = 12;
+/// How far ahead the schedule is searched for the slot of a leader that got a transaction.
+const LOOKAHEAD_SLOTS: u64 = 256;
+
+/// The leader schedule around the current slot, the recent forwards, and the totals since the node started.
+///
+/// Keys that start with `ledger_` hold the ledger's slots, and the others hold the numbers that apps see.
+pub(super) fn describe(view: &View) -> Value {
+    let numbering = numbers::numbering(view);
+    let clock = view.clock_slot.get();
+    let window = clock - clock % LEADER_WINDOW_SLOTS;
+
+    let mut schedule = Vec::new();
+    for first in (window.saturating_sub(PAST_SLOTS)..window + UPCOMING_SLOTS).step_by(LEADER_WINDOW_SLOTS as usize) {
+        if let Some(leader) = view.leaders.leader(Slot::new(first)) {
+            schedule.push(json!({
+                "first_slot": numbering.number(first),
+                "last_slot": numbering.number(first + LEADER_WINDOW_SLOTS - 1),
+                "ledger_first_slot": first,
+                "leader": leader.to_string(),
+            }));
+        }
+    }
+
+    let mut forwards = Vec::new();
+    for forward in view.activity().forwards() {
+        let leader_slot = view.leaders.next_slot_of(&forward.to, forward.slot, LOOKAHEAD_SLOTS).map(Slot::get);
+        forwards.push(json!({
+            "at": forward.at,
+            "slot": numbering.number(forward.slot.get()),
+            "ledger_slot": forward.slot.get(),
+            "to": forward.to.to_string(),
+            "leader_slot": leader_slot.map(|slot| numbering.number(slot)),
+            "ledger_leader_slot": leader_slot,
+            "transactions": forward.transactions,
+        }));
+    }
+
+    let metrics = &view.gulfstream;
+    let totals = json!({
+        "submitted": metrics.submitted,
+        "forwarded": view.activity().forwarded(),
+        "retried": metrics.retried,
+        "landed": metrics.landed,
+        "lost": metrics.lost.total(),
+        "waiting": view.backlog.waiting,
+    });
+
+    json!({
+        "slot": numbering.number(clock),
+        "ledger_slot": clock,
+        "confirmed_height": view.confirmed.block_height(),
+        "numbering": numbering,
+        "schedule": schedule,
+        "forwards": forwards,
+        "totals": totals,
+    })
+}
+
+/// The next slot of a leader, as of the time at which the node forwarded something to it.
+pub(crate) fn leader_slot(view: &View, leader: &Pubkey, unix_ms: u64) -> Option<Slot> {
+    let forward = view.activity().forwards().iter().rfind(|forward| forward.to == *leader && forward.at <= unix_ms)?;
+    view.leaders.next_slot_of(leader, forward.slot, LOOKAHEAD_SLOTS)
+}

@@ -1,0 +1,27 @@
+//! What a running node shares with other threads: its input queues, view, events and notes.
+//!
+//! This crate is internal, apart from what `sundog-shell` re-exports.
+//!
+//! # Design
+//!
+//! ```text
+//!                                     +--------+ --> View, NewView --> RPC calls, metrics
+//!  sockets, workers, RPC --> Lanes -> |  node  | --> Feed -----------> subscriptions, gRPC streams
+//!                                     +--------+ --> Notes ----------> dashboard
+//! ```
+//!
+//! The shell creates these handles, and gives the RPC backend and the explorer the ones that they need.
+//!
+//! # Invariants
+//! - The node's thread never waits for a client.
+//!
+//! # What this crate does not know
+//! Which threads exist, or what clients ask for.
+
+mod compat;
+pub mod feed;
+pub mod lanes;
+pub mod new_view;
+pub mod notes;
+pub mod policies;
+pub mod shell;

@@ -1,0 +1,174 @@
+//! Starts the servers for clients: JSON-RPC, WebSocket, gRPC and metrics. They share the `readers` threads, which
+//! normally run at a lower priority than the node's.
+
+use crate::config::Settings;
+use crate::run::process::watch::guard;
+use crate::run::telemetry::{metrics, pages};
+use socket2::SockRef;
+use std::{io, net::TcpListener, sync::Arc, time::Duration};
+use sundog_backend::{NodeChain, chain::streams};
+use sundog_explorer::{Explorer, failures};
+use sundog_handles::{feed::Feed, policies::Policies};
+use sundog_net::{capped::Capped, http, places::Places, served::Served, traffic::Traffic, websocket};
+use sundog_platform::{
+    cores::Cores,
+    kernel::{handles, priority},
+};
+use sundog_rpc::{Budget, Chain, Rpc};
+use tokio::{
+    runtime::{Builder, Handle, Runtime},
+    sync::mpsc,
+};
+
+/// File handles that are kept for sockets and the ledger.
+const OTHER_HANDLES: usize = 256;
+/// Connections that may wait to be accepted.
+const LISTEN_BACKLOG: i32 = 4_096;
+/// Connections to the metrics and the dashboard.
+const METRICS_CONNECTIONS_MAX: usize = 32;
+/// gRPC connections when file handles are scarce: one for each stream, and some for other calls.
+const GRPC_CONNECTIONS_MIN: usize = 80;
+/// How long an HTTP connection may be silent.
+const HTTP_IDLE_MAX: Duration = Duration::from_secs(60);
+/// How long a WebSocket or a gRPC connection without subscriptions may be silent.
+const WEBSOCKET_IDLE_MAX: Duration = Duration::from_secs(3_600);
+/// How long a shutdown waits for clients to take their last responses.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Starts the threads that serve readers.
+pub fn runtime() -> io::Result<Runtime> {
+    runtime_for(Policies::STANDARD)
+}
+
+/// The same under a chain's policies.
+pub(crate) fn runtime_for(policies: Policies) -> io::Result<Runtime> {
+    let cores = Cores::detect();
+    Builder::new_multi_thread()
+        .worker_threads(cores.rpc_io_threads())
+        // One for each call that runs, as many for the metrics, streams and downloads, and one for snapshots.
+        .max_blocking_threads(2 * cores.rpc_calls() + 1)
+        .thread_name("readers")
+        .on_thread_start(move || {
+            if policies.readers_yield {
+                priority::give_way();
+            }
+        })
+        .enable_all()
+        .build()
+}
+
+/// Everything that readers are served from.
+pub struct Readers {
+    /// The node as the RPC sees it.
+    pub chain: Arc<NodeChain>,
+    /// What other nodes fetch when they join.
+    pub files: Arc<Served>,
+    pub grpc: Option<TcpListener>,
+    pub feed: Feed,
+    pub sources: metrics::Sources,
+}
+
+/// The ports on which readers are served, apart from gRPC's.
+pub(crate) struct Listeners {
+    pub rpc: TcpListener,
+    pub websocket: TcpListener,
+    pub websocket_alias: Option<TcpListener>,
+    pub metrics: TcpListener,
+}
+
+impl Readers {
+    /// Serves JSON-RPC, subscriptions and metrics, each with a capacity, on the threads of `runtime`.
+    pub fn serve(
+        self,
+        settings: &Settings,
+        listeners: [TcpListener; 3],
+        runtime: &Handle,
+        fail: &mpsc::Sender<anyhow::Error>,
+    ) -> io::Result<()> {
+        let [rpc, websocket, metrics] = listeners;
+        self.start(settings, Listeners { rpc, websocket, websocket_alias: None, metrics }, runtime, fail).map(drop)
+    }
+
+    /// The same, and returns the connections that are to be closed at shutdown.
+    pub(crate) fn start(
+        self,
+        settings: &Settings,
+        listeners: Listeners,
+        runtime: &Handle,
+        fail: &mpsc::Sender<anyhow::Error>,
+    ) -> io::Result<ClientConnections> {
+        let _inside = runtime.enter();
+
+        // The sockets and the ledger need handles, too: without one, nothing can be written.
+        let connections = handles::raise().saturating_sub(OTHER_HANDLES) / 2;
+        let websockets = settings.websockets_max().min(connections);
+        let calls = settings.rpc_connections_max().min(connections);
+
+        let Self { chain, files, grpc, feed, sources } = self;
+        let Listeners { rpc, websocket, websocket_alias, metrics } = listeners;
+        chain.set_dashboard(metrics.local_addr()?.port(), failures::rejection);
+
+        let mut places = Vec::new();
+        if let Some(grpc) = grpc {
+            let spare = 2 * connections - websockets - calls;
+            let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_IDLE_MAX, &sources.traffic)?;
+            places.push(grpc.places());
+            guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
+        }
+        let grpc_clients = places.first().cloned();
+        tokio::spawn(streams::follow_feed(Arc::clone(&chain), grpc_clients));
+
+        let explorer = Arc::new(Explorer::new(Arc::new(sources.clone()), Arc::clone(&chain)));
+        let chain: Arc<dyn Chain> = Arc::new(chain.for_apps(feed.clone()));
+
+        let rpc = capped(rpc, calls, HTTP_IDLE_MAX, &sources.traffic)?;
+        let websocket = capped(websocket, websockets, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
+        let websocket = websocket.with_alias(websocket_alias.map(tokio::net::TcpListener::from_std).transpose()?);
+        let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_IDLE_MAX, &sources.traffic)?;
+        places.extend([rpc.places(), websocket.places()]);
+
+        let budget: Arc<Budget> = Arc::clone(&sources.budget);
+        let serving = http::serve(rpc, (Arc::new(Rpc::new()), Arc::clone(&chain)), files, Arc::clone(&budget));
+        let closing = feed.clone().closing();
+        guard(fail, "JSON-RPC", async {
+            // The port closes first. A test runner that starts the next localnet at once would take a response of this
+            // node for a sign that the new one is ready.
+            tokio::select! {
+                ended = serving => ended,
+                () = closing => std::future::pending().await,
+            }
+        });
+        guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
+        guard(fail, "metrics", pages::serve_site(metrics, sources, explorer));
+        Ok(ClientConnections(places))
+    }
+}
+
+/// The JSON-RPC, WebSocket and gRPC connections of a node.
+pub(crate) struct ClientConnections(Vec<Arc<Places>>);
+
+impl ClientConnections {
+    /// Tells every client that the node is shutting down. Requests in flight are still answered.
+    pub(crate) fn close(&self) {
+        for places in &self.0 {
+            places.close();
+        }
+    }
+
+    /// Waits briefly for the connections to close.
+    pub(crate) async fn closed(&self) {
+        let emptied = async {
+            for places in &self.0 {
+                places.emptied().await;
+            }
+        };
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, emptied).await;
+    }
+}
+
+/// A listener that limits its connections, and closes those that stay silent.
+fn capped(listener: TcpListener, connections: usize, silence: Duration, traffic: &Arc<Traffic>) -> io::Result<Capped> {
+    // The standard library sets a backlog of 128, and a client beyond it waits a second before it tries again.
+    SockRef::from(&listener).listen(LISTEN_BACKLOG)?;
+    Ok(Capped::new(tokio::net::TcpListener::from_std(listener)?, connections, silence, Arc::clone(traffic)))
+}

@@ -66,7 +66,6 @@
 //! Banks: whether a blockhash is still valid or a payer can pay. Sockets. Leaders beyond those that it is told.
 
 mod backlog;
-#[doc(hidden)]
 pub mod bundles;
 mod check;
 mod compat;

@@ -37,7 +37,6 @@ pub struct Gulfstream {
     /// What happened to each transaction. The leader adds its steps here, too.
     pub trail: Trail,
     /// Bundles take a way of their own.
-    #[doc(hidden)]
     pub bundles: Bundles,
 }
 
@@ -77,7 +76,6 @@ impl Gulfstream {
 
     /// For fault injection: a transaction from RPC goes only to other leaders, and is not held for our own blocks. The
     /// caller bounds their number.
-    #[doc(hidden)]
     pub fn set_forward_only(&mut self, signature: Signature, is_set: bool) {
         self.retry_pool.set_forward_only(signature, is_set);
     }
@@ -152,7 +150,6 @@ impl Gulfstream {
     }
 
     /// Notes that the block in production has run out of compute units, so the price alone decides who is next.
-    #[doc(hidden)]
     pub fn note_full_block(&mut self) {
         self.transactions.is_block_full = true;
     }

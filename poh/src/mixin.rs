@@ -18,7 +18,6 @@ pub fn mixin(transactions: &[VersionedTransaction]) -> Hash {
 }
 
 /// Like [`mixin`], for transactions that do not lie side by side.
-#[doc(hidden)]
 #[must_use]
 pub fn mixin_of(transactions: &[&VersionedTransaction]) -> Hash {
     let signatures = transactions.iter().flat_map(|transaction| &transaction.signatures);

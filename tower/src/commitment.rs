@@ -13,12 +13,10 @@ pub use crate::compat::counted::Counted;
 
 /// Votes remembered per voter. A vote confirms its block within a few slots or not at all; a voter that
 /// floods pushes out only its own older votes.
-#[doc(hidden)]
 pub const MAX_VOTES_PER_VOTER: usize = 64;
 
 /// Electorates kept: those of the root's epoch and of the next are fixed by the root, and a fork that is not rooted yet may
 /// be some epochs ahead of it.
-#[doc(hidden)]
 pub const MAX_ELECTORATES: usize = 8;
 
 /// Share of stake that shows that a block has spread, exclusive (protocol/votes.md#propagation).
@@ -115,7 +113,6 @@ impl Commitment {
     }
 
     /// Whether a voter counts for any slot from the root on, as far as is known.
-    #[doc(hidden)]
     pub fn has_stake(&self, voter: &Pubkey) -> bool {
         self.electorates.values().any(|electorate| electorate.stakes.of_vote_account(voter) > 0)
     }
@@ -167,7 +164,6 @@ impl Commitment {
     }
 
     /// How much of the stake voted for exactly this block.
-    #[doc(hidden)]
     pub fn level(&self, slot: Slot, hash: Hash) -> Level {
         let stake = self.tallies.get(&(slot, hash)).map_or(0, |tally| tally.stake);
         let above = |share| exceeds(stake, self.total(slot), share);
@@ -180,7 +176,6 @@ impl Commitment {
     }
 
     /// Who voted for exactly this block, each with the block id of its vote; zero for one that named none.
-    #[doc(hidden)]
     pub fn voters(&self, slot: Slot, hash: Hash) -> impl Iterator<Item = (&Pubkey, Hash)> + '_ {
         self.tallies
             .get(&(slot, hash))
@@ -189,7 +184,6 @@ impl Commitment {
     }
 
     /// The versions of a slot's block that were voted for.
-    #[doc(hidden)]
     pub fn versions(&self, slot: Slot) -> impl Iterator<Item = Hash> + '_ {
         let versions = (slot, Hash::default())..=(slot, Hash::new_from_array([u8::MAX; 32]));
         self.tallies.range(versions).map(|((_, hash), _)| *hash)
@@ -229,7 +223,6 @@ impl Commitment {
 
     /// Removes votes below `root`, and the electorates that applied only to them. Returns whether there were any of
     /// those.
-    #[doc(hidden)]
     pub fn set_root(&mut self, root: Slot) -> bool {
         self.root = root;
         let holds_from = self.electorates.range(..=root).next_back().map(|(from, _)| *from);
@@ -254,7 +247,6 @@ impl Commitment {
     }
 
     /// How many votes are remembered.
-    #[doc(hidden)]
     pub fn len(&self) -> usize {
         self.by_voter.values().map(BTreeSet::len).sum()
     }
@@ -271,7 +263,6 @@ pub(crate) fn is_superminority(stake: u64, total: u64) -> bool {
 }
 
 /// The newest slot that more than two thirds of `total` stake have at or below their root.
-#[doc(hidden)]
 pub fn supermajority_root(roots: impl IntoIterator<Item = (u64, Slot)>, total: u64) -> Option<Slot> {
     let mut roots: Vec<(Slot, u64)> = roots.into_iter().map(|(stake, slot)| (slot, stake)).collect();
     roots.sort_unstable_by(|a, b| b.cmp(a));

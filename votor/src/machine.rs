@@ -147,14 +147,12 @@ impl Votor {
     }
 
     /// The stake that has been counted for a vote.
-    #[doc(hidden)]
     #[must_use]
     pub fn stake_for(&self, vote: Vote) -> u64 {
         self.pools.get(&vote.slot()).map_or(0, |pool| pool.stake(vote))
     }
 
     /// Has the slots before `end` time out by `at`, because no block is coming for them. Safety rests on no timeout.
-    #[doc(hidden)]
     pub fn expire_early(&mut self, end: Slot, at: Now) {
         self.timers.expire_early(end, at);
     }

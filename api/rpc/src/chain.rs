@@ -117,7 +117,6 @@ pub enum AirdropRefusal {
 }
 
 /// A short wait that takes no thread.
-#[doc(hidden)]
 pub type Delay = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// The node, as the RPC sees it.
@@ -127,7 +126,6 @@ pub trait Chain: Send + Sync {
     /// What never changes while the node runs.
     fn node(&self) -> &NodeFacts;
     /// The current identity. After `set-identity`, [`Self::node`] still has the first one.
-    #[doc(hidden)]
     fn identity(&self) -> Pubkey {
         self.node().identity
     }
@@ -140,7 +138,6 @@ pub trait Chain: Send + Sync {
     /// The newest frozen bank with at least this commitment.
     fn bank(&self, commitment: Commitment) -> Arc<dyn BankView>;
     /// Whether the processed bank includes the confirmed one.
-    #[doc(hidden)]
     fn builds_on_confirmed(&self) -> bool {
         self.bank(Commitment::Processed).ledger_slot() >= self.bank(Commitment::Confirmed).ledger_slot()
     }
@@ -155,7 +152,6 @@ pub trait Chain: Send + Sync {
         None
     }
     /// What sends bundles, if the node accepts them.
-    #[doc(hidden)]
     fn block_engine(&self) -> Option<&dyn crate::block_engine::BlockEngine> {
         None
     }
@@ -179,13 +175,11 @@ pub trait Chain: Send + Sync {
     }
 
     /// Completes when a status request for this transaction is to be answered. `None`: at once.
-    #[doc(hidden)]
     fn status_delay(&self, _signature: &Signature) -> Option<Delay> {
         None
     }
 
     /// Completes when a node that has just started is ready for preflight. `None`: it is past that point.
-    #[doc(hidden)]
     fn startup_delay(&self) -> Option<Delay> {
         None
     }
@@ -209,7 +203,6 @@ pub trait Chain: Send + Sync {
     /// land, for each of the recent blocks, oldest first ([`Prices`](crate::Prices)).
     fn prioritization_fees(&self, accounts: &[Pubkey]) -> Vec<(Slot, u64)>;
     /// What transactions paid in each of the same blocks.
-    #[doc(hidden)]
     fn block_prices(&self) -> Vec<(Slot, Arc<crate::BlockPrices>)> {
         crate::Prices::default().blocks(self.history(), self.bank(Commitment::Confirmed).slot())
     }
@@ -224,7 +217,6 @@ pub trait Chain: Send + Sync {
         !transaction.verify_with_results().contains(&false)
     }
     /// How many transactions at the start of a batch are signed. It may stop early, but never counts an unsigned one.
-    #[doc(hidden)]
     fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
         transactions.iter().take_while(|transaction| self.is_signed(transaction)).count()
     }
@@ -312,7 +304,6 @@ impl Simulation {
     const NOTE: &str = "Sundog: ";
 
     /// Ends the logs with a cause of failure that the SVM does not give.
-    #[doc(hidden)]
     pub fn add_note(&mut self, note: &str) {
         if let Ok(meta) = &mut self.outcome {
             meta.logs.get_or_insert_default().push(format!("{}{note}", Self::NOTE));
@@ -320,7 +311,6 @@ impl Simulation {
     }
 
     /// What [`Self::add_note`] added to these logs.
-    #[doc(hidden)]
     #[must_use]
     pub fn note_in(logs: &[String]) -> Option<&str> {
         logs.last()?.strip_prefix(Self::NOTE)
@@ -403,18 +393,15 @@ pub trait BankView: Send + Sync {
     /// What a transaction would do if it landed now. Signatures are not checked.
     fn simulate(&self, transaction: &VersionedTransaction) -> Simulation;
     /// The same for the server's own purposes. No client asked for it, so it is not kept for traces or coverage.
-    #[doc(hidden)]
     fn simulate_internally(&self, transaction: &VersionedTransaction) -> Simulation {
         self.simulate(transaction)
     }
     /// The same for several transactions, each on the writes of those before it. `None` if the bank cannot do that.
-    #[doc(hidden)]
     fn simulate_bundle(&self, _transactions: Vec<VersionedTransaction>) -> Option<Vec<Simulation>> {
         None
     }
     /// For each transaction on its own, whether [`Self::simulate`] would succeed, which a bank may find out with less
     /// work. It may answer `None` for any but the first.
-    #[doc(hidden)]
     fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
         transactions.iter().map(|transaction| Some(self.simulate(transaction).error().is_none())).collect()
     }

@@ -28,7 +28,6 @@
 //! # What this crate does not know
 //! HTTP, WebSocket frames, sockets, clocks, how banks and ledgers work inside.
 
-#[doc(hidden)]
 pub mod block_engine;
 pub mod budget;
 pub mod chain;
@@ -39,7 +38,6 @@ pub mod decode;
 mod encoding;
 pub mod error;
 pub mod fork_source;
-#[doc(hidden)]
 pub mod genesis_alias;
 mod idls;
 mod methods;
@@ -58,11 +56,8 @@ pub use budget::{Budget, Purse};
 pub use chain::{BankView, Chain, History};
 pub use commitment::Commitment;
 pub use error::RpcError;
-#[doc(hidden)]
 pub use methods::providers::out_of_scope::searcher_refusal;
-#[doc(hidden)]
-pub use prices::BlockPrices;
-pub use prices::Prices;
+pub use prices::{BlockPrices, Prices};
 pub use rpc::{Caller, Metrics, Reply, Rpc, Work};
 pub use subscriptions::{ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions};
 pub use sundog_types::consensus_report as votes;

@@ -40,7 +40,6 @@ impl Prices {
     }
 
     /// The last blocks up to the confirmed one, oldest first.
-    #[doc(hidden)]
     #[must_use]
     pub fn blocks(&self, history: &dyn History, confirmed: Slot) -> Vec<(Slot, Arc<BlockPrices>)> {
         let first = confirmed.get().saturating_sub(SLOTS_MAX);

@@ -73,7 +73,6 @@ pub struct Work {
 
 impl Work {
     /// Applies the options that Jito's block engine takes from the request's URL. Call it before the first step.
-    #[doc(hidden)]
     #[must_use]
     pub fn at_url(mut self, path: &str, query: &str) -> Self {
         self.has_engine_path = path.contains(jito::PATH);
@@ -82,7 +81,6 @@ impl Work {
     }
 
     /// The value of the response header `x-bundle-id`. A batch has a list.
-    #[doc(hidden)]
     #[must_use]
     pub fn bundle_id(&self) -> Option<String> {
         (!self.bundle_ids.is_empty()).then(|| self.bundle_ids.join(","))
@@ -98,7 +96,6 @@ impl Work {
 
     /// What the next call waits for, if it needs preflight on a node that is starting, or asks for the status of a
     /// single transaction that is about to be confirmed.
-    #[doc(hidden)]
     #[must_use]
     pub fn delay(&self, chain: &dyn Chain) -> Option<Delay> {
         let Call::Method { method, params: Some(params), .. } = self.calls.as_slice().first()? else { return None };
@@ -237,7 +234,6 @@ impl Rpc {
 
     /// Lets a lone `sendTransaction` call share a batch with others while it waits for its turn. Every call that is
     /// shared must be for the same chain. With cheatcodes, a send may wait for blocks and needs its logs, so it runs alone.
-    #[doc(hidden)]
     pub fn share_preflight(&self, chain: &dyn Chain, work: &mut Work) {
         if let [Call::Method { method, params, .. }] = work.calls.as_mut_slice()
             && method == "sendTransaction"

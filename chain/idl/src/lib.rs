@@ -110,7 +110,6 @@ impl Idl {
     ///
     /// # Errors
     /// Also if the IDL uses a type that it does not define.
-    #[doc(hidden)]
     pub fn parse_strict(json: Value) -> Result<Self, ParseError> {
         // Converting an old IDL drops its generic parameters, so the original is checked.
         let unknown = validate::unknown_type(&json);

@@ -99,7 +99,6 @@ impl Ledger {
     ///
     /// # Errors
     /// If the store fails.
-    #[doc(hidden)]
     pub fn block_batch(&self, block: &FrozenBlock) -> Result<Batch, LedgerError> {
         let (slot, transactions, mut batch) = (block.slot, &block.transactions, Batch::default());
         let mut sweep = Sweep { store: &*self.store, room: usize::MAX, batch: &mut batch };

@@ -87,10 +87,8 @@ pub use frozen::FrozenBlock;
 pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Page};
 pub use memory::{MemoryStore, PENDING_MAX};
 pub use meta::SlotMeta;
-#[doc(hidden)]
 pub use overlay::Overlay;
 pub use read::{Block, Ledger};
-#[doc(hidden)]
 pub use recovery::{copy_shreds, slot_of_row};
 pub use restarts::{Restarts, put_restarts};
 pub use single::SingleShreds;

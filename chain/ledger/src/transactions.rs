@@ -100,7 +100,6 @@ impl Ledger {
     ///
     /// # Errors
     /// If the store fails or a table does not decode.
-    #[doc(hidden)]
     pub fn merge_indexes(&self) -> Result<Batch, LedgerError> {
         Indexes { ledger: self }.merge()
     }

@@ -64,7 +64,6 @@ pub fn verify_signatures_under(
 ///
 /// # Errors
 /// As [`verify_signatures_under`].
-#[doc(hidden)]
 pub fn verify_messages(
     authority: Option<Pubkey>,
     transactions: &[VersionedTransaction],

@@ -40,7 +40,6 @@ pub struct Cost {
 
 impl Cost {
     /// The cost of a simple vote, whatever it does.
-    #[doc(hidden)]
     pub const VOTE: Self = Self {
         signatures: SIGNATURE,
         write_locks: 2 * WRITE_LOCK,
@@ -59,7 +58,6 @@ impl Cost {
     }
 
     /// The cost of a transaction without precompiles and allocations, whose programs use `units`.
-    #[doc(hidden)]
     #[inline]
     #[must_use]
     pub fn of(

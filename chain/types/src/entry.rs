@@ -77,7 +77,6 @@ pub fn decode_batch(bytes: &[u8]) -> Result<Vec<Entry>, EntryError> {
 }
 
 /// The bytes that a transaction was decoded from.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct WireTransaction<'a> {
@@ -99,7 +98,6 @@ impl WireTransaction<'_> {
 ///
 /// # Errors
 /// As [`decode_batch`].
-#[doc(hidden)]
 pub fn decode_batch_with_wire(bytes: &[u8]) -> Result<(Vec<Entry>, Vec<WireTransaction<'_>>), EntryError> {
     let (mut entries, mut wire) = (Vec::new(), Vec::new());
     let mut reader = Reader::new(bytes);

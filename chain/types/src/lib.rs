@@ -27,7 +27,6 @@ pub mod bounded;
 mod compat;
 mod consensus_kind;
 pub mod consensus_report;
-#[doc(hidden)]
 pub mod cost;
 pub mod entry;
 pub mod executed;

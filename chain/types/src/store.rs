@@ -99,7 +99,6 @@ pub trait Store: Send + Sync {
     ///
     /// # Errors
     /// If the storage below fails.
-    #[doc(hidden)]
     fn keys(&self, space: Space, from: &[u8], to: &[u8], limit: usize) -> Result<Vec<Bytes>, StoreError> {
         Ok(self.range(space, from, to, limit)?.into_iter().map(|(key, _)| key).collect())
     }
@@ -127,7 +126,6 @@ pub trait Store: Send + Sync {
     fn commit(&self, batch: &Batch, durable: bool) -> Result<(), StoreError>;
 
     /// The memory of its write buffers and caches; 0 if that is not known.
-    #[doc(hidden)]
     fn memory_bytes(&self) -> u64 {
         0
     }

@@ -26,26 +26,19 @@ mod call;
 mod clock;
 mod compat;
 mod dealer;
-#[doc(hidden)]
 pub mod effect;
-#[doc(hidden)]
 pub mod fault;
 mod grpc;
 mod http;
 mod idle;
-#[doc(hidden)]
 pub mod journal;
 mod landing;
 mod listeners;
-#[doc(hidden)]
 pub mod origin;
-#[doc(hidden)]
 pub mod plan;
 mod pool;
 mod profile;
-#[doc(hidden)]
 pub mod scope;
-#[doc(hidden)]
 pub mod server;
 mod setup;
 mod tables;
@@ -53,10 +46,8 @@ mod tables;
 mod tests;
 mod websocket;
 
-#[doc(hidden)]
 pub use {
     call::{Commitment, Transaction},
-    compat::{Event, Fault, Gateway, Kind, Plan, Record},
     fault::Trigger,
     journal::{Fact, Landing, Stamp},
     landing::Control,
@@ -65,6 +56,9 @@ pub use {
     profile::Profile,
     server::Output,
 };
+
+#[doc(hidden)]
+pub use compat::*;
 
 /// Locks a mutex. Its data stays usable after a panic elsewhere, because every update is a single step.
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

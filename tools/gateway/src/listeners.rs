@@ -62,19 +62,16 @@ impl Listeners {
         format!("ws://{}", self.addresses[1])
     }
 
-    #[doc(hidden)]
     pub fn grpc_url(&self) -> String {
         format!("http://{}", self.grpc_address)
     }
 
     /// The ports that serve HTTP and WebSocket.
-    #[doc(hidden)]
     pub fn ports(&self) -> Vec<u16> {
         BTreeSet::from_iter(self.bound().map(|address| address.port())).into_iter().collect()
     }
 
     /// Another handle to the same sockets. A port stays bound until its last handle is dropped.
-    #[doc(hidden)]
     pub fn try_clone(&self) -> io::Result<Self> {
         let listeners = self.listeners.iter().map(TcpListener::try_clone).collect::<io::Result<_>>()?;
         let (grpc, claim, is_closed) = (self.grpc.try_clone()?, self.claim.clone(), self.is_closed.clone());
@@ -82,7 +79,6 @@ impl Listeners {
     }
 
     /// Another handle that has these ports too. They also get `::1`, to which Node may resolve `localhost`.
-    #[doc(hidden)]
     pub fn with_ports(&self, ip: IpAddr, ports: &[u16]) -> anyhow::Result<Self> {
         let mut wider = self.try_clone()?;
         for &port in ports {
@@ -103,13 +99,11 @@ impl Listeners {
     }
 
     /// Makes the gateway look dead to HTTP clients once a condition holds, while it still follows the chain.
-    #[doc(hidden)]
     pub fn closed_when(self, is_closed: impl Fn() -> bool + Send + Sync + RefUnwindSafe + 'static) -> Self {
         Self { is_closed: Some(Arc::new(is_closed)), ..self }
     }
 
     /// Whether a connection is waiting for a gateway to accept it.
-    #[doc(hidden)]
     pub fn has_client(&self) -> io::Result<bool> {
         tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
             let mut sockets = Vec::new();
@@ -124,7 +118,6 @@ impl Listeners {
     }
 
     /// Closes the connections that are waiting.
-    #[doc(hidden)]
     pub fn drop_clients(&self) {
         for socket in self.sockets() {
             while socket.set_nonblocking(true).and_then(|()| socket.accept()).is_ok() {}

@@ -122,7 +122,6 @@ impl Profile {
     }
 
     /// The longest length of a kind of fault, or 0 if it has none. `None` if that fault never happens.
-    #[doc(hidden)]
     pub fn longest(&self, kind: Kind) -> Option<u32> {
         let rate = self.rates.get(&kind).filter(|rate| rate.percent > 0)?;
         Some(rate.lengths.iter().copied().max().unwrap_or_default())

@@ -20,10 +20,8 @@
 //! # What this crate does not know
 //! The node's code.
 
-#[doc(hidden)]
 pub mod collecting;
 pub mod compat;
-#[doc(hidden)]
 pub mod debugging;
 pub mod directory;
 pub mod embedded;

@@ -27,7 +27,6 @@ mod calendar;
 mod cluster;
 mod leaders;
 mod links;
-#[doc(hidden)]
 pub mod mainnet;
 mod outcome;
 mod plan;
@@ -39,7 +38,6 @@ mod tower;
 mod turbine;
 mod world;
 
-#[doc(hidden)]
 pub use {
     cluster::{Cluster, Geography, Region, Validator},
     outcome::{Latency, Outcome, Rates, RegionShare},

@@ -43,7 +43,6 @@ mod transports;
 mod trial;
 mod warnings;
 
-#[doc(hidden)]
 pub use {
     args::TestArgs,
     coverage::{CoverageArgs, coverage},

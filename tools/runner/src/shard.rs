@@ -27,7 +27,6 @@ impl Shard {
     }
 
     /// Every shard of the same split, in order.
-    #[doc(hidden)]
     pub fn siblings(self) -> impl Iterator<Item = Self> {
         (1..=self.count).map(move |index| Self { index, ..self })
     }

@@ -149,7 +149,6 @@ impl Scenario {
     }
 
     /// The stake of all nodes that equivocate or make invalid blocks at some point, in the unit of `cluster.stakes`.
-    #[doc(hidden)]
     #[must_use]
     pub fn byzantine_stake(&self) -> u64 {
         let mut nodes = BTreeSet::new();

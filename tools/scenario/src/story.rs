@@ -9,7 +9,6 @@ const LESSON: &str = "Lesson for apps:";
 impl Scenario {
     /// The two parts of `about`: the background, and the paragraph that begins with "Lesson for apps:". Either may be
     /// empty.
-    #[doc(hidden)]
     #[must_use]
     pub fn background_and_lesson(&self) -> (&str, &str) {
         let (background, lesson) = self.about.split_at(self.about.find(LESSON).unwrap_or(self.about.len()));
@@ -19,7 +18,6 @@ impl Scenario {
 
 impl Step {
     /// Its command, followed by what the command does unless that is obvious.
-    #[doc(hidden)]
     #[must_use]
     pub fn narration(&self) -> Option<String> {
         let deed = self.deed.as_ref()?;

@@ -15,7 +15,6 @@ pub mod json;
 pub mod live;
 pub mod progress;
 pub mod screen;
-#[doc(hidden)]
 pub mod style;
 pub mod table;
 

@@ -28,7 +28,6 @@ impl Spinner {
     }
 
     /// Prints a line to standard output, above the spinner.
-    #[doc(hidden)]
     pub fn say(&self, line: impl std::fmt::Display) {
         self.0.suspend(|| crate::say(line));
     }

@@ -18,7 +18,6 @@
 
 mod diversion;
 mod fault;
-#[doc(hidden)]
 pub mod hard_fork;
 mod link;
 mod network;
@@ -29,7 +28,6 @@ mod rules;
 mod timers;
 mod verb;
 
-#[doc(hidden)]
 pub use diversion::{Diversion, DiversionStep};
 pub use fault::{Conduct, Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, Withheld};
 pub use link::{End, Link, LinkOrder};

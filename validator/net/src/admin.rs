@@ -94,7 +94,6 @@ struct AdminFile {
 }
 
 /// What a command needs to follow the node over JSON-RPC.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RpcService {
@@ -127,7 +126,6 @@ impl AdminPort {
     }
 
     /// The same, and tells clients where JSON-RPC is served.
-    #[doc(hidden)]
     pub async fn open_with(
         ledger: &Path,
         service: Option<RpcService>,
@@ -201,7 +199,6 @@ pub struct AdminClient {
     /// The node's process.
     pub pid: u32,
     /// `None` if the node runs an earlier release.
-    #[doc(hidden)]
     pub service: Option<RpcService>,
 }
 

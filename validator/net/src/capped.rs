@@ -61,7 +61,6 @@ impl Capped {
     }
 
     /// The same with a second port, which shares the capacity.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_alias(self, alias: Option<TcpListener>) -> Self {
         Self { alias, ..self }

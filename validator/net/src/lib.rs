@@ -15,7 +15,6 @@
 //! # What this crate does not know
 //! The node, and the rules of any protocol.
 
-#[doc(hidden)]
 pub mod admin;
 pub mod bound;
 mod calls;
@@ -34,7 +33,6 @@ pub mod ip_echo;
 pub mod page;
 pub mod places;
 pub mod port_claim;
-#[doc(hidden)]
 pub mod proxy;
 pub mod quic;
 mod resolver;

@@ -17,7 +17,6 @@ const ASK_WAIT: Duration = Duration::from_millis(50);
 /// How many connections are asked to leave for one newcomer.
 const ASKED_MAX: usize = 20;
 /// How long a server without clients lets the node's events pile up.
-#[doc(hidden)]
 pub const NAP: Duration = Duration::from_millis(200);
 
 /// The places of a server.
@@ -116,7 +115,6 @@ impl Places {
 
     /// Waits a moment if the server has no connection, and only until it gets one. A task that follows the node for
     /// the server's clients then takes its events in batches, and no single event wakes a thread.
-    #[doc(hidden)]
     pub async fn nap_while_empty(&self) {
         let taken = self.taken.notified();
         if lock(&self.state).seats.is_empty() {

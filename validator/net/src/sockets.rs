@@ -76,7 +76,6 @@ impl Sockets {
     ///
     /// # Errors
     /// If fixed ports are taken or not allowed; the error has a line for each.
-    #[doc(hidden)]
     pub fn bind_preferring(fixed: Ports, preferred: Ports, ip: IpAddr) -> anyhow::Result<Self> {
         let mut services = Service::all(fixed);
         // Fixed ports come first, so that no other socket takes one of them.

@@ -29,7 +29,6 @@ const FORWARDS_MAX: usize = 1_024;
 const DEAD_SLOTS_MAX: usize = 256;
 
 /// The transactions that a node sent to one leader during one slot, retries included.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Forwards {
@@ -58,7 +57,6 @@ mod counters {
 }
 
 /// A node's recent votes, forwards and gossip messages.
-#[doc(hidden)]
 #[derive(Clone, Default)]
 pub struct Activity {
     votes: VoteLog,
@@ -74,7 +72,6 @@ pub struct Activity {
 
 impl View {
     /// The node's recent votes and forwards.
-    #[doc(hidden)]
     #[must_use]
     pub fn activity(&self) -> &Activity {
         &self.vote_view.activity

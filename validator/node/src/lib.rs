@@ -33,7 +33,6 @@ mod cluster;
 mod compat;
 mod config;
 mod consensus;
-#[doc(hidden)]
 pub mod failover;
 mod fee_payer;
 #[cfg(test)]
@@ -45,7 +44,6 @@ mod outbox;
 mod policies;
 mod ports;
 mod producer;
-#[doc(hidden)]
 pub mod recovery;
 mod replay;
 mod restart;
@@ -59,8 +57,9 @@ mod sync;
 mod view;
 mod waiting;
 
+pub use activity::{Activity, Forwards};
 pub use boot::{Boot, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored, version};
-pub use boot_error::{BootError, RestartError};
+pub use boot_error::{BootError, ForgeableSignatures, RestartError};
 pub use config::Voter;
 pub use consensus::{
     alpenglow::start::{History, HistoryError},
@@ -81,7 +80,7 @@ pub use node::Node;
 pub use observer::Observer;
 pub use ports::{Effect, Event, Input, Socket, transactions_batch};
 pub use replay::{progress::Frozen, slots::Slots};
-pub use restart::{RestartOrder, WayBack, blocks_above, way_back};
+pub use restart::{RestartOrder, WayBack, agree, blocks_above, way_back};
 pub use saboteur::{Lie, Saboteur};
 pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
 pub use sundog_runtime::FEATURE_SET;
@@ -91,9 +90,4 @@ pub use view::{BlockTimes, Counters, GossipNow, Sample, View};
 pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
 
 #[doc(hidden)]
-pub use {
-    activity::{Activity, Forwards},
-    boot_error::ForgeableSignatures,
-    compat::wait::{Look, Wait},
-    restart::agree,
-};
+pub use compat::wait::{Look, Wait};

@@ -63,7 +63,6 @@ impl RestartOrder {
 
 /// The hard forks of a ledger once those that it was told of are added, and the slot to go back to, if one of them is
 /// new.
-#[doc(hidden)]
 pub fn agree(kept: &HardForks, told: &[Slot], root: Slot) -> Result<(HardForks, Option<Slot>), RestartError> {
     let (mut all, mut back_to) = (kept.clone(), None);
     for (slot, count) in HardForks::new(told).iter() {
@@ -163,7 +162,6 @@ pub(super) fn way_back_under(
 
 impl WayBack {
     /// Keeps the present root, for a node that lacks the block of the restart and fetches it.
-    #[doc(hidden)]
     pub fn none(mut root: Arc<Bank>, forks: HardForks) -> Self {
         Arc::get_mut(&mut root).expect("nobody else has it yet").set_hard_forks(forks.clone());
         Self { bank: root, chain: Vec::new(), forks, batch: Batch::default() }
@@ -185,7 +183,6 @@ impl WayBack {
 
     /// Purges what is above the slot of the restart, then writes all the rest at once. If it is interrupted before
     /// that, the ledger only lacks blocks that would have been purged anyway.
-    #[doc(hidden)]
     pub fn go(
         mut self,
         (store, ledger): (&dyn Store, &Ledger),

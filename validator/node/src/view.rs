@@ -144,21 +144,18 @@ impl View {
     }
 
     /// What became of the bundles from this node's RPC.
-    #[doc(hidden)]
     #[must_use]
     pub fn bundles(&self) -> &sundog_gulfstream::bundles::Statuses {
         &self.vote_view.bundles
     }
 
     /// The confirmed bank's slot and its ancestors above the finalized one, ascending.
-    #[doc(hidden)]
     #[must_use]
     pub fn confirmed_fork(&self) -> &[Slot] {
         &self.vote_view.confirmed_fork
     }
 
     /// Whether the processed bank includes the confirmed one. Lockouts can keep a node on a fork that has lost.
-    #[doc(hidden)]
     #[must_use]
     pub fn builds_on_confirmed(&self) -> bool {
         let confirmed = self.confirmed.slot();

@@ -12,7 +12,6 @@
 
 pub mod clock;
 mod compat;
-#[doc(hidden)]
 pub mod cores;
 pub mod kernel;
 pub mod signals;

@@ -40,13 +40,11 @@ pub fn machine_bytes() -> Option<u64> {
 }
 
 /// This machine's load average of the last minute, and its number of CPUs.
-#[doc(hidden)]
 pub fn load_average() -> Option<(f64, usize)> {
     System::load_average()
 }
 
 /// The bytes that a user can still write to the file system of a path, and its size.
-#[doc(hidden)]
 pub fn disk_space(path: &Path) -> Option<(u64, u64)> {
     let system = rustix::fs::statvfs(path).ok()?;
     Some((system.f_bavail.saturating_mul(system.f_frsize), system.f_blocks.saturating_mul(system.f_frsize)))

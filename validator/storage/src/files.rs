@@ -166,7 +166,6 @@ pub(crate) fn pretty_json(facts: &impl Serialize) -> Vec<u8> {
 }
 
 /// Whether this is a `.DS_Store` or an AppleDouble file (`._NAME`). macOS leaves them in folders, archives and shares.
-#[doc(hidden)]
 #[must_use]
 pub fn is_mac_metadata(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name == ".DS_Store" || name.as_encoded_bytes().starts_with(b"._"))

@@ -18,11 +18,9 @@
 //! # What this crate does not know
 //! Sockets, the node, and when a write is due.
 
-#[doc(hidden)]
 pub mod disk;
 pub mod durability;
 pub mod files;
-#[doc(hidden)]
 pub mod identity_files;
 pub mod keypair;
 pub mod known_peers;
@@ -36,7 +34,6 @@ pub mod snapshots;
 pub mod store;
 pub mod text;
 pub mod tower_file;
-#[doc(hidden)]
 pub mod unflushed;
 
 // fjall accepts any later lsm-tree. Naming it pins the version whose table files `ledger_files` parses.

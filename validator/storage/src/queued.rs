@@ -39,7 +39,6 @@ impl Queued {
     }
 
     /// Counts the write of a block, which readers can see meanwhile.
-    #[doc(hidden)]
     pub fn ticket_for(self: &Arc<Self>, block: Weak<FrozenBlock>) -> Ticket {
         let mut counts = lock(&self.counts);
         counts.queued += 1;
@@ -48,7 +47,6 @@ impl Queued {
     }
 
     /// Waits as [`Self::wait`] does, and returns the blocks that a stalled disk has still not taken.
-    #[doc(hidden)]
     pub fn stalled_blocks(&self) -> Vec<Arc<FrozenBlock>> {
         if self.wait_for(PATIENCE) {
             return Vec::new();

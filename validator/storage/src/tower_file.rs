@@ -99,7 +99,6 @@ impl TowerFile {
     ///
     /// # Errors
     /// If the disk fails.
-    #[doc(hidden)]
     pub fn sync(&self) -> io::Result<()> {
         match File::open(&self.path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

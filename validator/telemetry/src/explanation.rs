@@ -31,7 +31,6 @@ pub struct ExplainedError {
 
 impl Explanation {
     /// The error in one line. Instructions are numbered as in [`Call::path`], from 1, whereas the RPC counts from 0.
-    #[doc(hidden)]
     #[must_use]
     pub fn error_line(&self) -> Option<String> {
         let error = self.error.as_ref()?;

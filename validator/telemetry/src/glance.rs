@@ -32,7 +32,6 @@ pub struct Glance {
     /// Times and sentences, oldest first.
     pub events: VecDeque<(u64, String)>,
     /// How slots are shown. The other fields hold ledger slots.
-    #[doc(hidden)]
     pub numbering: Numbering,
     /// For members that have reported their state.
     pub(crate) progress: BTreeMap<Who, Progress>,

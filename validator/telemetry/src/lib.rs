@@ -18,7 +18,6 @@
 
 mod compat;
 mod diagnosis;
-#[doc(hidden)]
 pub mod event;
 pub mod explanation;
 mod failures;
@@ -31,7 +30,6 @@ mod note;
 mod numbering;
 mod overload;
 mod question;
-#[doc(hidden)]
 pub mod trace;
 
 pub use diagnosis::{Condition, Diagnosis, Finding};
@@ -42,8 +40,6 @@ pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Pace, Totals};
 pub use network::{Link, Network};
 pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, State, Usage, Vote, What, Who};
-#[doc(hidden)]
 pub use numbering::Numbering;
-#[doc(hidden)]
 pub use overload::OverloadWatch;
 pub use question::{Answer, Question, Recording};

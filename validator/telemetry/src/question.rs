@@ -90,7 +90,6 @@ impl Recording {
     }
 
     /// The same for a chain that may have traveled in time.
-    #[doc(hidden)]
     pub fn numbered(
         batch: Batch,
         numbering: Numbering,
@@ -127,7 +126,6 @@ impl Recording {
     }
 
     /// Adds what the PoH, Gulf Stream and Gossip views show. `explore` answers a path below `/watch/explore/`.
-    #[doc(hidden)]
     pub fn add_mechanisms(&mut self, mut explore: impl FnMut(&str) -> Vec<Answer>) {
         self.answers.insert("explore/gulfstream".to_owned(), json!(explore("gulfstream")).to_string());
 

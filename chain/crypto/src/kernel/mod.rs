@@ -4,7 +4,6 @@
 //! choice, so that one machine can show what a lesser one would do.
 
 pub mod bls;
-#[doc(hidden)]
 pub mod bls_cache;
 mod cpu;
 pub mod ed25519;

@@ -113,7 +113,6 @@ impl Verifier {
     }
 
     /// Signs and verifies Alpenglow's votes, and remembers the valid ones.
-    #[doc(hidden)]
     #[must_use]
     pub const fn bls(&self) -> &BlsCache {
         &self.bls
@@ -174,7 +173,6 @@ impl Verifier {
     ///
     /// # Panics
     /// If there is not one message for each transaction.
-    #[doc(hidden)]
     #[must_use]
     pub fn first_unsigned_with(&self, transactions: &[VersionedTransaction], messages: &[&[u8]]) -> Option<usize> {
         assert_eq!(transactions.len(), messages.len(), "every transaction has a message");

@@ -137,7 +137,6 @@ impl Bank {
     ///
     /// # Panics
     /// If there is not one hash for each transaction.
-    #[doc(hidden)]
     #[must_use]
     pub fn execute_hashed(&self, transactions: Vec<VersionedTransaction>, message_hashes: &[Hash]) -> Executed {
         assert_eq!(transactions.len(), message_hashes.len(), "every transaction has a message hash");
@@ -370,7 +369,6 @@ impl Bank {
     ///
     /// The answer is `None` for a transaction that conflicts with an earlier one, or that would make the batch cost more
     /// than a single transaction can. The first always has an answer.
-    #[doc(hidden)]
     #[must_use]
     pub fn would_succeed(&self, transactions: &[VersionedTransaction]) -> Vec<Option<bool>> {
         let options = ExecuteOptions::PREFLIGHT;

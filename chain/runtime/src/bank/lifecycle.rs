@@ -223,7 +223,6 @@ impl Bank {
     }
 
     /// As [`Self::replay_marker`], with the votes that a node already knows.
-    #[doc(hidden)]
     pub fn replay_marker_cached(&mut self, batch: &[u8], bls: &BlsCache) -> Result<bool, MarkerError> {
         let Some(markers) = self.consensus.markers_mut() else { return Ok(false) };
         let Some(marker) = Marker::decode(batch)? else { return Ok(false) };
@@ -367,7 +366,6 @@ impl Bank {
     ///
     /// # Panics
     /// If the bank is not frozen.
-    #[doc(hidden)]
     pub fn prepare_details(&self) {
         assert!(self.is_frozen(), "slot {} is not frozen", self.slot());
         self.details.set(self.writes());

@@ -17,7 +17,6 @@
 
 mod admission;
 mod alpenglow;
-#[doc(hidden)]
 pub mod bundle;
 mod cheats;
 mod clock_offset;
@@ -31,15 +30,12 @@ mod fields;
 mod gates;
 mod groups;
 mod lifecycle;
-#[doc(hidden)]
 pub mod memory;
-#[doc(hidden)]
 pub mod missing_syscalls;
 mod parameters;
 mod prepared;
 mod reads;
 mod recent_blocks;
-#[doc(hidden)]
 pub mod retained;
 mod rooting;
 pub mod snapshot;
@@ -51,7 +47,6 @@ mod upgrades;
 mod warp;
 
 pub use crate::stakes::VoteAccount;
-#[doc(hidden)]
 pub use admission::Exclusion;
 pub use alpenglow::markers::MarkerError;
 pub use cheats::CheatState;

@@ -356,7 +356,6 @@ impl Bank {
     }
 
     /// Why stake that is delegated to a vote account would not count if an epoch's stakes were fixed now.
-    #[doc(hidden)]
     #[must_use]
     pub fn exclusion(&self, vote_account: &Pubkey) -> Option<admission::Exclusion> {
         admission::exclusion(&self.state, vote_account)

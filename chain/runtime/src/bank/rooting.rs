@@ -100,7 +100,6 @@ impl Bank {
     ///
     /// # Panics
     /// If the bank is not frozen.
-    #[doc(hidden)]
     pub fn prepare_squash(&self) {
         assert!(self.is_frozen(), "slot {} is not frozen", self.slot());
         self.state.rooted_accounts.owners().catch_up();

@@ -18,7 +18,6 @@ pub use config::{
 pub use features::{FEATURE_GATES, FeatureGate};
 pub use programs::{code_address, deployed_in_slot_zero, is_active_gate, minimum_lamports, program_accounts};
 pub use release::{BlsKey, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, bls_key};
-#[doc(hidden)]
 pub use release::{MAINNET_RENT_DATE, MAINNET_RENT_GATE};
 pub use settings::ChainSettings;
 pub(crate) use settings::{BlockhashLifetime, ClockDrift};

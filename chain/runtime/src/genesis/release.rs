@@ -8,10 +8,8 @@ use sundog_types::Pubkey;
 /// Mainnet's rent, as listed at <https://solana.com/upgrades/reduced-rent>. A genesis has 6,960 by default.
 pub const MAINNET_LAMPORTS_PER_BYTE: u64 = 2_575;
 /// The month of that listing. It is newer than the table of feature gates.
-#[doc(hidden)]
 pub const MAINNET_RENT_DATE: &str = "2026-12";
 /// The feature gate that set this rent. Its activation slot is unknown.
-#[doc(hidden)]
 pub const MAINNET_RENT_GATE: Pubkey = gates::set_lamports_per_byte_to_2575::ID;
 
 /// A compressed BLS12-381 public key.

@@ -7,7 +7,6 @@ mod ranks;
 mod signers;
 
 pub use crate::kernel::bls::{Key, Keypair, Scheme, Signature};
-#[doc(hidden)]
 pub use crate::kernel::bls_cache::BlsCache;
 pub use block_id::{Outline, PROOF_ENTRY_BYTES, RootPrefix, prefix, proves_parent, proves_set};
 pub use marker::{Aggregate, Finality, Footer, Marker};

@@ -108,7 +108,6 @@ impl Ranks {
     }
 
     /// As [`Self::verify`], with the votes that a node already knows.
-    #[doc(hidden)]
     pub fn verify_cached(
         &self,
         certificate: &Certificate,
@@ -137,7 +136,6 @@ impl Ranks {
     }
 
     /// As [`Self::verify_votes`], with the votes that a node already knows.
-    #[doc(hidden)]
     pub fn verify_votes_cached(
         &self,
         votes: (Vote, Option<Vote>),

@@ -64,7 +64,6 @@ pub fn adopt(parts: Vec<Part<'_>>, verified: &VerifiedRoot) -> Result<Vec<Shred<
 ///
 /// # Errors
 /// As for [`adopt`].
-#[doc(hidden)]
 pub fn adopt_data(parts: Vec<Part<'_>>, sibling: &Shred<Signed>) -> Result<Vec<Shred<Signed>>, SealError> {
     let tree = tree_over(&parts, SHREDS_PER_KIND)?;
     let code_half = sibling.proof().last_chunk::<PROOF_ENTRY_SIZE>();

@@ -189,7 +189,6 @@ impl FeatureChoice {
     }
 
     /// Says how recent the facts behind `--like` are.
-    #[doc(hidden)]
     pub fn date_notice(&self) -> Option<String> {
         let rent = self.lamports_per_byte()?;
         Some(format!(
@@ -199,7 +198,6 @@ impl FeatureChoice {
     }
 
     /// The same for an existing genesis, which may have another rent.
-    #[doc(hidden)]
     pub fn date_notice_for(&self, genesis: &GenesisConfig) -> Option<String> {
         let (kept, current) = (rent_of(genesis), self.lamports_per_byte()?);
         if kept == current {

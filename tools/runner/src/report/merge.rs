@@ -29,7 +29,6 @@ pub struct MergeArgs {
 
 impl MergeArgs {
     /// The directory, as it was typed.
-    #[doc(hidden)]
     pub fn directory(&self) -> &Path {
         &self.directory
     }

@@ -158,7 +158,6 @@ impl Faults {
     }
 
     /// The diversions that were ordered since the last call, oldest first.
-    #[doc(hidden)]
     #[must_use]
     pub fn take_diversions(&self) -> Vec<Diversion> {
         self.0.as_ref().map(|point| std::mem::take(&mut *lock(&point.diversions))).unwrap_or_default()

@@ -40,19 +40,14 @@ pub enum Subject {
     /// The newest `limit` gossip messages of each kind that had arrived by a Unix time.
     Gossip { until_ms: u64, limit: usize },
     /// The executions of a transaction whose state a node retains.
-    #[doc(hidden)]
     Executions(Signature),
     /// The retained executions from an ID on.
-    #[doc(hidden)]
     ExecutionsFrom(u64),
     /// The state that the execution with this ID saw.
-    #[doc(hidden)]
     Recording(u64),
     /// The transaction that last changed an account before an execution.
-    #[doc(hidden)]
     Writer { execution: u64, account: Pubkey },
     /// A transaction's call stack and profile, preferably in the block of `slot`. Only a localnet answers.
-    #[doc(hidden)]
     Debug { signature: Signature, slot: Option<u64> },
 }
 

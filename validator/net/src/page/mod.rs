@@ -8,7 +8,6 @@ mod stock;
 
 pub use idls::{WorkspaceIdls, apply_idls};
 pub use lookup::{FeedFilter, FeedOutcome, Lookup, Subject};
-#[doc(hidden)]
 pub use numbering::{fetch_numbering, numbering_of};
 pub use remote::{Remote, Source};
 pub use stock::Stock;
@@ -57,7 +56,6 @@ pub trait Site: Send + Sync {
     fn notes(&self, next: u64) -> Batch;
 
     /// How the ledger slots in the notes are shown.
-    #[doc(hidden)]
     fn numbering(&self) -> Numbering {
         Numbering::default()
     }

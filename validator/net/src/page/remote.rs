@@ -54,7 +54,6 @@ impl Remote {
     }
 
     /// How slots are shown, as of the last notes.
-    #[doc(hidden)]
     #[must_use]
     pub const fn numbering(&self) -> &Numbering {
         &self.numbering
@@ -114,7 +113,6 @@ impl Source {
     }
 
     /// How slots are shown, as of the last notes.
-    #[doc(hidden)]
     #[must_use]
     pub fn numbering(&self) -> Numbering {
         match self {

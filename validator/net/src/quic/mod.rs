@@ -106,7 +106,6 @@ impl Port {
     ///
     /// # Errors
     /// If the certificate is refused.
-    #[doc(hidden)]
     pub fn set_identity(&self, credentials: &Credentials) -> Result<(), QuicError> {
         self.endpoint.set_server_config(Some(transport::server_config(self.protocol, credentials, &self.limits)?));
         self.client.send_replace(transport::client_config(self.protocol, credentials)?);

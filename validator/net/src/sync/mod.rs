@@ -146,7 +146,6 @@ impl SyncNet {
     ///
     /// # Errors
     /// If the certificate is refused.
-    #[doc(hidden)]
     pub fn set_identity(&self, credentials: &Credentials) -> Result<(), SyncNetError> {
         *lock(&self.acceptor) = credentials.tls_server(ALPN_SYNC)?.into();
         *lock(&self.connector) = credentials.tls_client(ALPN_SYNC)?.into();

@@ -29,7 +29,6 @@ pub(crate) enum Report {
 
 impl VoteView {
     /// The highest slot, on any fork, in which this run has executed a transaction that is not a vote.
-    #[doc(hidden)]
     #[must_use]
     pub const fn last_busy_slot(&self) -> Slot {
         self.last_busy_slot

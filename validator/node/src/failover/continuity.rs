@@ -98,7 +98,6 @@ impl Continuity {
 
 impl View {
     /// The identity of the node that published this view.
-    #[doc(hidden)]
     #[must_use]
     pub fn identity(&self) -> Pubkey {
         self.vote_view.identity

@@ -163,7 +163,6 @@ impl Job {
     }
 
     /// Whether it typically takes well under a millisecond. Anything that runs a program is long.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_short(&self) -> bool {
         match self.bare() {

@@ -202,13 +202,11 @@ impl Node {
     }
 
     /// Takes the shreds of the next inputs with their Merkle roots, which spares this thread the hashing.
-    #[doc(hidden)]
     pub fn expect_shreds(&mut self, shreds: Vec<Shred<Parsed>>) {
         self.turbine.expect(shreds);
     }
 
     /// Takes over the bundles of the node that this one replaces. RPC stays up, and its clients still poll their ids.
-    #[doc(hidden)]
     pub const fn inherit_bundles(&mut self, predecessor: &mut Self) {
         self.gulfstream.bundles.inherit(&mut predecessor.gulfstream.bundles);
     }
@@ -222,7 +220,6 @@ impl Node {
     }
 
     /// Panics if the state of any part is inconsistent. The simulator calls it after every input; a validator never does.
-    #[doc(hidden)]
     pub fn check_invariants(&self) {
         assert!(self.queue.is_empty() && self.out.is_empty(), "effects are left over from the last input");
         self.gossip.check_invariants();
@@ -240,7 +237,6 @@ impl Node {
     ///
     /// # Errors
     /// If either does.
-    #[doc(hidden)]
     pub fn require_real_signatures(&self, verifier: &Verifier) -> Result<(), ForgeableSignatures> {
         let are_real = self.config.signer.scheme() == Scheme::Bls && verifier.scheme() == Scheme::Bls;
         if are_real { Ok(()) } else { Err(ForgeableSignatures) }

@@ -77,7 +77,6 @@ impl Saboteur {
     }
 
     /// Loses or delays one transaction. The next [`Self::handle_timeout`] sends what this order delivers.
-    #[doc(hidden)]
     pub fn divert(&mut self, node: &mut Node, diversion: Diversion) {
         self.diversions.obey(diversion, &mut node.gulfstream);
     }
@@ -128,7 +127,6 @@ impl Saboteur {
     }
 
     /// The same for a thread that pays for each wake-up. It leaves out the repair ticks that would do nothing.
-    #[doc(hidden)]
     #[must_use]
     pub fn poll_wakeup(&self, node: &Node) -> Option<Now> {
         let node = earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts());

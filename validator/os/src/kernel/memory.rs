@@ -18,7 +18,6 @@ thread_local! {
 }
 
 /// The blocks that [`Allocator`] has handed out. The count trails by up to 255 for each thread.
-#[doc(hidden)]
 pub fn allocations() -> u64 {
     ALLOCATIONS.load(Ordering::Relaxed)
 }
@@ -115,7 +114,6 @@ pub fn share_arenas() {
 /// Makes glibc keep some megabytes of freed memory until [`trim`]. By default it unmaps large blocks at once, and a
 /// starting node, which copies programs several times, then spends its time on page faults. Does nothing with other C
 /// libraries.
-#[doc(hidden)]
 pub fn keep_freed_blocks() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     {

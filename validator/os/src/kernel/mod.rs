@@ -1,6 +1,5 @@
 //! System calls. Portable ones go through `rustix`; the rest have one backend for each operating system.
 
-#[doc(hidden)]
 pub mod flush;
 pub mod handles;
 #[cfg(target_os = "linux")]
@@ -12,7 +11,6 @@ pub mod parent;
 pub mod priority;
 pub mod process;
 pub mod stdio;
-#[doc(hidden)]
 pub mod thread;
 
 /// The released durability switch.

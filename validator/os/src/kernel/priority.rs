@@ -9,7 +9,6 @@ pub fn give_way() {
 
 /// Gives the threads with this name mostly the CPU time that others leave. A name also reaches a library's threads.
 /// Does nothing on macOS.
-#[doc(hidden)]
 pub fn move_to_background(thread_name: &str) {
     System::move_to_background(thread_name);
 }

@@ -5,9 +5,7 @@
 //! it were everything. So the files are first checked to be complete and as they were written; if they are not, nothing
 //! is changed.
 
-#[doc(hidden)]
 pub mod blank;
-#[doc(hidden)]
 pub mod dirty;
 pub mod journal;
 pub mod renew;

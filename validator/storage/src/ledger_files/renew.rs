@@ -80,7 +80,6 @@ pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> 
 ///
 /// # Errors
 /// If the directory is in use, or the system refuses.
-#[doc(hidden)]
 pub fn finish(ledger: &Path) -> Result<(), RenewError> {
     if ledger.join(COMMITTED).exists() {
         let _held = held(ledger)?;

@@ -10,7 +10,6 @@
 mod checks;
 mod error;
 mod rows;
-#[doc(hidden)]
 pub mod salvage;
 
 pub use error::OpenError;
@@ -214,7 +213,6 @@ impl FjallStore {
     }
 
     /// The ledger directory.
-    #[doc(hidden)]
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path

@@ -74,7 +74,6 @@ pub(in crate::bank) type TakePart<'a> = dyn FnMut(Subtotal, &[u8]) -> io::Result
 ///
 /// # Errors
 /// If `out` fails, or the root has passed this bank.
-#[doc(hidden)]
 pub fn write_parts(bank: &Bank, length: usize, out: &mut TakePart<'_>) -> Result<AccountsPart, SnapshotError> {
     let (mut whole, mut total) = (AccountsPart::default(), LatticeSum::default());
     let mut close = |adding: Adding, part: Vec<u8>| {

@@ -262,7 +262,6 @@ impl Brought {
 
     /// Emits a warning for each program that calls a missing syscall, and returns the lines to print. This is no error,
     /// because the program's other instructions work.
-    #[doc(hidden)]
     pub fn warn_of_missing_syscalls(&self, features: &FeatureChoice) -> Vec<String> {
         let (rules, deactivated) = features.for_genesis(Duration::MAX, self);
         let sentences = missing_syscalls::in_genesis(&self.accounts, &|gate| rules.activates(gate, &deactivated));

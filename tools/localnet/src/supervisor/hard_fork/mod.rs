@@ -48,7 +48,6 @@ pub trait Ledgers {
     }
 
     /// Roots all ledgers at one block after a power cut, and voids the towers. Returns notices for the user.
-    #[doc(hidden)]
     fn recover(
         &self,
         _ledgers: &[PathBuf],

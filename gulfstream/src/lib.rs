@@ -105,4 +105,4 @@ pub use trail::{MARKS_MAX, Mark, Step, Trail};
 pub use vote_storage::VOTERS_MAX;
 
 #[doc(hidden)]
-pub use compat::{BALLOTS_MAX, HELD_FOR, RETRIES_MAX, RETRY_EVERY, SEEN_FOR};
+pub use compat::*;

@@ -268,6 +268,20 @@ fn loose_ends_are_found() {
 }
 
 #[test]
+fn only_code_for_released_apis_may_use_deprecated_items() {
+    let with = |path, text| rules::loose_ends(&planted(path, text));
+    for path in ["poh/src/compat.rs", "poh/src/compat/a.rs", "tests/released_api/a.rs"] {
+        finds(&with(path, "#![allow(deprecated)]"), &[]);
+        finds(&with(path, "#![allow(deprecated, dead_code)]"), &[":1: `#![allow(`"]);
+        finds(&with(path, "#![allow(deprecated)]\n#![allow(dead_code)]"), &[":2: `#![allow(`"]);
+    }
+    for path in ["poh/src/lib.rs", "poh/src/compatible.rs", "tests/processes/a.rs"] {
+        finds(&with(path, "#![allow(deprecated)]"), &[":1: `#![allow(`"]);
+    }
+}
+
+
+#[test]
 fn empty_names_are_found() {
     finds(&rules::names(&planted("tower/src/utils.rs", "")), &["utils.rs"]);
     finds(&rules::names(&planted("tower/src/lib.rs", "mod helpers;\nmod handlers_of_votes;\n")), &["mod helpers"]);

@@ -291,16 +291,27 @@ pub fn loose_ends(files: &[File]) -> Vec<String> {
             ("#[expect(", "mend what the lint found"),
             ("#![expect(", "mend what the lint found"),
         ];
+        let code = without_allowed_deprecations(file);
         for (name, instead) in attributes {
             // A kernel allows `unsafe` at the top of its module; the lint keeps it out of all other code.
             let kernel = file.path.contains("/src/kernel/") && name == "#![allow(";
             let found =
-                named(file, &file.code, name).filter(|_| !kernel || !file.code.contains("#![allow(unsafe_code)]"));
+                named(file, &code, name).filter(|_| !kernel || !file.code.contains("#![allow(unsafe_code)]"));
             wrong.extend(found.map(|place| format!("{place}: `{name}`; {instead}")));
         }
     }
     wrong
 }
+
+/// Code that keeps or tests a released API has to name deprecated items. No other code may silence that lint.
+fn without_allowed_deprecations(file: &File) -> String {
+    let is_compat = file.path.split('/').any(|name| matches!(name, "compat" | "compat.rs"));
+    if is_compat || file.path.starts_with("tests/released_api/") {
+        return file.code.replace("#![allow(deprecated)]", "");
+    }
+    file.code.clone()
+}
+
 
 /// The one way to leave a test out of `cargo t`. A run counts it as ignored, and prints the reason.
 pub const SLOW: &str = r#"#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]"#;

@@ -1,5 +1,7 @@
 //! Rust programs that were written against earlier releases still compile and work.
 
+#![allow(deprecated)]
+
 mod adapters;
 pub mod restored;
 mod validator;

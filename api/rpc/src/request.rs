@@ -4,7 +4,7 @@ use crate::{error::PARSE_ERROR, error::RpcError, params::Params};
 use serde_json::{Value, json};
 
 #[doc(hidden)]
-pub use crate::compat::{BATCH_MAX, BATCH_REPLY_BYTES_MAX};
+pub use crate::compat::batch_limits::*;
 
 /// The longest body that is parsed, in bytes (protocol/rpc.md#http).
 pub const BODY_BYTES_MAX: usize = 50 * 1024;

@@ -1,5 +1,7 @@
 //! The released, exhaustive forms of types that have since grown. They know the original eleven faults.
 
+#![allow(deprecated)]
+
 use crate::{Control, Fact, Landing, Listeners, Node, Output, Profile, Stamp, Trigger, fault, journal, plan, server};
 use serde::Deserialize;
 use std::{
@@ -13,6 +15,7 @@ macro_rules! kinds {
         /// See [`fault::Kind`].
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
         #[serde(rename_all = "kebab-case")]
+        #[deprecated(note = "use `fault::Kind`")]
         pub enum Kind { $($name),* }
 
         impl Kind {
@@ -38,6 +41,7 @@ impl Kind {
 
 /// See [`fault::Fault`].
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated(note = "use `fault::Fault`")]
 pub struct Fault {
     pub kind: Kind,
     pub length: u32,
@@ -71,6 +75,7 @@ impl FromStr for Fault {
 
 /// See [`plan::Plan`].
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[deprecated(note = "use `plan::Plan`")]
 pub enum Plan {
     Seeded { seed: u64, profile: Profile, opening: Vec<Kind> },
     Exactly(Vec<Fault>),
@@ -125,6 +130,7 @@ impl From<&Plan> for plan::Plan {
 
 /// See [`journal::Event`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[deprecated(note = "use `journal::Event`")]
 pub struct Event {
     pub began: Stamp,
     pub ended: Stamp,
@@ -139,6 +145,7 @@ pub struct Event {
 
 /// See [`journal::Record`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[deprecated(note = "use `journal::Record`")]
 pub struct Record {
     pub events: Vec<Event>,
     pub ended: Stamp,
@@ -158,6 +165,7 @@ impl Record {
 }
 
 /// See [`server::Gateway`].
+#[deprecated(note = "use `server::Gateway`")]
 pub struct Gateway(Option<server::Gateway>);
 
 impl Drop for Gateway {

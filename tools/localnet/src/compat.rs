@@ -1,5 +1,7 @@
 //! Released items that moved here from `sundog-validator`.
 
+#![allow(deprecated)]
+
 use crate::Layout;
 pub use crate::genesis::pace::{hashes_per_second, hashes_per_tick};
 use std::path::Path;

@@ -1,5 +1,7 @@
 //! Released items that the node no longer uses.
 
+#![allow(deprecated)]
+
 use std::time::Duration;
 use sundog_ledger::TransactionRecord;
 use sundog_rpc::subscriptions::ExecutedTransaction;
@@ -10,16 +12,20 @@ use sundog_types::{
 };
 
 /// The former limit on blocks that wait for replay.
+#[deprecated(note = "it has no effect")]
 pub const PENDING_MAX: usize = 4_096;
 
 /// The former limit on the size of those blocks.
+#[deprecated(note = "it has no effect")]
 pub const PENDING_BYTES_MAX: usize = 32 << 20;
 
 /// The former limit on blocks whose replay is deferred.
+#[deprecated(note = "it has no effect")]
 pub const PUT_OFF_MAX: usize = 16_384;
 
 /// Why a block is invalid. Replay now reports this as text.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[deprecated(note = "nothing returns it; `Event::Dead` has the reason")]
 pub enum DeadBlock {
     #[error("an entry batch does not decode: {0}")]
     Entries(String),
@@ -35,6 +41,7 @@ pub enum DeadBlock {
 
 /// A node's timing and limits. `Boot` now derives them.
 #[derive(Clone, Debug)]
+#[deprecated(note = "nothing reads it; use `Boot`")]
 pub struct NodeConfig {
     pub slot: Duration,
     pub ticks_per_slot: u64,

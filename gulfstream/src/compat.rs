@@ -30,6 +30,12 @@ impl Gulfstream {
     pub fn with_instant_slots(self, is_instant: bool) -> Self {
         self.with_forwarding(if is_instant { ForwardingPolicy::ALL_LEADERS } else { ForwardingPolicy::NEXT_LEADERS })
     }
+
+    /// Takes transactions strictly by price and ignores resends, like the releases that wrote recordings up to version 3.
+    pub const fn replay_v3_recording(&mut self) {
+        self.transactions.promotes_overdue = false;
+        self.retry_pool.allows_resends = false;
+    }
 }
 
 #[doc(hidden)]

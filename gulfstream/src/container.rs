@@ -41,7 +41,8 @@ pub(crate) struct TransactionContainer {
     taken: u64,
     /// Whether our latest block ran out of compute units.
     pub(crate) is_block_full: bool,
-    pub(crate) is_strictly_by_price: bool,
+    /// Whether transactions that waited through a block with room to spare may overtake those that pay more.
+    pub(crate) promotes_overdue: bool,
 }
 
 impl TransactionContainer {
@@ -59,7 +60,7 @@ impl TransactionContainer {
             has_taken: false,
             taken: 0,
             is_block_full: false,
-            is_strictly_by_price: false,
+            promotes_overdue: true,
         }
     }
 
@@ -120,7 +121,7 @@ impl TransactionContainer {
 
     /// Marks the transactions that waited through the whole block as overdue. Returns how many the block took.
     pub(crate) fn end_block(&mut self) -> u64 {
-        if self.is_block_full || self.is_strictly_by_price {
+        if self.is_block_full || !self.promotes_overdue {
             self.overdue.clear();
         } else if self.has_taken {
             let passed_over = self.ranked.keys().filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);

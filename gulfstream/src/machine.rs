@@ -25,9 +25,9 @@ pub struct Gulfstream {
     sigverify: SigVerify,
     leaders: UpcomingLeaders,
     forwarding: Forwarding,
-    transactions: TransactionContainer,
+    pub(crate) transactions: TransactionContainer,
     votes: VoteStorage,
-    retry_pool: RetryPool,
+    pub(crate) retry_pool: RetryPool,
     pace: Pace,
     /// The time of the latest input or timeout.
     now: Now,
@@ -67,12 +67,6 @@ impl Gulfstream {
         self
     }
 
-    /// Takes transactions strictly by price and ignores resends, like the releases that wrote recordings up to version 3.
-    #[doc(hidden)]
-    pub fn replay_v3_recording(&mut self) {
-        self.transactions.is_strictly_by_price = true;
-        self.retry_pool.ignores_resends = true;
-    }
 
     /// For fault injection: a transaction from RPC goes only to other leaders, and is not held for our own blocks. The
     /// caller bounds their number.

@@ -43,14 +43,14 @@ pub(crate) struct RetryPool {
     root_block_height: u64,
     /// Transactions that fault injection keeps out of our own blocks.
     forward_only: BTreeSet<Signature>,
-    /// Set only to replay an old recording.
-    pub(crate) ignores_resends: bool,
+    /// Whether a client may resend a transaction that has used up its retries.
+    pub(crate) allows_resends: bool,
 }
 
 impl RetryPool {
     /// An empty table, for slots of this duration.
     pub(crate) fn new(slot: Duration) -> Self {
-        Self { slot, budget: RETRIES_PER_SLOT_MIN, ..Self::default() }
+        Self { slot, budget: RETRIES_PER_SLOT_MIN, allows_resends: true, ..Self::default() }
     }
 
     /// Keeps a transaction that has yet to be checked.
@@ -123,7 +123,7 @@ impl RetryPool {
     /// Whether a transaction was sent and has no retries left, so that a client's resend replaces it.
     pub(crate) fn accepts_resend(&self, signature: &Signature) -> bool {
         let is_spent = |waiting: &Waiting| waiting.transaction.is_some() && waiting.due.is_none();
-        !self.ignores_resends && self.waiting.get(signature).is_some_and(is_spent)
+        self.allows_resends && self.waiting.get(signature).is_some_and(is_spent)
     }
 
     pub(crate) fn set_forward_only(&mut self, signature: Signature, is_set: bool) {

@@ -3,7 +3,7 @@
 pub(crate) mod counted;
 pub mod forks;
 pub mod propagation;
-pub(crate) mod quirks;
+mod recordings;
 pub mod standing;
 
 use crate::{Abstain, DropReason, Lockouts, Reset, RootFork, commitment::Commitment};

@@ -46,3 +46,20 @@ impl Default for ConsensusConfig {
         }
     }
 }
+
+/// The rules that keep a validator from getting stuck. Safety depends on none of them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct LivenessRules {
+    /// A gossip vote replaces its voter's earlier one in switch proofs only once we have replayed its block.
+    pub(crate) records_votes_after_replay: bool,
+    /// A vote that is too old to land is replaced even while its fork has an unconfirmed duplicate block.
+    pub(crate) super_refreshes_on_duplicates: bool,
+    /// A vote for another bank hash stops counting against us once its voter agrees with us again.
+    pub(crate) accepts_retractions: bool,
+}
+
+impl LivenessRules {
+    pub(super) const ALL: Self =
+        Self { records_votes_after_replay: true, super_refreshes_on_duplicates: true, accepts_retractions: true };
+}
+

@@ -4,9 +4,9 @@
 //! which it cannot. Agave treats both alike: `dump_then_repair_correct_slots` retries, and eventually panics. We tell
 //! them apart by the block ID in each vote, and stop voting while a mismatch lasts.
 
-use super::{gossip_votes::LatestGossipVotes, progress_map::ProgressMap};
+use super::{gossip_votes::LatestGossipVotes, progress_map::ProgressMap, LivenessRules};
 use crate::commitment::{Commitment, Level, is_superminority};
-use crate::{Divergence, Effect, compat::quirks::Quirks};
+use crate::{Divergence, Effect};
 use std::collections::BTreeSet;
 use sundog_types::{Effects, Hash, Pubkey, Slot};
 
@@ -30,7 +30,7 @@ pub(super) struct Evidence<'a> {
     pub(super) commitment: &'a Commitment,
     pub(super) gossip_votes: &'a LatestGossipVotes,
     pub(super) vote_account: Option<Pubkey>,
-    pub(super) quirks: Quirks,
+    pub(super) liveness: LivenessRules,
 }
 
 impl MismatchDetector {
@@ -129,7 +129,7 @@ impl Evidence<'_> {
     /// is our own vote from before a restart.
     fn has_retracted(&self, voter: &Pubkey, slot: Slot) -> bool {
         let is_outdated = self.gossip_votes.has_voted_after(voter, slot) || Some(*voter) == self.vote_account;
-        is_outdated && !self.quirks.ignores_retractions
+        is_outdated && self.liveness.accepts_retractions
     }
 }
 
@@ -158,7 +158,7 @@ mod tests {
             commitment.add_vote(account(validator), (slot(number), OTHER_HASH), block_id).unwrap();
 
             let evidence =
-                Evidence { progress, commitment, gossip_votes, vote_account: None, quirks: Quirks::default() };
+                Evidence { progress, commitment, gossip_votes, vote_account: None, liveness: LivenessRules::ALL };
             detector.watch_if_disputed(slot(number), &evidence);
             detector.check_bank_hashes(&evidence, &mut Vec::new());
             detector.slot()

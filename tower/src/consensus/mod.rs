@@ -35,11 +35,12 @@ mod tests;
 mod vote_refresh;
 mod voting;
 
+pub(crate) use config::LivenessRules;
 pub use config::{Checks, ConsensusConfig};
 pub use marked::MAX_MARKED_SLOTS;
 
 use crate::{Decision, Effect, ForkChoice, Input, Lockouts, Metrics, RootFork, SavedTower, Tower};
-use crate::{commitment::Commitment, compat::quirks::Quirks};
+use crate::commitment::Commitment;
 use commitment_cache::BlockCommitmentCache;
 use duplicate_slots::DuplicateSlotsTracker;
 use gossip_votes::LatestGossipVotes;
@@ -63,7 +64,7 @@ pub struct Consensus {
     decision: LastDecision,
     commitment_cache: BlockCommitmentCache,
     optimistic_verifier: OptimisticConfirmationVerifier,
-    quirks: Quirks,
+    pub(crate) liveness: LivenessRules,
     metrics: Metrics,
 }
 
@@ -94,22 +95,12 @@ impl Consensus {
             decision: LastDecision::new(root),
             commitment_cache: BlockCommitmentCache::new(root_slot),
             optimistic_verifier: OptimisticConfirmationVerifier::default(),
-            quirks: Quirks::default(),
+            liveness: LivenessRules::ALL,
             metrics: Metrics::default(),
         }
     }
 
-    /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.
-    /// A live node must never call this.
-    pub fn replay_v2_recording(&mut self) {
-        self.quirks = Quirks::V2_RECORDING;
-    }
 
-    /// Whether [`Self::replay_v2_recording`] was called.
-    #[must_use]
-    pub fn replays_v2_recording(&self) -> bool {
-        self.quirks == Quirks::V2_RECORDING
-    }
 
     /// The machine's counters.
     #[must_use]

@@ -75,7 +75,7 @@ impl Consensus {
 
         // Faster validators voted for this block while we were still replaying it.
         for (voter, _) in self.commitment.voters(slot, hash) {
-            if !self.quirks.records_votes_before_replay {
+            if self.liveness.records_votes_after_replay {
                 self.gossip_votes.record(*voter, (slot, hash));
             }
             self.progress.update_propagation(slot, voter, &self.commitment);
@@ -111,7 +111,7 @@ impl Consensus {
 
     fn on_gossip_vote(&mut self, now: Now, voter: Pubkey, block @ (slot, _): BlockKey, out: &mut Effects<Effect>) {
         self.metrics.votes_heard += 1;
-        if self.progress.key_of(slot) == Some(block) || self.quirks.records_votes_before_replay {
+        if self.progress.key_of(slot) == Some(block) || !self.liveness.records_votes_after_replay {
             self.gossip_votes.record(voter, block);
         }
 
@@ -233,7 +233,7 @@ impl Consensus {
             is_saving: self.voting.is_saving(),
             mismatch: self.mismatch.slot(),
             checks: self.config.checks,
-            quirks: self.quirks,
+            liveness: self.liveness,
         });
         self.decision.update(now, &selection, &mut self.metrics, out);
         let Verdict::Vote(slot) = selection.decision.vote else { return };
@@ -293,6 +293,6 @@ impl Consensus {
     fn mismatch_with_evidence(&mut self) -> (&mut MismatchDetector, Evidence<'_>) {
         let Self { mismatch, progress, commitment, gossip_votes, voting, .. } = self;
         let vote_account = voting.vote_account();
-        (mismatch, Evidence { progress, commitment, gossip_votes, vote_account, quirks: self.quirks })
+        (mismatch, Evidence { progress, commitment, gossip_votes, vote_account, liveness: self.liveness })
     }
 }

@@ -2,12 +2,12 @@
 //!
 //! Every function here is pure. [`select_vote_and_reset_forks`] is the entry point, and the rules follow in its order.
 
-use super::progress_map::{LastVote, ProgressMap};
+use super::{progress_map::{LastVote, ProgressMap}, LivenessRules};
 use super::{config::Checks, duplicate_slots::PurgedVote, fork_stats::ForkStats};
 use super::{gossip_votes::LatestGossipVotes, vote_refresh::SLOT_HASHES_MAX};
 use crate::switch::{self, Switch};
 use crate::{Abstain, Decision, Reset, Tower, Verdict};
-use crate::{compat::quirks::Quirks, fork_choice::BlockKey, vote_history::VoteHistory};
+use crate::{fork_choice::BlockKey, vote_history::VoteHistory};
 use std::{cell::LazyCell, cmp::Reverse};
 use sundog_types::Slot;
 
@@ -23,7 +23,7 @@ pub(super) struct View<'a> {
     /// The first slot of a bank hash mismatch with the cluster.
     pub(super) mismatch: Option<Slot>,
     pub(super) checks: Checks,
-    pub(super) quirks: Quirks,
+    pub(super) liveness: LivenessRules,
 }
 
 /// The outcome of the rules: Agave's `SelectVoteAndResetForkResult`.
@@ -131,7 +131,7 @@ fn select_reset_fork(view: &View<'_>, vote: Option<LastVote>, heaviest: BlockKey
 /// Whether we are stuck on our fork with a vote that is too old to land, even if refreshed. We then vote for the fork's
 /// tip, which extends none of our lockouts (protocol/votes.md#held-back). See Agave's `last_vote_able_to_land`.
 fn needs_super_refresh(view: &View<'_>, last_vote: Slot, tip: Slot, reset: Reset) -> bool {
-    let is_stuck_on_duplicate = reset == Reset::Deepest && !view.quirks.keeps_expired_vote_on_duplicate_fork;
+    let is_stuck_on_duplicate = reset == Reset::Deepest && view.liveness.super_refreshes_on_duplicates;
 
     (reset == Reset::OwnFork || is_stuck_on_duplicate)
         && view.progress.blocks_between(last_vote, tip) > SLOT_HASHES_MAX
@@ -211,7 +211,7 @@ mod tests {
             is_saving: false,
             mismatch: None,
             checks: Checks::default(),
-            quirks: Quirks::default(),
+            liveness: LivenessRules::ALL,
         };
         select_vote_and_reset_forks(&view).decision
     }

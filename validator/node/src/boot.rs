@@ -168,7 +168,12 @@ impl Boot {
     ///
     /// # Errors
     /// As for [`Self::start`].
-    pub fn start_with(mut self, signer: Arc<dyn Sign>, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
+    pub fn start_with(self, signer: Arc<dyn Sign>, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
+        Ok(self.build(signer, now)?.start())
+    }
+
+    /// Assembles a node that has made no decision yet.
+    pub(crate) fn build(mut self, signer: Arc<dyn Sign>, now: Now) -> Result<Node, BootError> {
         let ledger = Ledger::new(Arc::clone(&self.store));
         let genesis_hash = self.genesis.hash();
         ledger.claim(&genesis_hash)?;
@@ -204,7 +209,7 @@ impl Boot {
         let block_id = last_set_root(&ledger, &root)?;
         let mut gossip = Gossip::new(self.gossip(version, now), Arc::clone(signer), self.seed_for(b"gossip"), now)?;
         gossip.set_direct_votes(root.consensus().sends_votes_directly());
-        let mut node = Node {
+        Ok(Node {
             now,
             maintained: now,
             queue: Default::default(),
@@ -229,11 +234,7 @@ impl Boot {
             omissions: Default::default(),
             inactive: &INACTIVE,
             config,
-        };
-        node.apply_policies();
-        let mut effects = Vec::new();
-        node.start(&mut effects);
-        Ok((node, effects))
+        })
     }
 
     fn stand_by_if_spare(&mut self, signer: &dyn Sign, root: &Bank) {

@@ -12,6 +12,8 @@ pub(crate) struct Policies {
     pub(crate) votes: VotePolicy,
     pub(crate) network: NetworkPolicy,
     pub(crate) startup: StartupPolicy,
+    pub(crate) liveness: LivenessPolicy,
+    pub(crate) roots: RootPolicy,
 }
 
 /// How a leader paces its blocks.
@@ -25,6 +27,8 @@ pub(crate) struct ProductionPolicy {
     pub(crate) discards_saved_time: bool,
     /// Only full batches follow the first one of a tick, which trades latency for throughput.
     pub(crate) coalesces_batches: bool,
+    /// Transactions that a rejected one had crowded out compete for the same block again.
+    pub(crate) requeues_displaced: bool,
 }
 
 /// How votes travel.
@@ -56,6 +60,25 @@ pub(crate) struct StartupPolicy {
     pub(crate) skips_interrupted_slots: bool,
 }
 
+
+/// How a node under Tower BFT keeps the cluster moving after a fault.
+#[derive(Clone, Copy)]
+pub(crate) struct LivenessPolicy {
+    /// A node that trails the cluster's votes stops waiting for their fork once it no longer advances.
+    pub(crate) stops_waiting_for_stalled_forks: bool,
+    /// Until its first vote, a node must pass the checks for a first block in every leader slot.
+    pub(crate) must_vote_to_keep_leading: bool,
+    /// Gulf Stream is told when the block to build on changes, so that it can pass on what it held for our slot.
+    pub(crate) forwards_when_overtaken: bool,
+}
+
+/// When the rooted bank is written to disk.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct RootPolicy {
+    /// Many rooted transactions trigger a write before the usual number of blocks has been rooted.
+    pub(crate) writes_early_when_busy: bool,
+}
+
 impl Policies {
     /// A public cluster, whose slots keep their length.
     const STANDARD: Self = Self {
@@ -64,10 +87,13 @@ impl Policies {
             adapts_pause: false,
             discards_saved_time: false,
             coalesces_batches: true,
+requeues_displaced: true,
         },
         votes: VotePolicy { broadcasts: false, throttles_gossip: false, verifies_fast_path_first: false },
         network: NetworkPolicy { forwarding: ForwardingPolicy::NEXT_LEADERS, broadcasts_shreds_directly: false },
         startup: StartupPolicy { gossips_eagerly: false, skips_interrupted_slots: false },
+        liveness: LivenessPolicy { stops_waiting_for_stalled_forks: true, must_vote_to_keep_leading: true, forwards_when_overtaken: true },
+        roots: RootPolicy { writes_early_when_busy: true },
     };
 
     /// A few nodes on one machine, with a test that waits for each transaction.
@@ -77,10 +103,12 @@ impl Policies {
             adapts_pause: true,
             discards_saved_time: true,
             coalesces_batches: false,
+requeues_displaced: true,
         },
         votes: VotePolicy { broadcasts: true, throttles_gossip: true, verifies_fast_path_first: true },
         network: NetworkPolicy { forwarding: ForwardingPolicy::ALL_LEADERS, broadcasts_shreds_directly: true },
         startup: StartupPolicy { gossips_eagerly: true, skips_interrupted_slots: true },
+        ..Self::STANDARD
     };
 
     pub(crate) fn of(root: &Bank) -> Self {

@@ -1,7 +1,7 @@
 //! What exists only for released versions: their recordings and their Rust items.
 
 pub(crate) mod inactive;
-pub(crate) mod quirks;
+mod recordings;
 pub(crate) mod wait;
 
 use crate::{
@@ -9,7 +9,6 @@ use crate::{
     consensus::{Consensus, alpenglow::Votor, tower::Tower},
     node::Node,
 };
-use quirks::Quirks;
 use sundog_types::{Effects, Now, sign::Verifier};
 
 impl Node {
@@ -25,48 +24,9 @@ impl Node {
         if let Consensus::Alpenglow(running) = &self.consensus { &running.votor } else { &self.inactive.votor }
     }
 
-    /// Decides like the release that wrote version 5 recordings. A live node must never call this.
-    #[doc(hidden)]
-    pub const fn replay_v5_recording(&mut self) {
-        if let Consensus::Tower(running) = &mut self.consensus {
-            running.duplicates.versions.replay_v5_recording();
-        }
-    }
 
-    /// Decides like the release that wrote version 4 recordings. A live node must never call this.
-    #[doc(hidden)]
-    pub const fn replay_v4_recording(&mut self) {
-        self.replay_v5_recording();
-        self.roots.quirks = Quirks::V4_RECORDING;
-    }
 
-    /// Decides like the release that wrote version 3 recordings. A live node must never call this.
-    #[doc(hidden)]
-    pub fn replay_v3_recording(&mut self) {
-        self.replay_v4_recording();
-        self.gulfstream.replay_v3_recording();
-        self.producer.quirks = Quirks::V3_RECORDING;
 
-        // That release did not have these policies yet.
-        let policies = &mut self.config.policies;
-        policies.production.adapts_pause = false;
-        policies.votes.throttles_gossip = false;
-        policies.votes.verifies_fast_path_first = false;
-        policies.network.broadcasts_shreds_directly = false;
-        policies.startup.gossips_eagerly = false;
-        policies.startup.skips_interrupted_slots = false;
-        self.apply_policies();
-    }
-
-    /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.
-    /// A live node must never call this.
-    pub fn replay_v2_recording(&mut self) {
-        self.replay_v3_recording();
-        if let Consensus::Tower(running) = &mut self.consensus {
-            running.tower.replay_v2_recording();
-            running.quirks = Quirks::V2_RECORDING;
-        }
-    }
 }
 
 #[doc(hidden)]
@@ -85,6 +45,22 @@ impl Node {
     pub fn write_last_root(&self, out: &mut Effects<Effect>) {
         out.extend(self.roots.last_write(self.slots()).map(|batch| Effect::Write { batch, durable: None }));
     }
+
+    /// Makes a running node decide like the release that wrote version 2 recordings. See `Boot::start_replay`.
+    pub fn replay_v2_recording(&mut self) {
+        recordings::use_rules_of(self, 2);
+    }
+
+    /// Makes a running node decide like the release that wrote version 3 recordings. See `Boot::start_replay`.
+    pub fn replay_v3_recording(&mut self) {
+        recordings::use_rules_of(self, 3);
+    }
+
+    /// Makes a running node decide like the release that wrote version 4 recordings. See `Boot::start_replay`.
+    pub const fn replay_v4_recording(&mut self) {
+        recordings::use_rules_of(self, 4);
+    }
+
 }
 
 #[doc(hidden)]

@@ -262,22 +262,27 @@ impl Node {
         self.consensus.tip(chain_view!(self))
     }
 
-    /// Passes their policies to gossip and Turbine, which cannot read the node's configuration.
+    /// Passes their policies to the parts that cannot read the node's configuration.
     pub(crate) const fn apply_policies(&mut self) {
         let policies = self.config.policies;
+        self.roots.policy = policies.roots;
         self.gossip.set_fast_start(policies.startup.gossips_eagerly);
         self.gossip.set_message_log(true);
         self.turbine.set_direct_broadcast(policies.network.broadcasts_shreds_directly);
     }
 
-    /// Tells all parts of the root that the node starts from.
-    pub(crate) fn start(&mut self, out: &mut Effects<Effect>) {
+    /// Tells all parts of the root that the node starts from, and returns the first effects.
+    pub(crate) fn start(mut self) -> (Self, Vec<Effect>) {
+        self.apply_policies();
         self.add_epochs(&Arc::clone(self.slots().root_bank()));
         self.consensus(consensus::Input::Start);
         self.announce_root();
         self.turbine(sundog_turbine::Input::Root(self.slots().root()));
         self.consensus(consensus::Input::StartClock);
-        self.finish(out);
+
+        let mut effects = Vec::new();
+        self.finish(&mut effects);
+        (self, effects)
     }
 
     /// Carries out everything that the current input has caused.

@@ -14,15 +14,7 @@ pub(crate) mod ports;
 #[cfg(test)]
 mod tests;
 
-use crate::{
-    compat::quirks::Quirks,
-    job::Job,
-    ports::Event,
-    replay::{
-        progress::{Contents, Frozen},
-        slots::SLOTS_MAX,
-    },
-};
+use crate::{job::Job, ports::Event, replay::{progress::{Contents, Frozen}, slots::SLOTS_MAX}};
 use block::{ENTRY_BYTES_MAX, WorkingBlock};
 use broadcast::{Broadcast, Position};
 use early_end::EarlyEnd;
@@ -58,7 +50,6 @@ pub(crate) struct BlockProducer {
     early_end: EarlyEnd,
     /// Set by fault injection.
     pub(crate) is_disabled: bool,
-    pub(crate) quirks: Quirks,
 }
 
 impl BlockProducer {
@@ -74,7 +65,6 @@ impl BlockProducer {
             broadcast: Broadcast::default(),
             early_end: EarlyEnd::default(),
             is_disabled: false,
-            quirks: Quirks::default(),
         }
     }
 
@@ -149,7 +139,7 @@ impl BlockProducer {
             Input::Ticks(ticks) => self.add_ticks(&ticks, view, pool, out),
             Input::VirtualTick(ticks) => self.block.iter_mut().for_each(|block| block.pass_tick(ticks)),
             Input::Fill => self.fill(view, pool, out),
-            Input::Executed(batch) => self.executed(*batch, pool, out),
+            Input::Executed(batch) => self.executed(*batch, view, pool, out),
             Input::Recorded { num_hashes, hash } => self.recorded((num_hashes, hash), view, pool, out),
             Input::Refused => self.refused(view.now, pool, out),
             Input::Seal { footer, tick } => self.end(view.now, |bank| Job::Seal { bank, footer, tick }, pool, out),
@@ -234,7 +224,7 @@ impl BlockProducer {
         }
     }
 
-    fn executed(&mut self, mut batch: ExecutedBatch, pool: &mut Gulfstream, out: &mut Out) {
+    fn executed(&mut self, mut batch: ExecutedBatch, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
         if let Some(block) = self.block.as_mut().filter(|block| block.slot == batch.bank.slot())
             && let Some(candidate) = block.bundle.take()
         {
@@ -243,7 +233,7 @@ impl BlockProducer {
 
         // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
         // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
-        if batch.executed.first_rejected().is_some() && !self.quirks.defers_displaced_transactions {
+        if batch.executed.first_rejected().is_some() && view.config.policies.production.requeues_displaced {
             pool.give_back(std::mem::take(&mut batch.left));
         }
         match &mut self.block {

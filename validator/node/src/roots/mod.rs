@@ -3,13 +3,7 @@
 
 pub(crate) mod schedules;
 
-use crate::{
-    compat::quirks::Quirks,
-    job::Job,
-    outbox::Outbox,
-    ports::Event,
-    replay::{progress::Frozen, slots::Slots},
-};
+use crate::{job::Job, outbox::Outbox, ports::Event, replay::{progress::Frozen, slots::Slots}, policies::RootPolicy};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_runtime::Bank;
 use sundog_types::{
@@ -82,7 +76,7 @@ pub(crate) struct Roots {
     pub(crate) unwritten: Arc<Vec<Slot>>,
     /// The transactions that were rooted since the last write began.
     unwritten_transactions: u64,
-    pub(crate) quirks: Quirks,
+    pub(crate) policy: RootPolicy,
     /// One entry for each slot above the root that was frozen, so the capacity of the forks bounds it.
     blocks: BTreeMap<Slot, Unconfirmed>,
     pub(crate) confirmation_times: Histogram,
@@ -180,7 +174,7 @@ impl Roots {
             self.moving = Some(target);
             let bank = Arc::clone(&forks.get(target).expect("it is an ancestor in the forks").bank);
             self.unwritten_transactions += bank.transaction_count() - forks.root_bank().transaction_count();
-            let is_busy = self.unwritten_transactions >= WRITE_AFTER_TRANSACTIONS && !self.quirks.counts_only_roots;
+            let is_busy = self.unwritten_transactions >= WRITE_AFTER_TRANSACTIONS && self.policy.writes_early_when_busy;
             let write = is_busy || self.unwritten.len() + new_roots >= WRITE_EVERY;
             if write {
                 self.unwritten_transactions = 0;

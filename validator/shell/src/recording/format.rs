@@ -35,6 +35,13 @@ pub const MAGIC_V2: &[u8; 16] = b"sundog inputs 2\n";
 /// The most bytes of one record. A genesis with accounts is the largest.
 const RECORD_BYTES_MAX: u64 = 1 << 30;
 
+/// The version of a recording that starts with these bytes, if it can be replayed.
+pub(super) fn version_of(magic: &[u8; 16]) -> Option<u8> {
+    let versions = [(MAGIC, 6), (MAGIC_V5, 5), (MAGIC_V4, 4), (MAGIC_V3, 3), (MAGIC_V2, 2)];
+    versions.into_iter().find(|(known, _)| *known == magic).map(|(_, version)| version)
+}
+
+
 pub fn codec() -> impl bincode::Options {
     bincode::Options::with_limit(bincode::options(), RECORD_BYTES_MAX)
 }

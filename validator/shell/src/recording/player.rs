@@ -1,11 +1,11 @@
 //! Steps a node through a recording: on one thread, without network, clock or disk.
 
 use super::{
-    format::{MAGIC, MAGIC_V2, MAGIC_V3, MAGIC_V4, MAGIC_V5, Record, codec, digest},
+    format::{MAGIC, Record, codec, digest, version_of},
     reads::{self, Remembering},
 };
 use crate::run::threads::round::{Driven, Round};
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use bincode::Options as _;
 use serde::Serialize;
 use std::{
@@ -72,10 +72,8 @@ fn replay_breakpoint(slot: Slot) {
 /// If the file is not a recording, or is damaged.
 pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
     let (mut file, mut magic) = (File::open(path)?, [0; MAGIC.len()]);
-    ensure!(
-        file.read_exact(&mut magic).is_ok() && [MAGIC, MAGIC_V5, MAGIC_V4, MAGIC_V3, MAGIC_V2].contains(&&magic),
-        "it is not a recording of this version"
-    );
+    let version = file.read_exact(&mut magic).ok().and_then(|()| version_of(&magic));
+    let version = version.context("it is not a recording of this version")?;
     let (mut file, mut player) = (BufReader::new(zstd::Decoder::new(file)?), Player::default());
     let start = loop {
         match next(&mut file)? {
@@ -88,16 +86,7 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
         }
     };
     let (now, store) = (start.now, Remembering(Arc::<MemoryStore>::clone(&player.store)));
-    let (mut node, mut effects) = start.boot(Arc::new(store))?.start(now)?;
-    if magic == *MAGIC_V2 {
-        node.replay_v2_recording();
-    } else if magic == *MAGIC_V3 {
-        node.replay_v3_recording();
-    } else if magic == *MAGIC_V4 {
-        node.replay_v4_recording();
-    } else if magic == *MAGIC_V5 {
-        node.replay_v5_recording();
-    }
+    let (node, mut effects) = start.boot(Arc::new(store))?.start_replay(version, now)?;
     player.played.root = node.slots().root();
     player.verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let mut driven = Driven::new(node);

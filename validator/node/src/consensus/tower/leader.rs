@@ -26,7 +26,7 @@ impl TowerBft {
         let Some(frozen) = chain.forks.get(parent) else { return };
         self.timeline.reset(frozen, chain, out);
         out.push(Effect::ClockMoved(self.clock_slot(chain.now, chain)));
-        if !self.quirks.keeps_overtaken_transactions {
+        if chain.config.policies.liveness.forwards_when_overtaken {
             out.gulfstream(sundog_gulfstream::Input::Overtaken);
         }
         self.try_lead(chain, out);

@@ -20,7 +20,7 @@ use super::{
     ports::{Effect, Input, OurVote, Out, Phase, Step, TowerVote},
     report::Report,
 };
-use crate::{compat::quirks::Quirks, ports::Event, replay::progress::Frozen};
+use crate::{ports::Event, replay::progress::Frozen};
 use duplicate_blocks::{DuplicateBlocks, Known};
 use leader_rules::FirstVote;
 use observed_votes::ObservedVotes;
@@ -47,7 +47,6 @@ pub(crate) struct TowerBft {
     first_vote: FirstVote,
     /// Set while the node looks for votes of an earlier run, because it has no tower file.
     is_listening: bool,
-    pub(crate) quirks: Quirks,
 }
 
 impl TowerBft {
@@ -66,7 +65,6 @@ impl TowerBft {
             duplicates: DuplicateBlocks::new(),
             first_vote: FirstVote::after(origin.root.slot()),
             is_listening: restored.is_listening,
-            quirks: Quirks::default(),
         };
         Ok((this, restored.last_vote))
     }
@@ -168,8 +166,8 @@ impl TowerBft {
 
     /// A node keeps catching up for as long as a supermajority makes progress without it.
     pub(super) fn lag(&self, chain: &ChainView<'_>) -> Lag {
-        let must_wait = self.quirks.never_gives_up || self.first_vote.others_advance(chain.now, self.slot_time());
-        self.votes().lag(chain.forks, !must_wait)
+        let gives_up = chain.config.policies.liveness.stops_waiting_for_stalled_forks && !self.first_vote.others_advance(chain.now, self.slot_time());
+        self.votes().lag(chain.forks, gives_up)
     }
 
     pub(super) fn report(&self, chain: &ChainView<'_>) -> Report {

@@ -1,0 +1,20 @@
+//! Makes consensus decide like an earlier release, so that its recordings replay.
+
+use crate::{Consensus, consensus::LivenessRules};
+
+const V2_RULES: LivenessRules =
+    LivenessRules { records_votes_after_replay: false, super_refreshes_on_duplicates: false, accepts_retractions: false };
+
+impl Consensus {
+    /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.
+    /// A live node must never call this.
+    pub const fn replay_v2_recording(&mut self) {
+        self.liveness = V2_RULES;
+    }
+
+    /// Whether [`Self::replay_v2_recording`] was called.
+    #[must_use]
+    pub fn replays_v2_recording(&self) -> bool {
+        self.liveness == V2_RULES
+    }
+}

@@ -48,7 +48,7 @@ impl<'a> Modules<'a> {
     fn of(folder: &str, files: &'a [File]) -> Self {
         let mut modules = BTreeMap::new();
         for file in files.iter().filter(|file| file.kind != Kind::Test && tree::owner(&file.path) == Some(folder)) {
-            let below_src = file.path.trim_end_matches(".rs").split('/').skip(2);
+            let below_src = file.path[folder.len() + "/src/".len()..].trim_end_matches(".rs").split('/');
             modules.insert(below_src.filter(|name| !matches!(*name, "lib" | "mod")).collect(), file);
         }
         Self(modules)

@@ -116,6 +116,16 @@ fn files_that_import_each_other_are_found_however_they_spell_it() {
 }
 
 #[test]
+fn paths_from_the_crate_root_are_followed_however_deep_the_crate_lies() {
+    for folder in ["poh", "api/rpc", "validator", "validator/node"] {
+        let file = |name, text| File::new(&format!("{folder}/src/{name}.rs"), text);
+        let files = [file("lib", "pub use b::B;"), file("a", "use crate::B;"), file("b", "use crate::a::A;")];
+        finds(&imports::cycles(&files), &["import each other"]);
+    }
+}
+
+
+#[test]
 fn keeping_a_released_path_is_no_import_unless_the_file_uses_it() {
     let with = |a| imports::cycles(&[File::new("poh/src/a.rs", a), File::new("poh/src/compat.rs", "use crate::a::A;")]);
     finds(&with("pub use crate::compat::Old;"), &[]);

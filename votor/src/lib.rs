@@ -45,6 +45,7 @@
 #![doc = include_str!("../ESSAY.md")]
 
 mod certificates;
+mod sending;
 mod history;
 mod machine;
 mod outbox;

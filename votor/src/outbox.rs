@@ -1,17 +1,9 @@
-//! A node's own votes on their way out, and what it repeats when the cluster stalls.
+//! Holds each of our votes until it is both signed and saved.
 
-use crate::{Effect, History, TIMEOUT_MARGIN, Votor, window_of};
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
-use sundog_types::{
-    Now, Slot,
-    alpenglow::{Claim, Message, Signature, Vote},
-};
+use crate::{Effect, History, window_of};
+use std::collections::{BTreeMap, VecDeque};
+use sundog_types::{Now, Slot, alpenglow::{Message, Signature, Vote}};
 
-/// Repeats go out at 20 a second, which is what Agave's rate limit leaves for them.
-const REPEAT_EVERY: Duration = Duration::from_millis(50);
 
 struct Own {
     /// The save that makes it durable, or 0 if an earlier run saved it.
@@ -29,11 +21,84 @@ pub(crate) struct Outbox {
     requested: u64,
     saved: u64,
     is_dirty: bool,
-    repeats: VecDeque<Message>,
+    pub(crate) repeats: VecDeque<Message>,
     pub(crate) repeat_at: Option<Now>,
 }
 
 impl Outbox {
+
+    /// Notes that the history has a vote that no save includes yet.
+    pub(crate) const fn mark_dirty(&mut self) {
+        self.is_dirty = true;
+    }
+
+    /// Whether a vote in this slot may rest on one that was forgotten before it was sent.
+    pub(crate) fn is_broken_at(&self, slot: Slot) -> bool {
+        slot < self.broken_until
+    }
+
+    /// Holds a new vote until it is signed and the next save is complete.
+    pub(crate) fn push(&mut self, vote: Vote) {
+        self.votes.insert((vote.slot(), vote), Own { save: self.requested + 1, signature: None, is_sent: false });
+    }
+
+    /// Holds a vote from the history until it is signed again.
+    pub(crate) fn push_again(&mut self, vote: Vote) {
+        // After a pause, the vote may be from this run and still wait for its save.
+        let unsaved = self.votes.get(&(vote.slot(), vote)).filter(|own| own.save > self.saved);
+        let save = unsaved.map_or(0, |own| own.save);
+        self.votes.insert((vote.slot(), vote), Own { save, signature: None, is_sent: false });
+    }
+
+    /// Returns whether the vote is still held.
+    pub(crate) fn set_signature(&mut self, vote: Vote, signature: Signature) -> bool {
+        let Some(own) = self.votes.get_mut(&(vote.slot(), vote)) else { return false };
+        own.signature = Some(signature);
+        true
+    }
+
+    /// Returns the ID of a new save, if there are unsaved votes and no save is under way.
+    pub(crate) const fn begin_save(&mut self) -> Option<u64> {
+        if !self.is_dirty || self.requested != self.saved {
+            return None;
+        }
+        self.is_dirty = false;
+        self.requested += 1;
+        Some(self.requested)
+    }
+
+    pub(crate) fn finish_save(&mut self, id: u64) {
+        assert_eq!(id, self.requested, "one save is under way at a time");
+        self.saved = id;
+    }
+
+    /// Sends the votes that are both durable and signed, and returns them.
+    pub(crate) fn send_ready(&mut self, out: &mut Vec<Effect>) -> Vec<(Vote, Signature)> {
+        let mut sent = Vec::new();
+        for ((_, vote), own) in &mut self.votes {
+            // Votes leave in order, so that no peer sees a vote before the one that it rests on.
+            let Some(signature) = own.signature else { break };
+            let is_durable = own.save <= self.saved;
+            if own.is_sent || !is_durable {
+                continue;
+            }
+
+            own.is_sent = true;
+            out.push(Effect::Send(Message::Vote(*vote, signature).into()));
+            if own.save > 0 {
+                out.push(Effect::Voted(*vote));
+            }
+            sent.push((*vote, signature));
+        }
+        sent
+    }
+
+    /// The votes that were sent for later slots than this one.
+    pub(crate) fn sent_after(&self, slot: Slot) -> impl Iterator<Item = Message> {
+        let later = self.votes.iter().filter(move |((voted, _), own)| own.is_sent && *voted > slot);
+        later.filter_map(|((_, vote), own)| Some(Message::Vote(*vote, own.signature?)))
+    }
+
     /// If a vote goes before it was sent, so do those that rest on it in its window. Their slots are final by now.
     pub(crate) fn forget_through(&mut self, slot: Slot) {
         let unsent = self.votes.iter().rev().find(|((voted, _), own)| *voted <= slot && !own.is_sent);
@@ -56,104 +121,3 @@ impl Outbox {
     }
 }
 
-impl Votor {
-    /// Queues a vote that was just added to the history. Signing and saving run side by side.
-    pub(crate) fn queue(&mut self, vote: Vote, out: &mut Vec<Effect>) {
-        self.outbox.is_dirty = true;
-        // A late vote without a certificate behind it rests on our vote for the parent, which no peer has seen.
-        if let Vote::Notarize(block) = vote
-            && block.slot < self.outbox.broken_until
-            && !self.has(Claim::Notarize(block))
-            && !self.is_final(block)
-        {
-            return;
-        }
-        let own = Own { save: self.outbox.requested + 1, signature: None, is_sent: false };
-        self.outbox.votes.insert((vote.slot(), vote), own);
-        out.push(Effect::Sign(vote));
-    }
-
-    /// Queues the undecided votes of an earlier run, which may have died before it sent them.
-    pub(crate) fn queue_history(&mut self, out: &mut Vec<Effect>) {
-        for vote in self.history.votes().filter(|vote| vote.slot() > self.proven) {
-            // A vote that can no longer be signed would hold up all later ones.
-            if self.own_rank(vote.slot()).is_some() {
-                // After a pause, the vote may be from this run and still wait for its save.
-                let unsaved = self.outbox.votes.get(&(vote.slot(), vote)).filter(|own| own.save > self.outbox.saved);
-                let save = unsaved.map_or(0, |own| own.save);
-                self.outbox.votes.insert((vote.slot(), vote), Own { save, signature: None, is_sent: false });
-                out.push(Effect::Sign(vote));
-            }
-        }
-    }
-
-    pub(crate) fn signed(&mut self, now: Now, vote: Vote, signature: Signature, out: &mut Vec<Effect>) {
-        if let Some(own) = self.outbox.votes.get_mut(&(vote.slot(), vote)) {
-            own.signature = Some(signature);
-            self.release(now, out);
-        }
-    }
-
-    pub(crate) fn saved(&mut self, now: Now, id: u64, out: &mut Vec<Effect>) {
-        assert_eq!(id, self.outbox.requested, "one save is under way at a time");
-        self.outbox.saved = id;
-        self.release(now, out);
-    }
-
-    /// Sends and counts the votes that are both durable and signed.
-    fn release(&mut self, now: Now, out: &mut Vec<Effect>) {
-        let mut released = Vec::new();
-        for ((_, vote), own) in &mut self.outbox.votes {
-            // Votes leave in order, so that no peer sees a vote before the one that it rests on.
-            if own.signature.is_none() {
-                break;
-            }
-            if let Some(signature) = own.signature.filter(|_| !own.is_sent && own.save <= self.outbox.saved) {
-                own.is_sent = true;
-                out.push(Effect::Send(Message::Vote(*vote, signature).into()));
-                out.extend((own.save > 0).then_some(Effect::Voted(*vote)));
-                released.push((*vote, signature));
-            }
-        }
-        for (vote, signature) in released {
-            if let Some(rank) = self.own_rank(vote.slot()) {
-                self.count(now, (rank, vote, signature), out);
-            }
-        }
-    }
-
-    /// Saves the votes cast since the last save, unless that one is still under way.
-    pub(crate) fn save(&mut self, out: &mut Vec<Effect>) {
-        if self.outbox.is_dirty && self.outbox.requested == self.outbox.saved {
-            self.outbox.is_dirty = false;
-            self.outbox.requested += 1;
-            let bytes = self.history.encode(&self.config.identity, self.open_certificates());
-            out.push(Effect::Save { id: self.outbox.requested, bytes });
-        }
-    }
-
-    /// What a peer needs to rejoin: the latest finalization, then the certificates and own votes after it.
-    pub fn recent(&self) -> impl Iterator<Item = Message> {
-        let undecided = self.outbox.votes.iter().filter(|((slot, _), own)| own.is_sent && *slot > self.proven);
-        let votes = undecided.filter_map(|((_, vote), own)| Some(Message::Vote(*vote, own.signature?)));
-        self.open_certificates().cloned().map(Message::Certificate).chain(votes)
-    }
-
-    /// Notes progress, or the end of a round of repeats. Votes travel as datagrams, so only repeating makes up for loss.
-    pub(crate) fn repeat_later(&mut self, now: Now) {
-        self.outbox.repeats.clear();
-        self.outbox.repeat_at = Some(now.after((TIMEOUT_MARGIN + self.slot_time(self.current)) * 2));
-    }
-
-    pub(crate) fn repeat(&mut self, now: Now, out: &mut Vec<Effect>) {
-        if self.outbox.repeats.is_empty() {
-            self.outbox.repeats = self.recent().collect();
-        }
-        out.extend(self.outbox.repeats.pop_front().map(|message| Effect::Send(message.into())));
-        if self.outbox.repeats.is_empty() {
-            self.repeat_later(now);
-        } else {
-            self.outbox.repeat_at = Some(now.after(REPEAT_EVERY));
-        }
-    }
-}

@@ -1,6 +1,6 @@
 //! Why an export stops.
 
-use std::error::Error;
+use std::{error::Error, time::Duration};
 
 const EXPORT: &str = "the export";
 
@@ -39,3 +39,13 @@ pub(crate) fn explained(error: &(dyn Error + 'static)) -> String {
     causes.dedup_by(|cause, before| before.contains(cause.as_str()));
     causes.join(": ")
 }
+
+/// How long the node or the destination may take to respond. A node pings every ten seconds.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Awaits `work`, and reports `what` as unavailable if it times out.
+pub(crate) async fn within<T>(what: &'static str, work: impl Future<Output = T>) -> Result<T, ExportError> {
+    let late = |_| ExportError::Unavailable { what, why: format!("no response within {} s", TIMEOUT.as_secs()) };
+    tokio::time::timeout(TIMEOUT, work).await.map_err(late)
+}
+

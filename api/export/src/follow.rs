@@ -1,12 +1,6 @@
 //! Follows a node's finalized blocks into a destination, through the failures of both.
 
-use crate::{
-    Destination, ExportError, continuity,
-    error::{explained, incomplete},
-    files, nats, postgres,
-    rows::{Rows, slot_before},
-    sink::{Cursor, Opened, Sink},
-};
+use crate::{Destination, ExportError, continuity, error::{explained, incomplete, within}, files, nats, postgres, rows::{Rows, slot_before, Cursor}, sink::{Opened, Sink}};
 use futures_util::{FutureExt as _, future::LocalBoxFuture, stream};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -15,8 +9,6 @@ use yellowstone_grpc_proto::{
     tonic::{Code, Status, Streaming},
 };
 
-/// How long anything may take. A node pings every ten seconds.
-const PATIENCE: Duration = Duration::from_secs(60);
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 /// How long opening the destination may continue after a request to stop.
 const OPEN_GRACE: Duration = Duration::from_secs(5);
@@ -97,10 +89,6 @@ impl Export {
     }
 }
 
-pub(crate) async fn within<T>(what: &'static str, work: impl Future<Output = T>) -> Result<T, ExportError> {
-    let late = |_| ExportError::Unavailable { what, why: format!("no response within {} s", PATIENCE.as_secs()) };
-    tokio::time::timeout(PATIENCE, work).await.map_err(late)
-}
 
 fn genesis_hash_in(version: &str) -> Option<String> {
     let version: serde_json::Value = serde_json::from_str(version).ok()?;

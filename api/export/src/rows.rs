@@ -1,8 +1,7 @@
 //! The three tables, and the rows that a block gives.
 
-use crate::sink::Cursor;
 use bytes::Bytes;
-use serde::Serialize;
+use serde::{Serialize, Deserialize};
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, Signature, block::ROLLING_SYSVARS};
 use yellowstone_grpc_proto::{
@@ -92,6 +91,22 @@ pub(crate) const TABLES: [Table; 3] = [
         ],
     },
 ];
+
+
+/// The last block that a destination has whole.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Cursor {
+    pub(crate) slot: u64,
+    pub(crate) blockhash: String,
+    /// `None` if the exporter or the node was too old to know it.
+    pub(crate) genesis_hash: Option<String>,
+}
+
+impl Cursor {
+    pub(crate) fn is_same_block(&self, other: &Self) -> bool {
+        self.slot == other.slot && self.blockhash == other.blockhash
+    }
+}
 
 /// A block as rows.
 pub(crate) struct Rows {

@@ -1,22 +1,8 @@
 //! What every destination can do.
 
-use crate::{ExportError, rows::Rows};
-use serde::{Deserialize, Serialize};
+use crate::{ExportError, rows::{Rows, Cursor}};
 
-/// The last block that a destination has whole.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Cursor {
-    pub(crate) slot: u64,
-    pub(crate) blockhash: String,
-    /// `None` if the exporter or the node was too old to know it.
-    pub(crate) genesis_hash: Option<String>,
-}
 
-impl Cursor {
-    pub(crate) fn is_same_block(&self, other: &Self) -> bool {
-        self.slot == other.slot && self.blockhash == other.blockhash
-    }
-}
 
 /// An open destination. After an error it is opened anew.
 #[yellowstone_grpc_proto::tonic::async_trait]

@@ -1,11 +1,6 @@
 //! HTTP/2 around the gRPC services: limits on calls and requests, and eviction of idle connections.
 
-use crate::{
-    Connection, Guard, Peer,
-    batch::Encoding,
-    server::STREAMS_MAX,
-    subscription::{PIECE_BYTES, Subscription},
-};
+use crate::{Guard, Peer, batch::Encoding, subscription::{PIECE_BYTES, Subscription, STREAMS_MAX}};
 use futures_util::{FutureExt as _, StreamExt as _};
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::{
@@ -26,7 +21,7 @@ use std::{
     time::Duration,
 };
 use sundog_rpc::budget::Charge;
-use tokio::time::timeout;
+use tokio::{time::timeout, io::{AsyncRead, AsyncWrite}};
 use yellowstone_grpc_proto::tonic::{Status, body::Body, service::Routes};
 
 /// Concurrent calls on one connection. Clients queue further calls silently, so subscriptions alone must never reach it.
@@ -39,6 +34,12 @@ const WINDOW_BYTES: u32 = 256 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often an evicted connection is checked if a call arrived just before GOAWAY.
 const DRAIN_POLL: Duration = Duration::from_secs(5);
+
+
+/// The bytes to and from a client.
+pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 /// The state of a call, which its handler finds among the request's extensions.
 #[derive(Clone)]

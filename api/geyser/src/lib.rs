@@ -20,6 +20,7 @@
 //! The node, and how connections are accepted.
 
 mod batch;
+mod source;
 mod connection;
 mod filters;
 mod journal;
@@ -34,5 +35,6 @@ mod updates;
 
 pub use journal::Journal;
 pub use peer::{Guard, Peer};
-pub use reader::Source;
-pub use server::{Connection, Server};
+pub use source::Source;
+pub use server::Server;
+pub use connection::Connection;

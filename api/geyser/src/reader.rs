@@ -1,36 +1,12 @@
 //! Where a stream stands: in the ledger, or in the journal.
 
-use crate::{
-    Journal,
-    filters::Filters,
-    journal::Event,
-    updates::{self, Updates},
-};
+use crate::{Journal, filters::Filters, journal::Event, updates::{self, Updates}, Source};
 use std::sync::{Arc, Weak};
-use sundog_rpc::{BankView, Commitment, chain::Timeline, subscriptions::FrozenBlock};
+use sundog_rpc::{Commitment, chain::Timeline, subscriptions::FrozenBlock};
 use sundog_types::{Hash, Slot};
 use tokio::sync::watch;
 use yellowstone_grpc_proto::tonic::Status;
 
-/// What streams read of a node, beside its journal. Calls may wait for the disk.
-pub trait Source: Send + Sync {
-    /// The first block from this slot on that has reached a level: its slot, its own level and its bank hash.
-    fn next_block(&self, from: Slot, at_least: Commitment) -> Option<(Slot, Commitment, Hash)>;
-    /// A block from the ledger, if all of it is there.
-    fn stored(&self, slot: Slot) -> Option<FrozenBlock>;
-    /// The lowest slot that is kept.
-    fn first_kept(&self) -> Slot;
-    /// The newest bank at a level.
-    fn newest_bank(&self, level: Commitment) -> Arc<dyn BankView>;
-    /// The chain's genesis hash, which `GetVersion` reports.
-    fn genesis_hash(&self) -> Option<Hash> {
-        None
-    }
-    /// How clients number the ledger's slots. The other methods and the journal use the ledger's.
-    fn timeline(&self) -> Arc<Timeline> {
-        Arc::default()
-    }
-}
 
 /// One stream.
 #[derive(Clone)]

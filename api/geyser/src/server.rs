@@ -1,26 +1,12 @@
 //! The gRPC services on a connection.
 
-use crate::{
-    Journal, Peer, Source,
-    connection::{self, Call},
-    filters,
-    peer::Unscheduled,
-    reader::Reader,
-    subscription::Subscription,
-};
-use futures_util::{
-    StreamExt as _,
-    future::BoxFuture,
-    stream::{self, BoxStream},
-};
+use crate::{Journal, Peer, Source, connection::{self, Call}, filters, peer::Unscheduled, reader::Reader, subscription::{Subscription, STREAMS_MAX, Messages}, Connection};
+use futures_util::{StreamExt as _, future::BoxFuture, stream};
 use serde_json::json;
 use std::sync::Arc;
 use sundog_rpc::{BankView, Budget, Purse, budget::BUDGET_BYTES};
 use sundog_types::Slot;
-use tokio::{
-    io::{AsyncRead, AsyncWrite},
-    sync::{Semaphore, watch},
-};
+use tokio::sync::{Semaphore, watch};
 use yellowstone_grpc_proto::{
     geyser::{
         self as proto,
@@ -34,18 +20,12 @@ use yellowstone_grpc_proto::{
     },
 };
 
-/// Streams at a time. Each holds at most one block; further ones are refused.
-pub(crate) const STREAMS_MAX: usize = 64;
 /// The version of `geyser.proto`.
 const PROTO: &str = "14.0.1";
 
 type Answer<T> = Result<Response<T>, Status>;
-pub(crate) type Messages<T> = BoxStream<'static, Result<T, Status>>;
 
-/// The bytes to and from a client.
-pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Connection for T {}
 
 /// Serves `geyser.Geyser` and its health.
 pub struct Server {

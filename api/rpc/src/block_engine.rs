@@ -1,6 +1,6 @@
 //! What the RPC needs from a node that accepts bundles (protocol/bundles.md).
 
-use crate::chain::SubmitRefusal;
+use crate::submission::SubmitRefusal;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{fmt::Write as _, time::Duration};
 use sundog_types::{Pubkey, Signature, executed::StatusMeta};

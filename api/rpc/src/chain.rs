@@ -11,12 +11,13 @@ use solana_message::{
 };
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::{AddressLoaderError, TransactionError};
-use std::{ops::RangeInclusive, sync::Arc};
-use sundog_ledger::{AddressRecord, Block, Located};
+use std::sync::Arc;
 use sundog_types::{
     Epoch, Hash, Pubkey, Signature, Slot, executed::StatusMeta, peer::Peer, schedule::Leaders, stakes::EpochStakes,
 };
 
+pub use crate::history::{AddressWindow, History};
+pub use crate::submission::{AirdropRefusal, Submission, SubmitRefusal};
 pub use sundog_cheats::Timeline;
 pub use sundog_types::health::{Health, Leaderless};
 
@@ -80,41 +81,8 @@ pub struct SignatureStatus {
     pub confirmations: u64,
 }
 
-/// A transaction to send to the next leaders.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Submission {
-    /// The bytes as they were signed.
-    pub bytes: Vec<u8>,
-    /// Its first signature, which identifies it.
-    pub signature: Signature,
-    /// The block height after which it can no longer land; `None` if that is not known, as for a
-    /// durable nonce.
-    pub last_valid_block_height: Option<u64>,
-    /// The most times to resend it; `None` leaves that to the node.
-    pub retries_max: Option<usize>,
-}
 
-/// Why a submission was not accepted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum SubmitRefusal {
-    /// As many transactions are waiting as can land before their blockhashes expire.
-    #[error("Node has accepted as many transactions as can land in time; retry in a second")]
-    Full,
-}
 
-/// Why an airdrop did not happen.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum AirdropRefusal {
-    /// The node has no faucet.
-    #[error("Invalid request")]
-    NoFaucet,
-    /// The faucet does not pay that much, or cannot pay at the moment.
-    #[error("{0}")]
-    Refused(String),
-    /// The faucet's transfer was not accepted.
-    #[error(transparent)]
-    Busy(#[from] SubmitRefusal),
-}
 
 /// A short wait that takes no thread.
 pub type Delay = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
@@ -407,38 +375,4 @@ pub trait BankView: Send + Sync {
     }
 }
 
-/// The stored blocks, both rooted ones and those above the root.
-pub trait History: Send + Sync {
-    /// The commitment level of the block of `slot`; `None` if there is no block, or neither the confirmed nor the
-    /// processed bank includes it.
-    fn commitment(&self, slot: Slot) -> Option<Commitment>;
-    /// The block of `slot`.
-    fn block(&self, slot: Slot) -> Option<Block>;
-    /// The time of the block of `slot`, in seconds since the Unix epoch. Slot 0 has the genesis time.
-    fn block_time(&self, slot: Slot) -> Option<i64>;
-    /// The number of blocks that pay stake rewards after the block of `slot`, if it is the first of its epoch.
-    fn reward_partitions(&self, _slot: Slot) -> Option<u64> {
-        None
-    }
-    /// The slots within `range` whose blocks the bank of this commitment includes, ascending, at most `limit`.
-    fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot>;
-    /// The first slot from which everything is still stored.
-    fn first_available(&self) -> Slot;
-    /// A transaction by its first signature.
-    fn transaction(&self, signature: &Signature) -> Option<Located>;
-    /// Transactions that name `address`, newest first.
-    fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord>;
-}
 
-/// Which part of an address's history to return.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct AddressWindow {
-    /// Only transactions older than this one.
-    pub before: Option<Signature>,
-    /// Only transactions newer than this one.
-    pub until: Option<Signature>,
-    /// Only blocks with at least this commitment.
-    pub at_least: Commitment,
-    /// The most transactions to return.
-    pub limit: usize,
-}

@@ -1,29 +1,14 @@
 //! What the RPC needs from a node whose chain has cheatcodes. Unlike the rest of [`Chain`](crate::Chain), it waits.
 
-use crate::{Commitment, RpcError, fork_source::ForkSource};
+use crate::{Commitment, fork_source::ForkSource};
 use solana_transaction::versioned::VersionedTransaction;
-use sundog_cheats::{Cheat, Refusal};
+use sundog_cheats::Cheat;
 use sundog_types::{Pubkey, Signature, Slot};
 
-/// Why cheats did not take effect.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CheatError {
-    /// They are wrong, and nothing was sent.
-    #[error(transparent)]
-    Refused(#[from] Refusal),
-    /// The cluster or the fork's source failed.
-    #[error("{0}")]
-    Failed(String),
-}
 
-impl From<CheatError> for RpcError {
-    fn from(error: CheatError) -> Self {
-        match error {
-            CheatError::Refused(why) => Self::invalid_params(why.to_string()),
-            CheatError::Failed(why) => Self::internal(why),
-        }
-    }
-}
+
+
+pub use crate::error::CheatError;
 
 /// Sends cheats, and imports accounts from a fork's source.
 pub trait Cheater: Send + Sync {

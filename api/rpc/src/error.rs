@@ -1,5 +1,6 @@
 //! Errors as a caller sees them: a code that programs match on, and a sentence for people.
 
+use sundog_cheats::Refusal;
 use serde_json::{Value, json};
 
 #[doc(hidden)]
@@ -121,7 +122,7 @@ impl RpcError {
 
     /// The cluster has no leaders left.
     #[must_use]
-    pub fn leaderless(leaderless: crate::chain::Leaderless) -> Self {
+    pub fn leaderless(leaderless: sundog_types::health::Leaderless) -> Self {
         Self::new(NODE_UNHEALTHY, leaderless.to_string()).with_data(json!({ "numSlotsBehind": null }))
     }
 
@@ -160,3 +161,24 @@ impl RpcError {
         }
     }
 }
+
+/// Why cheats did not take effect.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum CheatError {
+    /// They are wrong, and nothing was sent.
+    #[error(transparent)]
+    Refused(#[from] Refusal),
+    /// The cluster or the fork's source failed.
+    #[error("{0}")]
+    Failed(String),
+}
+
+impl From<CheatError> for RpcError {
+    fn from(error: CheatError) -> Self {
+        match error {
+            CheatError::Refused(why) => Self::invalid_params(why.to_string()),
+            CheatError::Failed(why) => Self::internal(why),
+        }
+    }
+}
+

@@ -1,6 +1,6 @@
 //! What the RPC asks of a fork's source, apart from importing accounts.
 
-use crate::cheater::CheatError;
+use crate::error::CheatError;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use solana_rpc_client_types::{config::RpcTokenAccountsFilter, filter::RpcFilterType};

@@ -29,6 +29,8 @@
 //! HTTP, WebSocket frames, sockets, clocks, how banks and ledgers work inside.
 
 pub mod block_engine;
+mod submission;
+mod history;
 pub mod budget;
 pub mod chain;
 pub mod cheater;

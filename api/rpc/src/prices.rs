@@ -1,6 +1,6 @@
 //! What transactions paid for priority in recent blocks (protocol/rpc.md#prices).
 
-use crate::{chain::History, commitment::Commitment};
+use crate::{commitment::Commitment, history::History};
 use solana_message::{VersionedMessage, v0::LoadedAddresses};
 use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program, secp256r1_program};
 use std::{

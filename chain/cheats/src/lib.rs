@@ -19,6 +19,7 @@
 //! Banks, RPC, and where imported accounts come from.
 
 mod cheat;
+mod state;
 pub mod clock;
 pub mod detached;
 mod payload;
@@ -32,8 +33,9 @@ pub mod token;
 pub use cheat::{AccountChange, Cheat, Destination, Refusal, TokenChange};
 /// Account data as Surfpool's methods take it.
 pub use hex::{decode as from_hex, encode as to_hex};
-pub use payload::{CHEATS_BYTES_MAX, Payload};
-pub use plan::{State, Writes, check, is_protected, is_tombstone, plan, tombstone, was_closed};
+pub use payload::Payload;
+pub use plan::{Writes, check, plan};
+pub use state::{State, is_protected, is_tombstone, tombstone, was_closed};
 pub use timeline::{TIMELINE, Timeline};
 
 use sha2::{Digest as _, Sha256};
@@ -46,6 +48,10 @@ use sundog_types::Pubkey;
 pub const PROGRAM: Pubkey = Pubkey::from_str_const("SundogCheats1111111111111111111111111111111");
 /// The largest account, in bytes.
 pub const ACCOUNT_BYTES_MAX: usize = 10 << 20;
+
+/// The most bytes of cheats that take effect together: the largest account, with room for small ones beside it.
+pub const CHEATS_BYTES_MAX: usize = 11 << 20;
+
 
 /// The genesis account at [`PROGRAM`] that lets `authority` cheat.
 #[must_use]

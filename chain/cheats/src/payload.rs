@@ -1,6 +1,6 @@
 //! Cheats as transactions. Those that exceed one transaction are staged in accounts, and then applied by a last one.
 
-use crate::{Cheat, PROGRAM, Refusal, State, own_address};
+use crate::{Cheat, PROGRAM, Refusal, State, own_address, CHEATS_BYTES_MAX};
 use bincode::Options;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_bytes as as_bytes;
@@ -12,8 +12,6 @@ use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::{Hash, Pubkey};
 
-/// The most bytes of cheats that take effect together: the largest account, with room for small ones beside it.
-pub const CHEATS_BYTES_MAX: usize = 11 << 20;
 /// The bytes of cheats in one transaction, which leaves room for the rest of a version 1 transaction.
 pub(crate) const PART_BYTES: usize = 3_840;
 /// The compute units and bytes of accounts that a cheat transaction requests. It runs no program.

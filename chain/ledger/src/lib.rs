@@ -56,6 +56,8 @@
 //! Files, which database stores the keys, whether a block is valid, what a fork is.
 
 mod block_data;
+mod block;
+mod sweep;
 mod details;
 mod error;
 mod frozen;
@@ -88,14 +90,14 @@ pub use history::{AddressRecord, HISTORY_LIMIT, HISTORY_SCAN_MAX, Page};
 pub use memory::{MemoryStore, PENDING_MAX};
 pub use meta::SlotMeta;
 pub use overlay::Overlay;
-pub use read::{Block, Ledger};
+pub use read::Ledger;
 pub use recovery::{copy_shreds, slot_of_row};
 pub use restarts::{Restarts, put_restarts};
 pub use single::SingleShreds;
 pub use standalone::put_transactions;
 pub use stretch::{RootedBlock, Stretch};
 pub use sundog_types::executed::{Reward, RewardKind};
-pub use transactions::{Located, TRANSACTIONS_PER_BLOCK_MAX};
+pub use block::{Block, Located, TRANSACTIONS_PER_BLOCK_MAX};
 pub use versions::{put_alternate, put_outline};
 pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root};
 

@@ -1,15 +1,7 @@
 //! Removal of old slots.
 
-use crate::{
-    Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX,
-    keys::{self, Family},
-    standalone::forget_indexes,
-};
-use sundog_types::{
-    Slot,
-    shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
-    store::{Batch, Space, Store},
-};
+use crate::{Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX, keys::{self, Family}, sweep::Sweep};
+use sundog_types::{Slot, shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND}, store::{Batch, Space}};
 
 impl Ledger {
     /// The changes that remove everything stored for slots below `below`, at most `limit` rows at a time. Empty when
@@ -70,31 +62,4 @@ impl Ledger {
     }
 }
 
-/// Removes ranges of rows until `room` is used up.
-pub(crate) struct Sweep<'a> {
-    pub(crate) store: &'a dyn Store,
-    /// How many more rows may be removed.
-    pub(crate) room: usize,
-    /// The batch that collects the removals.
-    pub(crate) batch: &'a mut Batch,
-}
 
-impl Sweep<'_> {
-    /// Removes the rows from key `first` up to, but not including, `last`.
-    pub(crate) fn rows(&mut self, space: Space, first: &[u8], last: &[u8]) -> Result<(), LedgerError> {
-        for key in self.store.keys(space, first, last, self.room)? {
-            if space == Space::Transactions && key.len() == keys::INDEXED_BYTES {
-                forget_indexes(self.batch, &key, &self.store.get(space, &key)?.unwrap_or_default());
-            }
-            self.batch.delete(space, key);
-            self.room -= 1;
-        }
-        Ok(())
-    }
-
-    /// Removes shreds and transactions.
-    pub(crate) fn blocks(&mut self, first: &[u8], last: &[u8]) -> Result<(), LedgerError> {
-        let mut spaces = [Space::DataShreds, Space::FecSets, Space::Transactions].into_iter();
-        spaces.try_for_each(|space| self.rows(space, first, last))
-    }
-}

@@ -1,21 +1,9 @@
 //! Typed reads.
 
-use crate::{
-    LedgerError, SlotMeta,
-    error::decode,
-    keys::{self, Family},
-    packed, packed_set,
-    purge::Sweep,
-    results::block_transactions,
-};
+use crate::{LedgerError, SlotMeta, error::decode, keys::{self, Family}, packed, packed_set, sweep::Sweep};
 use bytes::Bytes;
 use std::{collections::BTreeMap, fmt, sync::Arc};
-use sundog_types::{
-    Hash, ShredIndex, Slot,
-    executed::ExecutedTransaction,
-    shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
-    store::{Batch, Space, Store},
-};
+use sundog_types::{Hash, ShredIndex, Slot, shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND}, store::{Batch, Space, Store}};
 
 /// The ledger of a node, for reading. Cheap to clone; readers may be on any thread.
 #[derive(Clone)]
@@ -29,14 +17,6 @@ impl fmt::Debug for Ledger {
     }
 }
 
-/// A block as it was executed.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Block {
-    pub slot: Slot,
-    pub meta: SlotMeta,
-    /// Its transactions in order.
-    pub transactions: Vec<ExecutedTransaction>,
-}
 
 impl Ledger {
     /// Reads from a store.
@@ -308,12 +288,4 @@ impl Ledger {
         Ok(slots)
     }
 
-    /// A block, if it was fully executed and is not dead.
-    ///
-    /// # Errors
-    /// If the store fails or something does not decode.
-    pub fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
-        let Some(meta) = self.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else { return Ok(None) };
-        Ok(block_transactions(self, slot)?.map(|transactions| Block { slot, meta, transactions }))
-    }
 }

@@ -1,11 +1,6 @@
 //! What is stored about coordinated restarts, and how a ledger is rolled back to the slot of one.
 
-use crate::{
-    Ledger, LedgerError,
-    error::{decode, encode},
-    keys::{self, Family},
-    purge::Sweep,
-};
+use crate::{Ledger, LedgerError, error::{decode, encode}, keys::{self, Family}, sweep::Sweep};
 use sundog_types::{
     HardForks, Hash, Slot,
     store::{Batch, Space},

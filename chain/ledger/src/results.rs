@@ -7,14 +7,7 @@
 //! The shreds can be purged, or replaced by another version of the block, before the results are. The fingerprint
 //! shows that, and the transaction then counts as removed.
 
-use crate::{
-    Ledger, LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX,
-    block_data::{BlockData, Span, parse_shred},
-    error::decode,
-    index::{Place, signature_fingerprint},
-    keys, packed_set,
-    standalone::Standalone,
-};
+use crate::{Ledger, LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX, block_data::{BlockData, Span, parse_shred}, error::decode, index::{Place, signature_fingerprint}, keys::{self, ROW_RESULTS}, packed_set, standalone::Standalone};
 use bytes::Bytes;
 use sundog_types::{
     ShredIndex, Slot,
@@ -24,8 +17,6 @@ use sundog_types::{
     transaction::{decode_whole_transaction, first_signature},
 };
 
-/// Results in a row. They compress well together, and reading one of them decompresses all.
-pub(crate) const ROW_RESULTS: usize = 32;
 const CORRUPT: LedgerError = LedgerError::Corrupt { what: "a transaction" };
 
 pub(crate) fn put_results(batch: &mut Batch, slot: Slot, transactions: &[ExecutedTransaction], spans: &[Span]) {

@@ -1,26 +1,9 @@
 //! Reads of executed transactions, by signature and by position.
 
-use crate::{
-    Ledger, LedgerError,
-    index::Indexes,
-    results::{TransactionReader, block_transactions},
-    standalone::Standalone,
-};
+use crate::{Ledger, LedgerError, index::Indexes, results::{TransactionReader, block_transactions}, standalone::Standalone, Block, Located};
 use sundog_types::{Signature, Slot, executed::ExecutedTransaction, store::Batch};
 
-/// The most transactions read from one block: three times what fits into a block's compute limit.
-pub const TRANSACTIONS_PER_BLOCK_MAX: usize = 1 << 17;
 
-/// A transaction and its location.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Located {
-    /// The slot of its block.
-    pub slot: Slot,
-    /// Its position in the block, from 0.
-    pub index: u32,
-    /// The transaction and its result.
-    pub record: ExecutedTransaction,
-}
 
 impl Ledger {
     /// Where a signature is: slot and position in the block, newest slot first.
@@ -94,6 +77,16 @@ impl Ledger {
     pub fn transactions(&self, slot: Slot) -> Result<Vec<ExecutedTransaction>, LedgerError> {
         Ok(block_transactions(self, slot)?.unwrap_or_default())
     }
+
+    /// A block, if it was fully executed and is not dead.
+    ///
+    /// # Errors
+    /// If the store fails or something does not decode.
+    pub fn block(&self, slot: Slot) -> Result<Option<Block>, LedgerError> {
+        let Some(meta) = self.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else { return Ok(None) };
+        Ok(block_transactions(self, slot)?.map(|transactions| Block { slot, meta, transactions }))
+    }
+
 
     /// The changes that merge the index tables of rooted blocks into one run. Empty if too few blocks have been rooted
     /// since the last run. Lookups give the same results before and after. Commit the batch before the next call.

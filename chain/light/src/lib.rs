@@ -38,6 +38,7 @@
 //! Whether a transaction succeeded: no hash covers that. Whether a newer block exists. Sockets, files and threads.
 
 mod accounts;
+mod checkpoint;
 mod anchor;
 mod certificate;
 mod finality;
@@ -53,4 +54,5 @@ pub use certificate::{Certificate, Confirmed, HEADERS_MAX};
 pub use finality::{Footers, key_digest};
 pub use inclusion::Inclusion;
 pub use refusal::Refusal;
-pub use stakes::{Checkpoint, NoCheckpoint, Stakes, Trust};
+pub use checkpoint::{Checkpoint, NoCheckpoint};
+pub use stakes::{Stakes, Trust};

@@ -1,9 +1,9 @@
 //! The trusted stakes by which votes count (protocol/proofs.md#checkpoints).
 
-use crate::{Refusal, wire};
+use crate::{Refusal, wire, Checkpoint};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::{collections::BTreeMap, fmt, str::FromStr};
+use std::collections::BTreeMap;
 use sundog_types::{Epoch, Hash, Slot, schedule::EpochSchedule, stakes::EpochStakes};
 
 /// The stakes that are fixed when an epoch begins: its own, and those of the epochs whose leaders are known by then.
@@ -38,55 +38,12 @@ impl Stakes {
     }
 }
 
-/// Stands for [`Stakes`], or holds an [`Anchor`](crate::Anchor). As text it is `EPOCH:HASH`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Checkpoint {
-    pub epoch: u64,
-    pub hash: Hash,
-}
 
-/// A text that is not a checkpoint.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a checkpoint is EPOCH:HASH; `sundog light checkpoint` prints one")]
-pub struct NoCheckpoint;
 
-impl Checkpoint {
-    /// Several as one value, as `--checkpoint` takes it.
-    pub fn join(all: impl IntoIterator<Item = Self>) -> String {
-        all.into_iter().map(String::from).collect::<Vec<_>>().join(",")
-    }
-}
 
-impl FromStr for Checkpoint {
-    type Err = NoCheckpoint;
 
-    fn from_str(text: &str) -> Result<Self, NoCheckpoint> {
-        let (epoch, hash) = text.split_once(':').ok_or(NoCheckpoint)?;
-        let (epoch, hash) = epoch.trim().parse().ok().zip(hash.trim().parse().ok()).ok_or(NoCheckpoint)?;
-        Ok(Self { epoch, hash })
-    }
-}
 
-impl TryFrom<String> for Checkpoint {
-    type Error = NoCheckpoint;
 
-    fn try_from(text: String) -> Result<Self, NoCheckpoint> {
-        text.parse()
-    }
-}
-
-impl fmt::Display for Checkpoint {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.epoch, self.hash)
-    }
-}
-
-impl From<Checkpoint> for String {
-    fn from(checkpoint: Checkpoint) -> Self {
-        checkpoint.to_string()
-    }
-}
 
 /// The stakes that a wallet believes: no more than its user has given.
 #[derive(Clone, Debug, Default)]

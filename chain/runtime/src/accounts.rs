@@ -19,6 +19,9 @@ use sundog_types::{
     store::{Batch, Space, Store, StoreError},
 };
 
+
+pub use crate::layers::Stored;
+
 /// The capacity of the account cache: enough for a localnet's programs and about 150,000 busy accounts. When it is
 /// full, accounts that were not used recently are evicted.
 pub const CACHE_BYTES_MAX: usize = 64 << 20;
@@ -30,8 +33,6 @@ const ROW_BUFFER_BYTES: usize = 16 << 10;
 /// The fields in front of an account's data in the store.
 const HEAD_BYTES: usize = 57;
 
-/// An account with the slot in which it was last written.
-pub type Stored = (AccountSharedData, u64);
 
 /// The accounts as of the root, for all banks. Readers on any thread may use it.
 ///

@@ -1,9 +1,6 @@
 //! The changes that the blocks above the rooted accounts made: one layer for each block, and an index over them.
 
-use crate::{
-    accounts::Stored,
-    runs::{Runs, fingerprint},
-};
+use crate::runs::{Runs, fingerprint};
 use indexmap::IndexMap;
 use solana_account::AccountSharedData;
 use std::{
@@ -11,6 +8,10 @@ use std::{
     sync::{Arc, Weak},
 };
 use sundog_types::{Hash, Pubkey};
+
+
+/// An account with the slot in which it was last written.
+pub type Stored = (AccountSharedData, u64);
 
 /// Accounts by address, in the order in which they were first written.
 pub(crate) type Accounts = IndexMap<Pubkey, AccountSharedData, Seeded>;

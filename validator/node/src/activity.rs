@@ -2,11 +2,7 @@
 //!
 //! It is read from the node's effects, and decides nothing. Every view holds a copy, which shares nearly all its memory.
 
-use crate::{
-    job::Done,
-    ports::{Effect, Event, Input},
-    view::View,
-};
+use crate::{job::Done, ports::{Effect, Event, Input}, block_work::{is_produced, ticks_and_hashes}};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -70,13 +66,6 @@ pub struct Activity {
     is_gossip_input: bool,
 }
 
-impl View {
-    /// The node's recent votes and forwards.
-    #[must_use]
-    pub fn activity(&self) -> &Activity {
-        &self.vote_view.activity
-    }
-}
 
 impl Activity {
     /// The blocks and votes that the node saw.
@@ -206,25 +195,8 @@ impl Activity {
     }
 }
 
-/// Logs the work of Proof of History and Turbine on a block that this node produced.
-pub(crate) fn log_production(block: &FrozenBlock, data_shreds: u32) {
-    if is_produced(block) {
-        let (slot, (ticks, hashes)) = (block.slot, ticks_and_hashes(block));
-        tracing::info!(%slot, ticks, entries = block.details.entries.len(), hashes, "poh recorded");
-        let fec_sets = data_shreds as usize / sundog_types::shred::SHREDS_PER_KIND;
-        tracing::info!(%slot, data_shreds, fec_sets, "turbine broadcast");
-    }
-}
 
-/// Only a block that was assembled from shreds has a last index.
-const fn is_produced(block: &FrozenBlock) -> bool {
-    block.meta.last_index.is_none()
-}
 
-fn ticks_and_hashes(block: &FrozenBlock) -> (u64, u64) {
-    let entries = &block.details.entries;
-    (entries.len() as u64 - block.entries, entries.iter().map(|entry| entry.num_hashes).sum())
-}
 
 fn is_gossip_vote(done: &Done) -> bool {
     match done {

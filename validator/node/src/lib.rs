@@ -26,6 +26,7 @@
 //! Any protocol's rules: they live in the machines that it composes. Nor sockets, threads, clocks and files.
 
 mod activity;
+mod block_work;
 mod boot;
 mod boot_error;
 mod checks;

@@ -180,7 +180,7 @@ impl Event {
             Self::SlotStarted { slot, leader, mine } => tracing::info!(%slot, %leader, mine, "slot started"),
             Self::BankCreated { slot, parent, .. } => tracing::debug!(%slot, %parent, "bank created"),
             Self::BlockComplete { slot, parent, tally, transactions, bank_hash, block, .. } => {
-                crate::activity::log_production(block, tally.shreds);
+                crate::block_work::log_production(block, tally.shreds);
                 let (Tally { shreds, recovered, repaired, ms }, txs) = (tally, transactions);
                 tracing::info!(%slot, %parent, shreds, recovered, repaired, txs, ms, %bank_hash, "block complete");
             }

@@ -143,6 +143,13 @@ impl View {
         self.backlog.takes(handed_in, blocks_left)
     }
 
+
+    /// The node's recent votes and forwards.
+    #[must_use]
+    pub fn activity(&self) -> &Activity {
+        &self.vote_view.activity
+    }
+
     /// What became of the bundles from this node's RPC.
     #[must_use]
     pub fn bundles(&self) -> &sundog_gulfstream::bundles::Statuses {

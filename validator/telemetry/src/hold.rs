@@ -1,6 +1,5 @@
 //! Why a node does not vote or lead.
 
-use crate::event::Code;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -40,7 +39,8 @@ pub enum Cause {
 
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&Code::Hold(*self).to_string().replace('_', " "))
+        let name = serde_json::to_value(self).or(Err(fmt::Error))?;
+f.write_str(&name.as_str().unwrap_or_default().replace('_', " "))
     }
 }
 

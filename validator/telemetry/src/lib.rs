@@ -17,6 +17,7 @@
 //! Nodes, sockets and clocks.
 
 mod compat;
+mod question;
 mod diagnosis;
 pub mod event;
 pub mod explanation;
@@ -29,7 +30,7 @@ mod network;
 mod note;
 mod numbering;
 mod overload;
-mod question;
+mod recording;
 pub mod trace;
 
 pub use diagnosis::{Condition, Diagnosis, Finding};
@@ -37,9 +38,10 @@ pub use failures::{Failure, FailureKind, Failures};
 pub use glance::{Glance, Row};
 pub use hold::{Cause, Hold};
 pub use journal::{About, Batch, Journal};
-pub use meter::{Meter, Pace, Totals};
+pub use meter::{Meter, Totals};
 pub use network::{Link, Network};
-pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, State, Usage, Vote, What, Who};
+pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, Pace, State, Usage, Vote, What, Who};
 pub use numbering::Numbering;
 pub use overload::OverloadWatch;
-pub use question::{Answer, Question, Recording};
+pub use question::{Answer, Question};
+pub use recording::Recording;

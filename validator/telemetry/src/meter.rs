@@ -1,7 +1,6 @@
 //! Measures how fast a chain grows.
 
-use crate::State;
-use serde::{Deserialize, Serialize};
+use crate::{State, Pace};
 use std::collections::VecDeque;
 
 /// How often the pace is told, in milliseconds.
@@ -13,16 +12,6 @@ const SKIPPED_OVER: usize = 30;
 /// Slots that wait to be confirmed. Further ones are not timed.
 const WAITING_MAX: usize = 1_024;
 
-/// How fast a chain grows.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Pace {
-    /// Confirmed transactions a second, votes included.
-    pub tps: u64,
-    /// The mean time from the start of a slot until it or a later one was confirmed. `None` if none was.
-    pub latency_ms: Option<u64>,
-    /// The share of slots without a confirmed block.
-    pub skipped_percent: u64,
-}
 
 /// What the confirmed chain holds.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,6 +1,6 @@
 //! What is noted.
 
-use crate::{Network, Pace};
+use crate::Network;
 use serde::{Deserialize, Serialize};
 use sundog_types::{Hash, Pubkey, Slot, consensus_report::Round, vote::VoteOnWire};
 
@@ -117,6 +117,18 @@ impl Vote {
         let block = (Slot::new(vote.last_slot().unwrap_or_default()), vote.hash).into();
         Self { voter, block, root: vote.root.unwrap_or_default(), tower }
     }
+}
+
+
+/// How fast a chain grows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pace {
+    /// Confirmed transactions a second, votes included.
+    pub tps: u64,
+    /// The mean time from the start of a slot until it or a later one was confirmed. `None` if none was.
+    pub latency_ms: Option<u64>,
+    /// The share of slots without a confirmed block.
+    pub skipped_percent: u64,
 }
 
 /// The slots that a node has reached.

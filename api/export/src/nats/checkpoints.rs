@@ -7,7 +7,7 @@ use super::{
     errors::{from_publish, unavailable},
     messages::Position,
 };
-use crate::{ExportError, sink::Cursor};
+use crate::{ExportError, rows::Cursor};
 use async_nats::jetstream::{
     Context,
     stream::{Config, Stream},

@@ -2,14 +2,7 @@
 
 mod limits;
 
-use crate::{
-    Journal, Source,
-    filters::{FILTERS_MAX, Filters},
-    journal::{BLOCKS_MAX, EVENTS_MAX, UNREAD_TRANSACTIONS_MAX},
-    reader::Reader,
-    server::{Calls, STREAMS_MAX},
-    updates,
-};
+use crate::{Journal, Source, filters::{FILTERS_MAX, Filters}, journal::{BLOCKS_MAX, EVENTS_MAX, UNREAD_TRANSACTIONS_MAX}, reader::Reader, server::Calls, updates, subscription::STREAMS_MAX};
 use futures_util::{StreamExt as _, stream};
 use solana_account::Account;
 use solana_signer::Signer as _;

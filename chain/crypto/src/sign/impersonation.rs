@@ -42,3 +42,12 @@ pub fn is_authorized(authority: &Address, transaction: &VersionedTransaction, ve
             || verifier.holds(authority, &statement(signer, &message), signature)
     })
 }
+
+impl Verifier {
+    /// Whether the chain's cheat authority has signed for those signers of a transaction who did not.
+    #[must_use]
+    pub fn is_impersonation(&self, transaction: &VersionedTransaction) -> bool {
+        self.cheat_authority.is_some_and(|authority| is_authorized(&authority, transaction, self))
+    }
+}
+

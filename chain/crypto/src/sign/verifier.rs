@@ -48,7 +48,7 @@ pub struct Verifier {
     /// `None` without memory, and where keys cannot have tables.
     frequent: Option<Frequent>,
     bls: BlsCache,
-    cheat_authority: Option<Pubkey>,
+    pub(super) cheat_authority: Option<Pubkey>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -100,11 +100,6 @@ impl Verifier {
         Self { cheat_authority, ..self }
     }
 
-    /// Whether the chain's cheat authority has signed for those signers of a transaction who did not.
-    #[must_use]
-    pub fn is_impersonation(&self, transaction: &VersionedTransaction) -> bool {
-        self.cheat_authority.is_some_and(|authority| super::impersonation::is_authorized(&authority, transaction, self))
-    }
 
     /// How Alpenglow's votes are signed.
     #[must_use]

@@ -2,13 +2,8 @@
 //!
 //! Executing a batch does not change the bank, so a bundle needs no rollback: the leader commits the batch or drops it.
 
-use super::{
-    Bank, Executed, Simulation,
-    execute::Item,
-    groups::ExecuteOptions,
-    retained::{self, Kind},
-};
-use crate::genesis::minimum_lamports;
+use super::{Bank, Executed, Simulation, execute::Item, groups::ExecuteOptions, capture};
+use crate::{genesis::minimum_lamports, retained::Kind};
 use solana_account::Account;
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
@@ -94,7 +89,7 @@ pub fn simulate(bank: &Bank, transactions: Vec<VersionedTransaction>) -> Vec<Sim
     let options = ExecuteOptions { retains: Some(Kind::Simulation), ..ExecuteOptions::SIMULATION };
     let mut executed = bank.execute_with(transactions, &[], options);
     for execution in executed.items.iter_mut().filter_map(|item| item.result.as_mut().ok()?.retained.take()) {
-        retained::of(bank).push(execution);
+        capture::retained(bank).push(execution);
     }
     executed.items.into_iter().map(Item::into_simulation).collect()
 }

@@ -3,12 +3,7 @@
 //! First, each transaction is prepared with all checks that do not depend on other transactions in the batch. Then the
 //! transactions are executed in groups that do not affect each other (see `groups`).
 
-use super::{
-    Bank,
-    cost_tracker::CostTracker,
-    groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready},
-    retained,
-};
+use super::{Bank, cost_tracker::CostTracker, groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready}, capture};
 use crate::{
     layers::Seeded,
     rules::gates,
@@ -316,7 +311,7 @@ impl Bank {
         }
         self.svm.learn(outcome.programs);
         if let Some(execution) = outcome.retained {
-            retained::of(self).push(execution);
+            capture::retained(self).push(execution);
         }
         Some(ExecutedTransaction { transaction, meta })
     }
@@ -339,7 +334,7 @@ impl Bank {
     fn reserve(&self, tracker: &mut CostTracker, transaction: &VersionedTransaction) -> Result<(), TransactionError> {
         let limits = &self.state.limits;
         let keys = transaction.message.static_account_keys();
-        if cost::is_costed_as_vote(transaction)
+        if svm::is_costed_as_vote(transaction)
             && let Some(vote) = cost::of_votes(&self.state.features)
         {
             // The accounts that it writes are among these. Nobody writes the others.
@@ -389,7 +384,7 @@ impl Bank {
             answers[index] = Some(success.is_some());
             // A failure is simulated again for its logs, and retained then.
             if let Some(execution) = success.and_then(|outcome| outcome.retained) {
-                retained::of(self).push(execution);
+                capture::retained(self).push(execution);
             }
         }
         answers

@@ -8,19 +8,8 @@
 //! since each call of it costs as much as a few transactions. A transfer overtakes those that wait unless they share an
 //! account with it.
 
-use super::{
-    Bank,
-    clock_offset::ClockView,
-    gates::upcoming_gates,
-    retained::{self, Execution, Kind},
-    svm_queue::SvmQueue,
-};
-use crate::{
-    accounts::Stored,
-    layers::Seeded,
-    retained::Subject,
-    svm::{Checked, Environment, FastPath, FastTransfer, Outcome, Source, Svm, TransactionView},
-};
+use super::{Bank, clock_offset::ClockView, gates::upcoming_gates, svm_queue::SvmQueue, capture};
+use crate::{accounts::Stored, layers::Seeded, retained::{Subject, Execution, Kind}, svm::{Checked, Environment, FastPath, FastTransfer, Outcome, Source, Svm, TransactionView}};
 use indexmap::IndexMap;
 use rayon::prelude::*;
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -243,17 +232,17 @@ impl<'a, 'b> Group<'a, 'b> {
         let results = svm.execute(&*self, environment, transactions, checks);
 
         let Batch { bank, message_hashes, options, .. } = *self.batch;
-        let kind = options.retains.filter(|_| retained::is_active(bank));
+        let kind = options.retains.filter(|_| capture::is_active(bank));
         for (position, mut result) in range.zip(results) {
             let (index, tx) = (queue.indexes[position], &queue.transactions[position]);
             // At this point, the group has the writes of exactly the transactions before this one.
             if let (Some(kind), Ok(outcome)) = (kind, &mut result)
-                && retained::is_traceable(tx, outcome, self)
+                && capture::is_traceable(tx, outcome, self)
             {
                 let subject = Subject { tx, checked: &queue.checks[position], message_hash: message_hashes[index] };
-                let mut execution =
-                    Execution::new(kind, retained::setting(bank, svm, environment), environment, subject, outcome);
-                execution.read_inputs(self, tx, outcome);
+                let setting = capture::setting(bank, svm, environment);
+let mut execution = Execution::new(kind, setting, environment, subject, &outcome.meta);
+                execution.read_inputs(self, tx, &outcome.writes);
                 outcome.retained = Some(Arc::new(execution));
             }
             self.done(index, result);

@@ -19,17 +19,7 @@ use super::{
     sysvars::{self, LastRestartSlot, RecentBlockhashes, SlotHashes, Sysvar as _},
     warp,
 };
-use crate::{
-    accounts::RootedAccounts,
-    blockhash_queue::BlockhashQueue,
-    genesis::{GenesisConfig, alpenglow},
-    lattice::{Elements, Lattice},
-    layers::{Layer, Seeded},
-    rules::{Features, Rules, Support, activation, gates},
-    stakes::{StakeHistory, Stakes},
-    status_cache::StatusCache,
-    svm::{LAMPORTS_PER_SIGNATURE, Svm},
-};
+use crate::{accounts::RootedAccounts, blockhash_queue::BlockhashQueue, genesis::{GenesisConfig, alpenglow}, lattice::{Elements, Lattice}, layers::{Layer, Seeded}, rules::{Rules, Support, activation, gates}, stakes::{StakeHistory, Stakes}, status_cache::StatusCache, svm::{LAMPORTS_PER_SIGNATURE, Svm, Features}};
 use solana_account::AccountSharedData;
 use solana_sdk_ids::{feature, incinerator};
 use std::{

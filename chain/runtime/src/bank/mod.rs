@@ -16,6 +16,7 @@
 //! A frozen bank goes to the store as `BankFields`, and to other nodes as a `SnapshotPackage`.
 
 mod admission;
+mod capture;
 mod alpenglow;
 pub mod bundle;
 mod cheats;

@@ -280,6 +280,18 @@ impl GenesisConfig {
     }
 }
 
+impl ChainSettings {
+    /// The settings of a genesis.
+    ///
+    /// # Errors
+    /// If the genesis has settings that this version does not know. Ignoring them would give wrong bank hashes.
+    pub fn of(genesis: &GenesisConfig) -> Result<Self, GenesisError> {
+        Self::decode(genesis.accounts.get(&Self::ADDRESS))
+            .ok_or_else(|| GenesisError::Malformed("its chain settings need a newer version of Sundog".to_owned()))
+    }
+}
+
+
 /// The maximum size of an account, in bytes.
 const MAX_ACCOUNT_BYTES: usize = 10 << 20;
 /// How many epochs ahead leaders may be fixed. Nodes keep the schedules of ten epochs, past ones among them.

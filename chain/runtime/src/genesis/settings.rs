@@ -4,7 +4,7 @@
 //! They are stored in an account. The genesis keeps Agave's format that way, and snapshots and state sync carry them
 //! under the bank hash. A chain without the account follows Solana's rules.
 
-use super::{GenesisConfig, GenesisError, minimum_lamports};
+use super::minimum_lamports;
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, ReadableAccount};
 use solana_sdk_ids::sysvar;
@@ -83,14 +83,6 @@ impl ChainSettings {
     /// the account or change its data.
     pub const ADDRESS: Pubkey = Pubkey::from_str_const("SundogSettings11111111111111111111111111111");
 
-    /// The settings of a genesis.
-    ///
-    /// # Errors
-    /// If the genesis has settings that this version does not know. Ignoring them would give wrong bank hashes.
-    pub fn of(genesis: &GenesisConfig) -> Result<Self, GenesisError> {
-        Self::decode(genesis.accounts.get(&Self::ADDRESS))
-            .ok_or_else(|| GenesisError::Malformed("its chain settings need a newer version of Sundog".to_owned()))
-    }
 
     /// The account to put into a genesis at [`Self::ADDRESS`]. The default settings need none.
     #[must_use]

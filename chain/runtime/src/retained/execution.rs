@@ -1,21 +1,13 @@
 //! One execution's inputs, in a form that is cheap to take and to drop.
 
-use super::sysvars::PackedSysvar;
-use crate::{
-    genesis::ChainSettings,
-    rules::{Active, Features},
-    svm::{
-        Checked, Environment, Outcome, Source, TransactionView,
-        recording::{Recording, Verdict},
-    },
-};
+use super::Setting;
+use crate::svm::{Checked, Environment, Source, TransactionView, recording::{Recording, Verdict}};
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, AccountSharedData, ReadableAccount as _};
 use solana_message::v0::LoadedAddresses;
-use solana_rent::Rent;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_cheats::program::data_address;
-use sundog_types::{Hash, Pubkey, Signature, Slot, stakes::EpochStakes, transaction::encode_transaction};
+use sundog_types::{Hash, Pubkey, Signature, Slot, transaction::encode_transaction, executed::StatusMeta};
 
 /// Account data up to this size is copied. The SVM leaves 10 KiB of room behind data that it writes, which a handle would
 /// keep alive.
@@ -32,20 +24,6 @@ pub enum Kind {
     Simulation,
 }
 
-/// What the executions on one bank share.
-pub(crate) struct Setting {
-    pub(crate) slot: u64,
-    /// The slot by which programs become visible. Time travel moves it.
-    pub(crate) svm_slot: u64,
-    pub(crate) epoch: u64,
-    pub(crate) parent_hash: Hash,
-    pub(crate) features: Arc<Features>,
-    pub(crate) deployment_gates: Option<Active>,
-    pub(crate) rent: Rent,
-    pub(crate) settings: ChainSettings,
-    pub(crate) stakes: Arc<EpochStakes>,
-    pub(crate) sysvars: Vec<PackedSysvar>,
-}
 
 /// A transaction as it went into the SVM.
 pub(crate) struct Subject<'a> {
@@ -91,14 +69,14 @@ impl Execution {
         setting: Arc<Setting>,
         environment: &Environment<'_>,
         subject: Subject<'_>,
-        outcome: &Outcome,
+        meta: &StatusMeta,
     ) -> Self {
         let Subject { tx, checked, message_hash } = subject;
         Self {
             signature: tx.transaction().signatures[0],
             message_hash,
             kind,
-            verdict: Verdict::of(&outcome.meta, environment.records),
+            verdict: Verdict::of(meta, environment.records),
             setting,
             transaction: encode_transaction(tx.transaction()).into(),
             loaded: tx.loaded().clone(),
@@ -111,7 +89,7 @@ impl Execution {
     }
 
     /// `before` must not have the transaction's writes yet.
-    pub(crate) fn read_inputs(&mut self, before: &impl Source, tx: &TransactionView<'_>, outcome: &Outcome) {
+    pub(crate) fn read_inputs(&mut self, before: &impl Source, tx: &TransactionView<'_>, writes: &[(Pubkey, AccountSharedData)]) {
         let read = |address: Pubkey| Some((address, before.account(&address)?));
         let mut accounts = Vec::with_capacity(2 * tx.keys().count());
         for (address, (account, slot)) in tx.keys().copied().filter_map(read) {
@@ -132,7 +110,7 @@ impl Execution {
                 written_slot,
                 length: account.data().len() as u32,
                 executable: account.executable(),
-                is_changed: outcome.writes.iter().any(|(written, after)| *written == address && *after != account),
+                is_changed: writes.iter().any(|(written, after)| *written == address && *after != account),
             });
             if account.data().len() <= COPIED_BYTES_MAX {
                 self.copied.extend_from_slice(account.data());

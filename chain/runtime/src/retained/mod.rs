@@ -3,10 +3,12 @@
 //! Only transactions that call a deployed program are kept, so votes and transfers cost nothing.
 
 mod execution;
+mod setting;
 mod sysvars;
 
 pub use execution::{Execution, Kind};
-pub(crate) use execution::{Setting, Subject};
+pub(crate) use execution::Subject;
+pub(crate) use setting::Setting;
 pub(crate) use sysvars::Keyframes;
 
 use solana_account::{AccountSharedData, ReadableAccount as _};

@@ -1,12 +1,10 @@
 //! Which Agave release's rules a chain follows, and the feature gates that each release knows
 //! (protocol/banks.md#rules).
 
-mod features;
 pub(crate) mod gates;
 mod slot_time;
 mod table;
 
-pub(crate) use features::{Active, Features};
 pub(crate) use slot_time::{SlotLimits, SlotTimes};
 pub use slot_time::{SlotTime, slot_time_gates};
 pub use table::{KnownGate, MAINNET_DATE, Support};
@@ -15,8 +13,12 @@ use crate::genesis::GenesisConfig;
 use serde::{Deserialize, Serialize};
 use solana_account::ReadableAccount;
 use solana_sdk_ids::feature;
-use std::{fmt, str::FromStr};
+use std::{fmt, str::FromStr, collections::BTreeMap};
 use sundog_types::Pubkey;
+
+
+/// The active gates, each with its activation slot.
+pub(crate) type Active = BTreeMap<Pubkey, u64>;
 
 /// The Agave release whose rules a chain follows. The genesis decides, and they never change afterwards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,14 +1,12 @@
 //! The parts of a transaction's cost that depend on feature gates (protocol/epochs.md#costs).
 
-use super::{TransactionView, fees};
-use crate::rules::{Features, gates};
-use solana_message::VersionedMessage;
-use solana_sdk_ids::{system_program, vote};
+use super::{TransactionView, fees, Features};
+use crate::rules::gates;
+use solana_sdk_ids::system_program;
 use solana_svm_transaction::svm_message::SVMStaticMessage as _;
 use solana_system_interface::{
     MAX_PERMITTED_ACCOUNTS_DATA_ALLOCATIONS_PER_TRANSACTION, MAX_PERMITTED_DATA_LENGTH, instruction::SystemInstruction,
 };
-use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::cost::Cost;
 
 const SECP256K1_SIGNATURE: u64 = 6_690;
@@ -19,14 +17,6 @@ const ED25519_SIGNATURE_STRICT: u64 = 2_400;
 /// The system program reads no more than this of an instruction.
 const SYSTEM_INSTRUCTION_BYTES_MAX: usize = 1_232;
 
-/// Whether the cost model takes a transaction for a vote. Like Agave, it accepts any instruction of the vote program,
-/// while [`sundog_types::vote::is_simple_vote`] accepts only those that vote.
-pub(crate) fn is_costed_as_vote(transaction: &VersionedTransaction) -> bool {
-    let VersionedMessage::Legacy(message) = &transaction.message else { return false };
-    let [instruction] = message.instructions.as_slice() else { return false };
-    let program = message.account_keys.get(usize::from(instruction.program_id_index));
-    transaction.signatures.len() < 3 && program.is_some_and(vote::check_id)
-}
 
 /// The fixed cost of a simple vote, unless votes are costed like other transactions.
 pub(crate) fn of_votes(features: &Features) -> Option<Cost> {

@@ -1,15 +1,9 @@
 //! What the bank needs from an SVM, in types that belong to neither release.
 
-use super::{Checked, Environment, TransactionView, forks::Forks, syscalls::Syscalls};
-use crate::{
-    precompiles,
-    rules::{Features, gates},
-};
-use solana_account::{Account, AccountSharedData};
+use super::{Environment, TransactionView, forks::Forks, syscalls::Syscalls};
+use solana_account::AccountSharedData;
 use solana_fee_structure::FeeDetails;
 use solana_message::compiled_instruction::CompiledInstruction;
-use solana_precompile_error::PrecompileError;
-use solana_sdk_ids as ids;
 use solana_transaction_error::TransactionError;
 use std::{
     any::Any,
@@ -80,6 +74,22 @@ pub(crate) struct Budget {
     pub(crate) loaded_bytes: u32,
 }
 
+/// What the checks before execution found out about a transaction.
+pub(crate) struct Checked {
+    /// The nonce account that replaces its blockhash.
+    pub(crate) nonce: Option<Pubkey>,
+    pub(super) budget: Budget,
+    pub(super) fees: FeeDetails,
+}
+
+impl Checked {
+    /// The most compute units that the transaction may use.
+    pub(crate) const fn units(&self) -> u32 {
+        self.budget.units
+    }
+}
+
+
 /// A transaction that pays its fee, whether or not it succeeded.
 pub(crate) struct Processed {
     pub(super) status: Result<(), TransactionError>,
@@ -108,38 +118,3 @@ pub(super) struct Execution {
     pub(super) programs: Vec<Program>,
 }
 
-impl Features {
-    /// The precompiles that exist.
-    pub(super) fn precompiles(&self) -> impl Iterator<Item = Pubkey> {
-        let all = [ids::ed25519_program::ID, ids::secp256k1_program::ID, ids::secp256r1_program::ID];
-        all.into_iter().filter(|program| self.is_precompile(program))
-    }
-
-    pub(super) fn is_precompile(&self, program: &Pubkey) -> bool {
-        [ids::ed25519_program::ID, ids::secp256k1_program::ID].contains(program)
-            || (ids::secp256r1_program::check_id(program) && self.has(&gates::enable_secp256r1_precompile::ID))
-    }
-
-    pub(super) fn run_precompile(&self, program: &Pubkey, data: &[u8], all: &[&[u8]]) -> Result<(), PrecompileError> {
-        let is_strict = self.has(&gates::ed25519_precompile_verify_strict::ID);
-        match *program {
-            ids::ed25519_program::ID => precompiles::ed25519(data, all, is_strict),
-            ids::secp256k1_program::ID => precompiles::secp256k1(data, all),
-            ids::secp256r1_program::ID => precompiles::secp256r1(data, all),
-            _ => Err(PrecompileError::InvalidPublicKey),
-        }
-    }
-
-    /// The accounts of the builtin programs and precompiles (protocol/banks.md#genesis).
-    pub(crate) fn native_accounts(&self) -> Vec<(Pubkey, AccountSharedData)> {
-        let account = |name: &str| Account {
-            lamports: 1,
-            data: name.as_bytes().to_vec(),
-            owner: ids::native_loader::ID,
-            executable: true,
-            rent_epoch: u64::MAX,
-        };
-        let natives = self.engine.builtins().into_iter().chain(self.precompiles().map(|id| (id, "")));
-        natives.map(|(id, name)| (id, account(name).into())).collect()
-    }
-}

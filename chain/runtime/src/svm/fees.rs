@@ -1,27 +1,14 @@
 //! The limits and fees of a transaction, and the checks before it is executed.
 
-use super::{TransactionView, engine::Budget};
-use crate::rules::{Features, gates};
+use super::{TransactionView, engine::Budget, Features, Checked};
+use crate::rules::gates;
 use solana_fee::{SignatureCounts, calculate_signature_fee};
 use solana_fee_structure::FeeDetails;
 use solana_message::VersionedMessage;
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, cost::LAMPORTS_PER_SIGNATURE, transaction::Requested};
 
-/// What the checks before execution found out about a transaction.
-pub(crate) struct Checked {
-    /// The nonce account that replaces its blockhash.
-    pub(crate) nonce: Option<Pubkey>,
-    pub(super) budget: Budget,
-    pub(super) fees: FeeDetails,
-}
 
-impl Checked {
-    /// The most compute units that the transaction may use.
-    pub(crate) const fn units(&self) -> u32 {
-        self.budget.units
-    }
-}
 
 /// What a transaction requests and pays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

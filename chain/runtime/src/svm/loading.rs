@@ -1,6 +1,7 @@
 //! Whether the SVM can load a compiled program.
 
-use crate::rules::{Features, Rules};
+use super::Features;
+use crate::rules::Rules;
 use solana_account::ReadableAccount;
 use solana_sdk_ids::{bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable};
 use std::ops::Range;

@@ -4,6 +4,7 @@
 //! [`engine()`] is the only place that chooses between them.
 
 pub(crate) mod cost;
+mod features;
 mod engine;
 mod fast_transfer;
 mod fees;
@@ -17,21 +18,18 @@ mod v3;
 mod v4;
 mod view;
 
-pub(crate) use engine::{Engine, Source};
+pub(crate) use engine::{Checked, Engine, Source};
 pub(crate) use fast_transfer::{FastPath, FastTransfer};
+pub(crate) use features::Features;
 pub use fees::Quote;
-pub(crate) use fees::{Checked, check, quote};
+pub(crate) use fees::{check, quote};
 pub(crate) use loading::elf_in;
 pub use loading::{LoadError, check_program, check_program_for};
 pub(crate) use outcome::Outcome;
 pub(crate) use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
-pub(crate) use view::TransactionView;
+pub(crate) use view::{TransactionView, is_costed_as_vote};
 
-use crate::{
-    genesis::ChainSettings,
-    retained::Setting,
-    rules::{Active, Features, Rules},
-};
+use crate::{genesis::ChainSettings, retained::Setting, rules::{Active, Rules}};
 use engine::{Processor, Program};
 use forks::Forks;
 use solana_account::AccountSharedData;

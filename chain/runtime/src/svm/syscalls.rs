@@ -1,6 +1,7 @@
 //! Finds the syscalls that a program needs and a chain lacks (protocol/banks.md#missing-syscalls).
 
-use crate::rules::{Features, Rules, Support};
+use super::Features;
+use crate::rules::{Rules, Support};
 use solana_program_runtime::solana_sbpf::{
     aligned_memory::AlignedMemory,
     ebpf::{CALL_IMM, HOST_ALIGN, INSN_SIZE, hash_symbol_name},

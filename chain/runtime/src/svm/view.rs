@@ -3,12 +3,11 @@
 //! The SDK's `SanitizedTransaction` owns its message, and blocks keep the decoded transaction, so using it means a copy
 //! of every transaction. The SVM only asks for a trait, which this view implements. A test compares the two.
 
-use super::cost;
-use crate::rules::Features;
+use super::Features;
 use solana_message::{
     AccountKeys, AddressLoader, VersionedMessage, compiled_instruction::CompiledInstruction, v0::LoadedAddresses,
 };
-use solana_sdk_ids::bpf_loader_upgradeable;
+use solana_sdk_ids::{bpf_loader_upgradeable, vote};
 use solana_svm_transaction::{
     instruction::SVMInstruction,
     message_address_table_lookup::SVMMessageAddressTableLookup,
@@ -127,8 +126,18 @@ impl<'a> TransactionView<'a> {
     }
 
     pub(crate) fn is_costed_as_vote(&self) -> bool {
-        cost::is_costed_as_vote(self.transaction)
+        is_costed_as_vote(self.transaction)
     }
+}
+
+
+/// Whether the cost model takes a transaction for a vote. Like Agave, it accepts any instruction of the vote program,
+/// while [`sundog_types::vote::is_simple_vote`] accepts only those that vote.
+pub(crate) fn is_costed_as_vote(transaction: &VersionedTransaction) -> bool {
+    let VersionedMessage::Legacy(message) = &transaction.message else { return false };
+    let [instruction] = message.instructions.as_slice() else { return false };
+    let program = message.account_keys.get(usize::from(instruction.program_id_index));
+    transaction.signatures.len() < 3 && program.is_some_and(vote::check_id)
 }
 
 impl SVMStaticMessage for TransactionView<'_> {

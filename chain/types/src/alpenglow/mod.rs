@@ -11,7 +11,7 @@ pub use crate::kernel::bls_cache::BlsCache;
 pub use block_id::{Outline, PROOF_ENTRY_BYTES, RootPrefix, prefix, proves_parent, proves_set};
 pub use marker::{Aggregate, Finality, Footer, Marker};
 pub use message::{Certificate, Claim, Message, Vote};
-pub use ranks::{CertificateError, Member, Rank, Ranks};
+pub use ranks::{CertificateError, Member, Ranks};
 pub use signers::Signers;
 
 use crate::{
@@ -31,6 +31,10 @@ pub const BYZANTINE_PERCENT: u8 = 20;
 pub const CERTIFICATE_PERCENT: u8 = 60;
 /// The percentage of the stake whose notarize votes finalize a block in one round.
 pub const FAST_FINALIZE_PERCENT: u8 = 80;
+
+
+/// A validator's place among an epoch's stakes, from 0 for the largest.
+pub type Rank = u16;
 
 /// One version of a slot's block.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]

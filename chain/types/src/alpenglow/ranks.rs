@@ -1,11 +1,9 @@
 //! The validators of an epoch in the order that certificates use, and the checks on certificates.
 
-use super::{BlsCache, Certificate, Key, Scheme, Signature, Signers, Vote};
+use super::{BlsCache, Certificate, Key, Scheme, Signature, Signers, Vote, Rank};
 use crate::{Pubkey, StakeThreshold};
 use std::{cmp::Reverse, collections::BTreeMap};
 
-/// A validator's place among an epoch's stakes, from 0 for the largest.
-pub type Rank = u16;
 
 /// A validator that may vote in an epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,11 +6,17 @@
 //! is changed.
 
 pub mod blank;
+pub(crate) mod swap;
+mod listing;
+mod problem;
 pub mod dirty;
 pub mod journal;
 pub mod renew;
 pub mod seal;
 pub mod tables;
+
+pub(crate) use listing::entries;
+pub use problem::{Damage, Problem};
 
 use crate::{
     files::is_mac_metadata,
@@ -38,58 +44,8 @@ const JOURNAL: &str = "jnl";
 /// checked when they are read.
 const TABLE_BYTES_MAX: u64 = 1 << 30;
 
-/// What is wrong with a ledger.
-#[derive(Debug, thiserror::Error)]
-pub enum Damage {
-    /// A file or directory is missing.
-    #[error("{0} is missing")]
-    Missing(PathBuf),
-    /// A file does not hold what was written.
-    #[error("{0} is corrupt")]
-    Changed(PathBuf),
-    /// There is no journal.
-    #[error("its journal is missing")]
-    NoJournal,
-    /// Batches are missing from a journal.
-    #[error("the journal {0} has lost data")]
-    Journal(PathBuf),
-    /// The spaces are not from the same moment.
-    #[error("its files are from different points in time, so some data is lost")]
-    Mixed,
-    /// A space is missing.
-    #[error("its part {0} is missing")]
-    Space(&'static str),
-    /// The database cannot read it.
-    #[error("{0}")]
-    Unreadable(String),
-    /// The ledger is older than what was recorded as being on disk.
-    #[error("its newest part is lost: {0} changes that had reached the disk are missing")]
-    Older(u64),
-}
 
-/// Why a ledger directory cannot be opened.
-#[derive(Debug, thiserror::Error)]
-pub enum Problem {
-    /// Something is lost.
-    #[error(transparent)]
-    Damage(#[from] Damage),
-    /// There is something among the files that does not belong there.
-    #[error("{0} does not belong there")]
-    Stranger(PathBuf),
-    /// The system refuses access.
-    #[error("{path}: {source}")]
-    Io { path: PathBuf, source: io::Error },
-}
 
-impl Problem {
-    /// What a failure to read a path means: a path that does not exist is missing.
-    pub(crate) fn at(path: &Path) -> impl FnOnce(io::Error) -> Self + '_ {
-        move |source| match source.kind() {
-            io::ErrorKind::NotFound => Damage::Missing(path.into()).into(),
-            _ => Self::Io { path: path.into(), source },
-        }
-    }
-}
 
 /// What was found in a ledger directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -289,25 +245,6 @@ pub(crate) fn remove_journal_metadata(ledger: &Path) -> Result<(), Problem> {
     Ok(())
 }
 
-/// The names in a directory, without macOS metadata; none if it does not exist. A name that is not text is an error.
-pub(crate) fn entries(directory: &Path) -> Result<Vec<String>, Problem> {
-    let failed = |source| Problem::Io { path: directory.into(), source };
-    let mut names = Vec::new();
-    match fs::read_dir(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-        Err(error) => return Err(failed(error)),
-        Ok(found) => {
-            for entry in found {
-                let name = entry.map_err(failed)?.file_name();
-                if is_mac_metadata(name.as_ref()) {
-                    continue;
-                }
-                names.push(name.into_string().map_err(|name| Problem::Stranger(directory.join(name)))?);
-            }
-        }
-    }
-    Ok(names)
-}
 
 fn read(path: &Path) -> Result<Vec<u8>, Problem> {
     fs::read(path).map_err(Problem::at(path))

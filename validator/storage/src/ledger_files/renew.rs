@@ -9,11 +9,8 @@
 //!
 //! A kill before the commit leaves the old ledger. After it, the next process that opens the ledger finishes the swap.
 
-use super::{JOURNAL, KEYSPACES, LOCK_FILE, Problem, VERSION_FILE, entries, hold, look, seal::SYNCED_FILE};
-use crate::{
-    disk, segments,
-    store::{FjallStore, OpenError},
-};
+use super::{LOCK_FILE, Problem, hold, look, swap::{COMMITTED, OUTGOING, aside, files, last_aside, swap}};
+use crate::{disk, store::{FjallStore, OpenError}};
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -21,10 +18,6 @@ use std::{
 
 /// The directory in which the other ledger's copy is assembled.
 const INCOMING: &str = "incoming";
-/// The same directory once it is complete.
-const COMMITTED: &str = "incoming.ready";
-/// Collects the old files. While it exists, the ledger directory has none of the new ones.
-const OUTGOING: &str = "outgoing";
 
 /// Why a ledger is not renewed.
 #[derive(Debug, thiserror::Error)]
@@ -88,37 +81,9 @@ pub fn finish(ledger: &Path) -> Result<(), RenewError> {
     Ok(())
 }
 
-/// Carries out a committed renewal, from whichever step it had reached. Returns whether there was one. The caller
-/// holds the ledger's lock.
-pub(crate) fn swap(ledger: &Path) -> io::Result<bool> {
-    let [committed, outgoing] = [COMMITTED, OUTGOING].map(|name| ledger.join(name));
-    if !committed.exists() {
-        return Ok(false);
-    }
-    if outgoing.exists() {
-        move_files(ledger, &outgoing)?;
-        disk::rename(&outgoing, &aside(ledger, last_aside(ledger).saturating_add(1)))?;
-    }
-    move_files(&committed, ledger)?;
-    fs::remove_dir_all(&committed)?;
-    disk::flush_name(&committed)?;
-    Ok(true)
-}
 
-fn move_files(from: &Path, to: &Path) -> io::Result<()> {
-    let names = files(from).map_err(io::Error::other)?;
-    names.iter().try_for_each(|name| disk::rename(&from.join(name), &to.join(name)))
-}
 
-fn aside(ledger: &Path, number: u64) -> PathBuf {
-    ledger.join(format!("aside-{number}"))
-}
 
-/// The number of the newest `aside-N`, or 0.
-fn last_aside(ledger: &Path) -> u64 {
-    let names = entries(ledger).unwrap_or_default();
-    names.iter().filter_map(|name| name.strip_prefix("aside-")?.parse().ok()).max().unwrap_or(0)
-}
 
 /// Copies the database's files of an intact ledger into an empty directory.
 fn copy_ledger(other: &Path, to: &Path) -> Result<(), RenewError> {
@@ -174,14 +139,6 @@ fn held(ledger: &Path) -> Result<fs::File, RenewError> {
     hold(ledger).map_err(wrong)?.ok_or_else(|| RenewError::InUse(ledger.into()))
 }
 
-/// The database's files and directories.
-fn files(ledger: &Path) -> Result<Vec<String>, Problem> {
-    let is_ours = |name: &String| {
-        [VERSION_FILE, KEYSPACES, SYNCED_FILE, segments::DIRECTORY].contains(&name.as_str())
-            || Path::new(name).extension().is_some_and(|end| end == JOURNAL)
-    };
-    Ok(entries(ledger)?.into_iter().filter(is_ours).collect())
-}
 
 fn copy(from: &Path, to: &Path) -> Result<(), RenewError> {
     if !from.is_dir() {

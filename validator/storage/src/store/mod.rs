@@ -144,7 +144,7 @@ impl FjallStore {
             tries += 1;
         };
 
-        ledger_files::renew::swap(path).map_err(failed)?;
+        ledger_files::swap::swap(path).map_err(failed)?;
         let (found, survey) = ledger_files::look_with_segments(path, on_damage).map_err(wrong)?;
         ledger_files::remove_journal_metadata(path).map_err(wrong)?;
         drop(held);

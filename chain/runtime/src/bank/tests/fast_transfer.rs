@@ -295,7 +295,7 @@ fn the_fast_path_matches_the_svm_with_any_one_feature_switched_off_and_with_all(
         let mut bank = next(&parent);
         let activated =
             |id: &Pubkey| parent.state.features.activated(id).filter(|_| off.iter().all(|gate| gate.id != *id));
-        bank.state.features = Arc::new(crate::rules::Features::read(&activated));
+        bank.state.features = Arc::new(crate::svm::Features::read(&activated));
         bank.svm = Svm::new(bank.state.position.slot, bank.state.position.epoch, &bank.state.features);
         bank.svm.read_sysvars(&bank.state);
         let fast = bank.execute_with(batch.clone(), &[], FAST);

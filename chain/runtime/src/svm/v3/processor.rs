@@ -5,14 +5,7 @@ use super::{
     adapter::{self, Lent, take_back},
     gates,
 };
-use crate::{
-    rules::Features,
-    svm::{
-        Checked, Environment, TransactionView,
-        engine::{Balances, Execution, Processed, Processor, Program, Source},
-        forks::Forks,
-    },
-};
+use crate::svm::{Checked, Environment, TransactionView, engine::{Balances, Execution, Processed, Processor, Program, Source}, forks::Forks, Features};
 use solana_account::AccountSharedData;
 use solana_precompile_error::PrecompileError;
 use solana_transaction_error::TransactionError;

@@ -1,14 +1,7 @@
 //! Runs batches through SVM 4, and translates its results.
 
 use super::Release;
-use crate::{
-    rules::Features,
-    svm::{
-        Checked, Environment, TransactionView,
-        engine::{Balances, Execution, Processed, Processor, Program, Source},
-        forks::Forks,
-    },
-};
+use crate::svm::{Checked, Environment, TransactionView, engine::{Balances, Execution, Processed, Processor, Program, Source}, forks::Forks, Features};
 use solana_account::AccountSharedData;
 use solana_message::inner_instruction::InnerInstruction as Call;
 use solana_precompile_error::PrecompileError;

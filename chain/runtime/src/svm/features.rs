@@ -1,11 +1,11 @@
 //! The active feature gates of a bank, and the settings that depend on them.
 
-use super::{Rules, Support, gates};
-use crate::{
-    genesis::Inflation,
-    svm::{self, Engine},
-};
-use std::{collections::BTreeMap, sync::Arc};
+use solana_account::{Account, AccountSharedData};
+use solana_precompile_error::PrecompileError;
+use solana_sdk_ids as ids;
+use super::Engine;
+use crate::{genesis::Inflation, rules::{Rules, Support, gates, Active}, precompiles};
+use std::sync::Arc;
 use sundog_types::Pubkey;
 
 /// The most accounts that a transaction may use.
@@ -13,8 +13,6 @@ const ACCOUNT_LOCKS_MAX: usize = 128;
 /// The same limit before the gate increase_tx_account_lock_limit.
 const ACCOUNT_LOCKS_BEFORE: usize = 64;
 
-/// The active gates, each with its activation slot.
-pub(crate) type Active = BTreeMap<Pubkey, u64>;
 
 /// The active feature gates, with the settings that depend on them.
 pub(crate) struct Features {
@@ -46,9 +44,10 @@ impl Features {
     }
 
     pub(crate) fn new(rules: Rules, active: Active) -> Self {
-        let engine = svm::engine(rules, &active);
+        let engine = super::engine(rules, &active);
         let mut reserved_keys = engine.reserved();
         reserved_keys.sort_unstable();
+
         let counts_account_overhead = active.contains_key(&gates::formalize_loaded_transaction_data_size::ID);
         let has_more_locks = active.contains_key(&gates::increase_tx_account_lock_limit::ID);
         let account_locks_max = if has_more_locks { ACCOUNT_LOCKS_MAX } else { ACCOUNT_LOCKS_BEFORE };
@@ -101,4 +100,39 @@ impl Features {
         let is_pico = new.contains(&gates::pico_inflation::ID);
         if is_full { Some(Inflation::FULL) } else { is_pico.then_some(Inflation::PICO) }
     }
+
+    /// The precompiles that exist.
+    pub(super) fn precompiles(&self) -> impl Iterator<Item = Pubkey> {
+        let all = [ids::ed25519_program::ID, ids::secp256k1_program::ID, ids::secp256r1_program::ID];
+        all.into_iter().filter(|program| self.is_precompile(program))
+    }
+
+    pub(super) fn is_precompile(&self, program: &Pubkey) -> bool {
+        [ids::ed25519_program::ID, ids::secp256k1_program::ID].contains(program)
+            || (ids::secp256r1_program::check_id(program) && self.has(&gates::enable_secp256r1_precompile::ID))
+    }
+
+    pub(super) fn run_precompile(&self, program: &Pubkey, data: &[u8], all: &[&[u8]]) -> Result<(), PrecompileError> {
+        let is_strict = self.has(&gates::ed25519_precompile_verify_strict::ID);
+        match *program {
+            ids::ed25519_program::ID => precompiles::ed25519(data, all, is_strict),
+            ids::secp256k1_program::ID => precompiles::secp256k1(data, all),
+            ids::secp256r1_program::ID => precompiles::secp256r1(data, all),
+            _ => Err(PrecompileError::InvalidPublicKey),
+        }
+    }
+
+    /// The accounts of the builtin programs and precompiles (protocol/banks.md#genesis).
+    pub(crate) fn native_accounts(&self) -> Vec<(Pubkey, AccountSharedData)> {
+        let account = |name: &str| Account {
+            lamports: 1,
+            data: name.as_bytes().to_vec(),
+            owner: ids::native_loader::ID,
+            executable: true,
+            rent_epoch: u64::MAX,
+        };
+        let natives = self.engine.builtins().into_iter().chain(self.precompiles().map(|id| (id, "")));
+        natives.map(|(id, name)| (id, account(name).into())).collect()
+    }
 }
+

@@ -1,0 +1,28 @@
+//! What streams need from the node: its stored blocks and its newest banks.
+
+use std::sync::Arc;
+use sundog_rpc::{BankView, Commitment, chain::Timeline, subscriptions::FrozenBlock};
+use sundog_types::{Hash, Slot};
+
+
+
+/// The node as streams see it, apart from its journal. A level is a commitment level. Calls may wait for the disk.
+pub trait Source: Send + Sync {
+    /// The first block from this slot on that has reached a level: its slot, its own level and its bank hash.
+    fn next_block(&self, from: Slot, at_least: Commitment) -> Option<(Slot, Commitment, Hash)>;
+    /// A block from the ledger, if all of it is there.
+    fn stored(&self, slot: Slot) -> Option<FrozenBlock>;
+    /// The lowest slot that is kept.
+    fn first_kept(&self) -> Slot;
+    /// The newest bank at a level.
+    fn newest_bank(&self, level: Commitment) -> Arc<dyn BankView>;
+    /// The chain's genesis hash, which `GetVersion` reports.
+    fn genesis_hash(&self) -> Option<Hash> {
+        None
+    }
+    /// How clients number the ledger's slots. The other methods and the journal use the ledger's.
+    fn timeline(&self) -> Arc<Timeline> {
+        Arc::default()
+    }
+}
+

@@ -1,0 +1,45 @@
+//! What the RPC reads from the blockstore.
+
+use crate::commitment::Commitment;
+use std::ops::RangeInclusive;
+use sundog_ledger::{AddressRecord, Block, Located};
+use sundog_types::{Pubkey, Signature, Slot};
+
+
+
+/// The stored blocks, both rooted ones and those above the root.
+pub trait History: Send + Sync {
+    /// The commitment level of the block of `slot`; `None` if there is no block, or neither the confirmed nor the
+    /// processed bank includes it.
+    fn commitment(&self, slot: Slot) -> Option<Commitment>;
+    /// The block of `slot`.
+    fn block(&self, slot: Slot) -> Option<Block>;
+    /// The time of the block of `slot`, in seconds since the Unix epoch. Slot 0 has the genesis time.
+    fn block_time(&self, slot: Slot) -> Option<i64>;
+    /// The number of blocks that pay stake rewards after the block of `slot`, if it is the first of its epoch.
+    fn reward_partitions(&self, _slot: Slot) -> Option<u64> {
+        None
+    }
+    /// The slots within `range` whose blocks the bank of this commitment includes, ascending, at most `limit`.
+    fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot>;
+    /// The first slot from which everything is still stored.
+    fn first_available(&self) -> Slot;
+    /// A transaction by its first signature.
+    fn transaction(&self, signature: &Signature) -> Option<Located>;
+    /// Transactions that name `address`, newest first.
+    fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord>;
+}
+
+/// Which part of an address's history to return.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AddressWindow {
+    /// Only transactions older than this one.
+    pub before: Option<Signature>,
+    /// Only transactions newer than this one.
+    pub until: Option<Signature>,
+    /// Only blocks with at least this commitment.
+    pub at_least: Commitment,
+    /// The most transactions to return.
+    pub limit: usize,
+}
+

@@ -37,6 +37,14 @@ impl Default for Builder {
     }
 }
 
+
+impl Localnet {
+    /// The default options, to change and then [start](Builder::start).
+    pub fn builder() -> Builder {
+        Builder::default()
+    }
+}
+
 impl Builder {
     /// Sets the number of validators.
     pub fn validators(self, count: u16) -> Self {

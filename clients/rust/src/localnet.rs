@@ -1,6 +1,6 @@
 //! A running localnet.
 
-use crate::{Builder, Error, keeper::Keeper};
+use crate::{Error, keeper::Keeper};
 use serde_json::{Value, json};
 use std::{
     ffi::OsStr,
@@ -40,10 +40,6 @@ pub struct Node {
 }
 
 impl Localnet {
-    /// The default options, to change and then [start](Builder::start).
-    pub fn builder() -> Builder {
-        Builder::default()
-    }
 
     pub(crate) fn new(keeper: Keeper, binary: PathBuf, directory: PathBuf, timeout: Duration) -> Result<Self, Error> {
         let mut localnet = Self { keeper, binary, directory, timeout, cluster: Value::Null };

@@ -1,6 +1,5 @@
 //! The chain as the gateway's clock. Faults last for blocks, except those that test an app's timeout.
 
-use crate::Stamp;
 use serde_json::json;
 use std::{
     sync::{Arc, Weak},
@@ -11,6 +10,16 @@ use tokio::sync::watch;
 
 /// How often the chain is polled.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(25);
+
+
+/// A moment of a run.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Stamp {
+    /// Since the gateway started.
+    pub micros: u64,
+    /// The newest confirmed slot.
+    pub slot: u64,
+}
 
 /// The newest confirmed block.
 #[derive(Clone, Copy, Default)]

@@ -3,12 +3,9 @@
 //! The runner's preload asks when its process is idle. The gateway moves the chain forward, and tells the preload how far
 //! to move the app's clock.
 
-use crate::{fault::SEND, lock, origin::Origin, pool::Pool, server::Shared};
+use crate::{fault::SEND, lock, origin::Origin, pool::Pool};
 use serde_json::json;
-use std::{
-    sync::{Arc, Mutex, OnceLock},
-    time::{Duration, Instant},
-};
+use std::{sync::{Mutex, OnceLock}, time::{Duration, Instant}};
 use sundog_types::Pubkey;
 
 /// Followed by the milliseconds until the app's next timer. The response has the milliseconds that were skipped.
@@ -86,14 +83,9 @@ impl Idle {
     }
 }
 
-/// Responds to the preload. `wanted_ms` is the rest of the request's path.
-pub(crate) async fn respond(shared: &Arc<Shared>, origin: Option<Arc<Origin>>, wanted_ms: &str) -> String {
-    let wanted = wanted_ms.parse().ok().map(Duration::from_millis);
-    let skipped = shared.blocking(move |shared| skip(shared, origin?.test.as_deref()?, wanted?)).await;
-    skipped.flatten().unwrap_or_default().as_millis().to_string()
-}
 
-fn skip(Shared { idle, pool, .. }: &Shared, test: &str, wanted: Duration) -> Option<Duration> {
+/// Moves the chain forward for an idle test, and returns how far the app's clock should jump.
+pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Option<Duration> {
     let started = Instant::now();
     let slot_time = *idle.slot_time.get()?;
     let (so_far, horizon) = idle.while_idle(test, |wait| (wait.skipped, wait.horizon))?;

@@ -23,6 +23,8 @@
 //! How a localnet is started, and whether an app passed.
 
 mod call;
+mod shared;
+mod control;
 mod clock;
 mod compat;
 mod dealer;
@@ -50,7 +52,7 @@ pub use {
     call::{Commitment, Transaction},
     fault::Trigger,
     journal::{Fact, Landing, Stamp},
-    landing::Control,
+    control::Control,
     listeners::Listeners,
     pool::Node,
     profile::Profile,

@@ -1,23 +1,13 @@
 //! Decides which request meets which fault.
 
-use crate::{
-    Profile, Trigger,
-    fault::{Fault, Kind, SEND, SEND_BUNDLE, is_method_name},
-    origin::Origin,
-    scope::Scope,
-};
+use crate::{Profile, Trigger, fault::{Fault, Kind}, origin::Origin, scope::Scope};
 use std::{borrow::Cow, collections::BTreeSet};
-use sundog_types::bounded::{BoundedMap, Evict};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// Every kind of random fault but `hang` is enabled in at least one of this many consecutive seeds.
 const SEEDS_PER_CYCLE: u64 = 3;
 /// A seed also enables each other kind, with a chance of one in this many.
 const EXTRA_ONE_IN: u64 = 4;
-/// Signatures that are remembered. Beyond that, the resend of a forgotten one counts as a new transaction.
-const SIGNATURES_MAX: usize = 65_536;
-/// Methods that are counted between two transactions. Beyond that, a count may start over.
-const METHODS_MAX: usize = 256;
 
 /// The faults that a seed's first transactions meet, one each.
 const OPENINGS: [Kind; 7] =
@@ -224,44 +214,8 @@ fn draw(seed: u64, kind: Kind, purpose: &str) -> u64 {
     xxh3_64(format!("{seed} {} {purpose}", kind.name()).as_bytes())
 }
 
-/// Gives each request its position.
-pub(crate) struct Numbering {
-    transactions: u32,
-    signatures: BoundedMap<u64, ()>,
-    calls: BoundedMap<String, u32>,
-}
 
-impl Default for Numbering {
-    fn default() -> Self {
-        Self {
-            transactions: 0,
-            signatures: BoundedMap::new(SIGNATURES_MAX, Evict::Lowest),
-            calls: BoundedMap::new(METHODS_MAX, Evict::Lowest),
-        }
-    }
-}
 
-impl Numbering {
-    pub const fn transactions(&self) -> u32 {
-        self.transactions
-    }
-
-    /// Counts a request. `signature` identifies the transaction or bundle which it sends. Malformed requests have no position.
-    pub fn next(&mut self, method: &str, signature: Option<&str>) -> Option<Trigger> {
-        if !is_method_name(method) || matches!(method, SEND | SEND_BUNDLE) && signature.is_none() {
-            return None;
-        }
-        let signature = signature.map(|signature| xxh3_64(signature.as_bytes()));
-        if let Some(signature) = signature.filter(|signature| !self.signatures.contains_key(signature)) {
-            self.signatures.insert(signature, ());
-            self.transactions = self.transactions.saturating_add(1);
-            self.calls.clear();
-        }
-        let nth = self.calls.get(method).map_or(1, |count| count.saturating_add(1));
-        self.calls.insert(method.to_owned(), nth);
-        Some(Trigger { transaction: self.transactions, method: method.to_owned(), nth })
-    }
-}
 
 #[cfg(test)]
 mod tests {
@@ -326,31 +280,5 @@ mod tests {
         assert_eq!(["a", "b", "c"].map(met), [Some(Kind::Drop), Some(Kind::Hang), None]);
     }
 
-    #[test]
-    fn polls_and_resends_do_not_shift_later_requests() {
-        let position_after = |polls: usize| {
-            let mut numbering = Numbering::default();
-            for _ in 0..polls {
-                numbering.next(SEND, Some("a"));
-                numbering.next("getBalance", None);
-            }
-            [numbering.next(SEND, Some("b")), numbering.next("getBalance", None), numbering.next(SEND, Some("a"))]
-                .map(|trigger| trigger.expect("numbered").to_string())
-        };
-        assert_eq!(position_after(1), ["sendTransaction:2", "getBalance:2.1", "sendTransaction:2.2"]);
-        assert_eq!(position_after(9), position_after(1));
-    }
 
-    #[test]
-    fn numbering_is_bounded_and_skips_malformed_requests() {
-        let mut numbering = Numbering::default();
-        assert_eq!((numbering.next("rm -rf", None), numbering.next(SEND, None)), (None, None));
-        for number in 0..=SIGNATURES_MAX {
-            numbering.next(SEND, Some(&number.to_string()));
-        }
-        for number in 0..=METHODS_MAX {
-            numbering.next(&format!("method{number}"), None);
-        }
-        assert_eq!((numbering.signatures.len(), numbering.calls.len()), (SIGNATURES_MAX, METHODS_MAX));
-    }
 }

@@ -1,10 +1,8 @@
 //! Limits a plan to the product's requests, or to those of one test.
 
-use crate::{
-    Trigger,
-    origin::{Origin, Role, names_test},
-    plan::Numbering,
-};
+use sundog_types::bounded::{BoundedMap, Evict};
+use xxhash_rust::xxh3::xxh3_64;
+use crate::{Trigger, origin::{Origin, Role, names_test}, fault::{SEND, SEND_BUNDLE, is_method_name}};
 use std::collections::VecDeque;
 
 /// Tests whose requests are counted at once. The one that has been quiet for longest is forgotten.
@@ -97,6 +95,54 @@ impl Positions {
     }
 }
 
+
+/// Signatures that are remembered. Beyond that, the resend of a forgotten one counts as a new transaction.
+const SIGNATURES_MAX: usize = 65_536;
+
+/// Methods that are counted between two transactions. Beyond that, a count may start over.
+const METHODS_MAX: usize = 256;
+
+/// Gives each request its position.
+struct Numbering {
+    transactions: u32,
+    signatures: BoundedMap<u64, ()>,
+    calls: BoundedMap<String, u32>,
+}
+
+impl Default for Numbering {
+    fn default() -> Self {
+        Self {
+            transactions: 0,
+            signatures: BoundedMap::new(SIGNATURES_MAX, Evict::Lowest),
+            calls: BoundedMap::new(METHODS_MAX, Evict::Lowest),
+        }
+    }
+}
+
+impl Numbering {
+    pub const fn transactions(&self) -> u32 {
+        self.transactions
+    }
+
+    /// Counts a request. `signature` identifies the transaction or bundle which it sends. Malformed requests have no position.
+    pub fn next(&mut self, method: &str, signature: Option<&str>) -> Option<Trigger> {
+        if !is_method_name(method) || matches!(method, SEND | SEND_BUNDLE) && signature.is_none() {
+            return None;
+        }
+
+        let signature = signature.map(|signature| xxh3_64(signature.as_bytes()));
+        if let Some(signature) = signature.filter(|signature| !self.signatures.contains_key(signature)) {
+            self.signatures.insert(signature, ());
+            self.transactions = self.transactions.saturating_add(1);
+            self.calls.clear();
+        }
+
+        let nth = self.calls.get(method).map_or(1, |count| count.saturating_add(1));
+        self.calls.insert(method.to_owned(), nth);
+        Some(Trigger { transaction: self.transactions, method: method.to_owned(), nth })
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -127,5 +173,33 @@ mod tests {
             assert_eq!(position.in_test.map(|trigger| trigger.nth), Some(number));
         }
         assert_eq!(positions.tests.len(), TESTS_MAX);
+    }
+
+    #[test]
+    fn polls_and_resends_do_not_shift_later_requests() {
+        let position_after = |polls: usize| {
+            let mut numbering = Numbering::default();
+            for _ in 0..polls {
+                numbering.next(SEND, Some("a"));
+                numbering.next("getBalance", None);
+            }
+            [numbering.next(SEND, Some("b")), numbering.next("getBalance", None), numbering.next(SEND, Some("a"))]
+                .map(|trigger| trigger.expect("numbered").to_string())
+        };
+        assert_eq!(position_after(1), ["sendTransaction:2", "getBalance:2.1", "sendTransaction:2.2"]);
+        assert_eq!(position_after(9), position_after(1));
+    }
+
+    #[test]
+    fn numbering_is_bounded_and_skips_malformed_requests() {
+        let mut numbering = Numbering::default();
+        assert_eq!((numbering.next("rm -rf", None), numbering.next(SEND, None)), (None, None));
+        for number in 0..=SIGNATURES_MAX {
+            numbering.next(SEND, Some(&number.to_string()));
+        }
+        for number in 0..=METHODS_MAX {
+            numbering.next(&format!("method{number}"), None);
+        }
+        assert_eq!((numbering.signatures.len(), numbering.calls.len()), (SIGNATURES_MAX, METHODS_MAX));
     }
 }

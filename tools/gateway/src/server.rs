@@ -1,99 +1,20 @@
 //! Starts and ends the gateway.
 
-use crate::{
-    Control, Listeners, Node,
-    call::Call,
-    clock::Clock,
-    dealer::{Dealer, Target},
-    fault::{Fault, Kind},
-    grpc, http,
-    idle::Idle,
-    journal::{Exchange, Journal, Record},
-    landing::{self, Leaders, Market, RootBank, Stranger},
-    lock,
-    plan::Plan,
-    pool::Pool,
-    scope::Positions,
-    setup::Setup,
-    websocket::Sockets,
-};
+use crate::{Control, Listeners, Node, clock::Clock, fault::Kind, grpc, http, idle::Idle, journal::{Journal, Record}, landing::{self, Leaders, Market, Stranger}, plan::Plan, pool::Pool, scope::Positions, setup::Setup, websocket::Sockets, shared::{HELD_MAX, Shared, RootBank}};
 use axum::Router;
-use std::{
-    sync::{Arc, Mutex, mpsc::SyncSender},
-    time::Duration,
-};
-use tokio::{
-    runtime::Runtime,
-    sync::{OwnedSemaphorePermit, Semaphore},
-};
+use std::{sync::{Arc, Mutex}, time::Duration};
+use tokio::{runtime::Runtime, sync::Semaphore};
 
-/// Requests and transactions that faults may delay at once. Further ones meet no fault.
-pub(crate) const HELD_MAX: usize = 1_024;
+
+pub use crate::journal::Output;
+
 /// How long released requests may take to reach the record. This outlasts a call to a node that does not respond.
 const RELEASE_WAIT: Duration = Duration::from_secs(15);
 /// Threads that wait for the cluster. Further waits queue.
 const BLOCKING_THREADS_MAX: usize = 64;
 
-/// What becomes of the traffic that the gateway sees.
-pub enum Output {
-    /// It is kept for [`Gateway::finish`].
-    Record,
-    /// Only the faults are reported, one line each. Lines are lost while the channel is full.
-    Lines(SyncSender<String>),
-}
 
-/// What all requests share.
-pub(crate) struct Shared {
-    pub plan: Plan,
-    /// Whether the plan has no fault, so that requests need not be parsed on their way.
-    pub is_calm: bool,
-    pub positions: Mutex<Positions>,
-    pub dealer: Mutex<Dealer>,
-    pub pool: Arc<Pool>,
-    pub control: Box<dyn Control>,
-    pub clock: Arc<Clock>,
-    pub journal: Journal,
-    pub setup: Setup,
-    pub idle: Idle,
-    pub sockets: Sockets,
-    pub leaders: Leaders,
-    pub market: Market,
-    pub stranger: Stranger,
-    pub root_bank: RootBank,
-    pub held: Arc<Semaphore>,
-}
 
-impl Shared {
-    /// Counts a call, notes its position in the exchange, and returns the fault that it meets.
-    pub fn fault_for(&self, call: &Call, target: &Target, exchange: &mut Exchange) -> Option<Fault> {
-        if self.setup.confirms_airdrop(call) {
-            return None;
-        }
-        let signature = call.bundle_id().or_else(|| call.signatures().pop());
-        let position = lock(&self.positions).next(&call.method, signature.as_deref(), exchange.origin.as_deref());
-        exchange.position = position.in_test;
-
-        let origin = exchange.origin.as_deref();
-        let plan = self.plan.for_origin(origin);
-        let fault = position.in_scope.and_then(|trigger| lock(&self.dealer).deal(&plan, &trigger, target));
-        self.idle.note_call(&call.method, origin, fault.is_some());
-        fault
-    }
-
-    /// A place for a fault, if there is room. The record stays open until it is given back.
-    pub fn hold(&self) -> Option<OwnedSemaphorePermit> {
-        Arc::clone(&self.held).try_acquire_owned().ok()
-    }
-
-    /// Runs work that waits for the cluster on a thread of its own.
-    pub async fn blocking<T: Send + 'static>(
-        self: &Arc<Self>,
-        work: impl FnOnce(&Arc<Self>) -> T + Send + 'static,
-    ) -> Option<T> {
-        let shared = Arc::clone(self);
-        tokio::task::spawn_blocking(move || work(&shared)).await.ok()
-    }
-}
 
 /// A running gateway. Dropping it closes its ports.
 pub struct Gateway {

@@ -56,6 +56,6 @@ pub use flags::{
 };
 pub use start::start;
 pub use supervisor::{
-    hard_fork::{Ledgers, Survey},
+    ledgers::{Ledgers, Survey},
     interrupt::Interrupt,
 };

@@ -1,13 +1,6 @@
 //! Whether a rule's fact is true at this moment.
 
-use crate::{
-    Broken, Level, Life, Rule, Stage, Transfers,
-    client::Client,
-    compat::wording,
-    picture::{Picture, Seen},
-    rule::{Fact, Fate},
-    scan,
-};
+use crate::{Broken, Level, Life, Rule, Stage, Transfers, client::Client, compat::wording, picture::{Picture, Seen}, rule::{Fact, Fate, Finding}, scan};
 use sundog_faults::notation::word;
 
 /// The moment at which a rule began to be checked.
@@ -26,8 +19,6 @@ pub struct Facts<'a> {
     pub client: Client,
 }
 
-/// Whether something is true, and what was found.
-pub type Finding = (bool, String);
 
 fn furthest(nodes: &[Seen], level: Level) -> u64 {
     nodes.iter().map(|node| node.at(level)).max().unwrap_or_default()

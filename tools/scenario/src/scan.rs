@@ -1,6 +1,6 @@
 //! Checks `getProgramAccounts` scans against a load that pays two accounts the same amount in every transaction.
 
-use crate::{Stage, facts::Finding};
+use crate::{Stage, rule::Finding};
 use solana_system_interface::program;
 use sundog_types::Pubkey;
 

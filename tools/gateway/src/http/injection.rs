@@ -1,21 +1,19 @@
 //! Carries out the fault that one of the product's calls meets.
 
-use super::{batch, provider, relay::Relay};
-use crate::{
-    Commitment,
-    call::Call,
-    fault::{Fault, Kind, SEND},
-    journal::Outcome,
-    landing,
-    server::Shared,
-};
+use futures_util::future::BoxFuture;
+use super::{provider, relay::Relay};
+use crate::{Commitment, call::Call, fault::{Fault, Kind, SEND}, journal::Outcome, landing, shared::Shared};
 use axum::{http::StatusCode, response::Response};
-use serde_json::json;
+use serde_json::{json, Value};
 use std::{sync::Arc, time::Duration};
 use sundog_faults::DiversionStep;
 
 /// How long a request hangs. This outlasts the usual timeout of 30 seconds, and still lets a client without one go on.
 const HANG: Duration = Duration::from_secs(35);
+
+/// The longest response that is put together. A longer one becomes HTTP 502.
+const JOINED_BYTES_MAX: usize = 32 << 20;
+
 
 /// One call under the run's conditions.
 pub(super) struct Injection<'a> {
@@ -121,7 +119,7 @@ impl<'a> Injection<'a> {
     /// Lets the call take effect on the primary node.
     async fn deliver(&mut self) -> Response {
         if self.relay.is_batch() && self.relay.needs_rooted_tables() {
-            return batch::serve(self.relay, None).await;
+            return serve_batch(self.relay, None).await;
         }
         if self.barred_by.is_some() {
             let call = self.call.clone();
@@ -217,6 +215,49 @@ impl<'a> Injection<'a> {
         let request = json!({"jsonrpc": "2.0", "id": self.call.id, "method": SEND, "params": params});
         Some(self.relay.forward_as(self.shared.pool.primary, request.to_string().into()).await)
     }
+}
+
+
+/// Serves a batch one member at a time, as providers do, so that a fault can hit just one of them. The future is boxed
+/// because this function and [`Injection::serve`] call each other.
+pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFuture<'_, Response> {
+    Box::pin(async move {
+        let primary = relay.shared.pool.primary;
+        let calls = relay.exchange.calls();
+        let members: Vec<Value> = serde_json::from_slice(&relay.exchange.request).unwrap_or_default();
+        // Only a node knows what to say to a malformed member.
+        if members.len() != calls.len() || relay.hold().is_none() {
+            return relay.forward(primary).await;
+        }
+
+        let mut replies = Vec::new();
+let mut room = JOINED_BYTES_MAX;
+        for (number, (call, member)) in (1..).zip(calls.iter().zip(members)) {
+            let mut part = relay.of_member(member.to_string().into());
+            let response = Injection::serve(&mut part, call, fault.take_if(|fault| fault.member == Some(number))).await;
+            
+let whole = &mut relay.exchange;
+let part = part.exchange;
+            whole.member_nodes.push(part.node);
+            if part.fault.is_some() {
+                whole.fault = part.fault;
+whole.fresh = part.fresh;
+            } else if !response.status().is_success() && !matches!(part.outcome, Outcome::BadRequest(_)) {
+                return relay.refuse(response.status());
+            }
+
+            let is_broken = response.status().is_server_error();
+            let Some(reply) = axum::body::to_bytes(response.into_body(), room).await.ok().filter(|_| !is_broken) else {
+                return relay.refuse(StatusCode::BAD_GATEWAY);
+            };
+            room -= reply.len();
+            // A call without an id gets no reply.
+            if !reply.trim_ascii().is_empty() {
+                replies.push(reply);
+            }
+        }
+        relay.answer([b"[", replies.join(&b',').as_slice(), b"]"].concat().into())
+    })
 }
 
 async fn order_diversion(shared: &Arc<Shared>, signature: &str, step: DiversionStep) -> Option<()> {

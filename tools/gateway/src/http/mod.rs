@@ -1,23 +1,12 @@
 //! Serves an HTTP request: picks its fault, carries that out, and records what happened.
 
-mod batch;
 mod injection;
 mod provider;
 mod relay;
 
 pub(crate) use provider::refusal;
 
-use crate::{
-    call::Call,
-    dealer::Target,
-    fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, QUICKNODE_FEES, SEND, SEND_BUNDLE},
-    idle,
-    journal::Exchange,
-    landing,
-    origin::Origin,
-    server::Shared,
-    setup, websocket,
-};
+use crate::{call::{Call, REQUEST_BYTES_MAX}, dealer::Target, fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, QUICKNODE_FEES, SEND, SEND_BUNDLE}, idle, journal::Exchange, landing, origin::Origin, setup, websocket, shared::Shared};
 use axum::{
     Extension,
     extract::{Request, State},
@@ -34,8 +23,6 @@ use std::{
 use sundog_net::places::Seat;
 use tokio::sync::watch;
 
-/// The longest request that a node takes, except for cheats. Longer ones are streamed to a node, which decides.
-pub(crate) const REQUEST_BYTES_MAX: usize = 50 * 1024;
 /// The longest response that is recorded. Longer ones are streamed to the app.
 pub(crate) const RECORDED_BYTES_MAX: usize = 256 * 1024;
 /// How long a request body may take to arrive.
@@ -54,7 +41,7 @@ pub(crate) async fn respond(
     let (mut head, body) = request.into_parts();
     let origin = Origin::take_from_headers(&mut head.headers);
     if let Some(wanted_ms) = head.uri.path().strip_prefix(idle::PATH) {
-        return idle::respond(&shared, origin, wanted_ms).await.into_response();
+        return skip_idle_time(&shared, origin, wanted_ms).await.into_response();
     }
 
     let _in_flight = shared.idle.begin_request();
@@ -90,6 +77,14 @@ pub(crate) async fn respond(
     let parsed = Parsed::new(relay);
     tokio::spawn(parsed.serve()).await.unwrap_or_else(|_| refusal(StatusCode::INTERNAL_SERVER_ERROR))
 }
+
+/// Responds to the runner's preload. `wanted_ms` is the rest of the request's path.
+async fn skip_idle_time(shared: &Arc<Shared>, origin: Option<Arc<Origin>>, wanted_ms: &str) -> String {
+    let wanted = wanted_ms.parse().ok().map(Duration::from_millis);
+    let skipped = shared.blocking(move |shared| idle::skip(&shared.idle, &shared.pool, origin?.test.as_deref()?, wanted?)).await;
+    skipped.flatten().unwrap_or_default().as_millis().to_string()
+}
+
 
 /// A request whose calls decide how it is served.
 struct Parsed {
@@ -196,7 +191,7 @@ impl Parsed {
         }
 
         match fault {
-            Some(fault @ Fault { member: Some(_), .. }) => batch::serve(&mut self.relay, Some(fault)).await,
+            Some(fault @ Fault { member: Some(_), .. }) => injection::serve_batch(&mut self.relay, Some(fault)).await,
             fault => Injection::serve(&mut self.relay, call, fault).await,
         }
     }

@@ -5,26 +5,15 @@ mod follower;
 mod keeper;
 mod reader;
 
-use crate::{
-    Commitment, Output, Transaction, Trigger,
-    call::Call,
-    clock::Clock,
-    effect::Contents,
-    fault::{FEE_QUERIES, Fault},
-    origin::Origin,
-    pool::Pool,
-    tables::Tables,
-};
+pub use crate::clock::Stamp;
+
+use crate::{Commitment, Transaction, Trigger, call::Call, clock::Clock, effect::Contents, fault::{FEE_QUERIES, Fault}, origin::Origin, pool::Pool, tables::Tables};
 use axum::body::Bytes;
 use follower::Follower;
 use keeper::Keeper;
 use reader::Reader;
 use serde_json::Value;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{collections::{BTreeMap, BTreeSet}, sync::{Arc, mpsc::SyncSender}, time::{Duration, Instant}};
 use tokio::sync::{mpsc, oneshot};
 
 /// Traffic that waits to be parsed. When it is full, requests wait.
@@ -32,14 +21,6 @@ const QUEUE_MAX: usize = 64;
 /// How often the chain is asked about open transactions. A node keeps at least 512 slots, which take longer.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A moment of a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Stamp {
-    /// Since the gateway started.
-    pub micros: u64,
-    /// The newest confirmed slot.
-    pub slot: u64,
-}
 
 /// What an event means for the app.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -276,6 +257,15 @@ enum Work {
     Tick,
     Settle(oneshot::Sender<()>),
     End(oneshot::Sender<Record>),
+}
+
+
+/// What becomes of the traffic that the gateway sees.
+pub enum Output {
+    /// It is kept for [`crate::server::Gateway::finish`].
+    Record,
+    /// Only the faults are reported, one line each. Lines are lost while the channel is full.
+    Lines(SyncSender<String>),
 }
 
 /// The queue to the thread that parses traffic and follows the chain.

@@ -1,7 +1,7 @@
 //! A stranger gets to an account between a transaction's preflight and its execution.
 
 use super::{balance, confirm, preflight, stranger::Manner};
-use crate::{call::Call, effect::ASSOCIATED_TOKEN, server::Shared, tables::account_keys};
+use crate::{call::Call, effect::ASSOCIATED_TOKEN, tables::account_keys, shared::Shared};
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};
 use solana_message::VersionedMessage;
@@ -42,7 +42,7 @@ pub(crate) fn creates_account(message: &VersionedMessage) -> bool {
 /// Runs a send's preflight, and then has the stranger create or fund an account that it creates. Returns what the
 /// stranger did, in words, and the parameters that send the transaction without another preflight.
 pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<(String, Value)> {
-    let Shared { pool, stranger, .. } = shared;
+    let Shared { pool, clock, market, stranger, .. } = shared;
     let message = Some(call.decode()?.message).filter(creates_account)?;
     let (params, keys) = (preflight(pool, call)?, account_keys(pool, &message)?);
 
@@ -53,7 +53,7 @@ pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<(String, Value)>
             continue;
         }
 
-        let payer = stranger.funded(shared)?;
+        let payer = stranger.funded(pool, clock)?;
         let (deed, instruction) = if creation == Creation::System {
             let rent: u64 = pool.ledger().call_as("getMinimumBalanceForRentExemption", &json!([0])).ok()?;
             ("funded account", transfer(&payer, &account, rent.max(1)))
@@ -63,8 +63,8 @@ pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<(String, Value)>
             ("created token account", Instruction::new_with_bytes(ASSOCIATED_TOKEN, &[0], metas))
         };
         // The node refuses this if the app's transaction also creates the mint.
-        if let Some(signature) = stranger.send(shared, vec![instruction], Manner::Checked) {
-            confirm(shared, &signature);
+        if let Some(signature) = stranger.send(pool, market, vec![instruction], Manner::Checked) {
+            confirm(pool, clock, &signature);
             return Some((format!("{deed} {account}"), params));
         }
     }

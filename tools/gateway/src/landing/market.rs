@@ -1,74 +1,28 @@
-//! A local fee market: competing transactions that fill each block's compute limit for an app's accounts.
-//!
-//! One bid fills a block. It claims thousands of precompile signatures, for which it pays and is charged compute units,
-//! and then fails at once. So the account is congested, and the machine is not.
+//! The state of the local fee market: which accounts the gateway's bids congest, and what it costs to outbid them.
 
-use super::{fund, latest_blockhash, submit};
-use crate::{
-    Commitment,
-    clock::POLL_INTERVAL,
-    fault::{FEES, QUICKNODE_FEES},
-    lock,
-    pool::Pool,
-    server::Shared,
-};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::{Value, json};
-use solana_instruction::{AccountMeta, Instruction};
-use solana_keypair::Keypair;
-use solana_message::Message;
-use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program};
-use solana_signer::Signer as _;
-use std::{
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::{Duration, Instant},
-};
-use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
+use crate::{fault::QUICKNODE_FEES, lock};
+use serde_json::Value;
+use solana_sdk_ids::secp256k1_program;
+use std::sync::{Mutex, atomic::{AtomicUsize, Ordering}};
+use sundog_types::Pubkey;
+
+
 
 /// What a bid pays per compute unit, in micro-lamports. Leaders rank by the whole fee, so at a lower price the base fee
 /// would decide, and paying the reported price would not be enough.
-const PRICE: u64 = 2_000_000;
-/// Bids that wait for a block. One block without a bid lets a cheap transaction in, so every leader must hold enough of
-/// them to outlast a stall of the gateway on a busy machine.
-const BACKLOG_MAX: u64 = 40;
-/// The backlog shrinks to this as the congestion nears its end.
-const BACKLOG_MIN: u64 = 8;
-/// The most accounts that a bid writes. Each one lowers its rank.
-const ACCOUNTS_MAX: usize = 4;
-/// The longest wait for the first bid, in blocks.
-const START_WAIT_BLOCKS: u32 = 40;
-/// The longest wait for the fee history before an app starts. At 400 ms slots, it can take 35 seconds to fill.
-const HISTORY_WAIT: Duration = Duration::from_secs(60);
-/// The share of recent blocks that then show the price. The margin is for blocks with the app's own cheap set-up.
-const HISTORY_PERCENT: usize = 55;
-const BIDDER_LAMPORTS: u64 = 1_000_000_000_000;
-
-/// The compute units that a bid requests: enough for its three compute budget instructions.
-const REQUESTED_UNITS: u32 = 450;
-/// Block costs (protocol/epochs.md#costs).
-const SECP256K1_UNITS: u64 = 6_690;
-const ED25519_UNITS: u64 = 2_400;
-const WRITE_LOCK_UNITS: u64 = 300;
-/// A bid's own signature, requested units, data and loaded accounts, rounded up.
-const FIXED_UNITS: u64 = 1_200;
-
-const RAISE_ACCOUNT_LIMIT: &str = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
-const RAISE_BLOCK_LIMIT: &str = "P1BCUMpAC7V2GRBRiJCNUgpMyWZhoqt3LKo712ePqsz";
+pub(super) const PRICE: u64 = 2_000_000;
 
 #[derive(Default)]
 pub(crate) struct Market {
     /// The congestion that lasts now. There is one at a time.
-    congestion: Mutex<Option<Congestion>>,
+    pub(super) congestion: Mutex<Option<Congestion>>,
     /// How many bidders are at work, for that congestion or for the fee history.
-    bidders: AtomicUsize,
+    pub(super) bidders: AtomicUsize,
 }
 
-struct Congestion {
-    accounts: Vec<String>,
-    end_height: u64,
+pub(super) struct Congestion {
+    pub(super) accounts: Vec<String>,
+    pub(super) end_height: u64,
 }
 
 impl Market {
@@ -112,170 +66,8 @@ impl Market {
         if lock(&self.congestion).is_some() { PRICE } else { 0 }
     }
 
-    fn end_height(&self) -> u64 {
+    pub(super) fn end_height(&self) -> u64 {
         lock(&self.congestion).as_ref().map_or(0, |congestion| congestion.end_height)
     }
 }
 
-/// Congests accounts for this many blocks. Returns one of them once the first bid is confirmed, or `None` if other
-/// accounts are congested already.
-pub(crate) fn congest(shared: &Arc<Shared>, accounts: &[String], blocks: u32) -> Option<String> {
-    let end_height = shared.clock.deadline(blocks);
-    // Signers come first, and the accounts that others compete for come last.
-    let keys: Vec<Pubkey> = accounts.iter().rev().filter_map(|key| key.parse().ok()).take(ACCOUNTS_MAX).collect();
-    let first = keys.first().map(Pubkey::to_string)?;
-    {
-        let mut current = lock(&shared.market.congestion);
-        if let Some(congestion) = current.as_mut() {
-            let common = congestion.accounts.iter().find(|account| accounts.contains(account))?.clone();
-            congestion.end_height = congestion.end_height.max(end_height);
-            return Some(common);
-        }
-        let accounts = keys.iter().map(Pubkey::to_string).collect();
-        *current = Some(Congestion { accounts, end_height });
-    }
-    let mut bidder = Bidder::new(shared, keys);
-    bidder.start()?;
-    tokio::task::spawn_blocking(move || bidder.run());
-    Some(first)
-}
-
-/// Keeps a bid for an unrelated account in every block of the run, and waits until the median fee shows that. Nodes
-/// report a block's lowest price for every account, so this works before the app's accounts are known.
-pub(crate) fn fill_fee_history(shared: &Arc<Shared>) {
-    let mut bidder = Bidder::new(shared, Vec::new());
-    let bidding = tokio::task::spawn_blocking(move || bidder.start().map(|()| bidder.run()));
-    let deadline = Instant::now() + HISTORY_WAIT;
-    while lacks_price(&shared.pool, &[], HISTORY_PERCENT) && !bidding.is_finished() && Instant::now() < deadline {
-        std::thread::sleep(4 * POLL_INTERVAL);
-    }
-}
-
-/// Waits until the median fee of congested accounts is their price, or until the deadline.
-pub(crate) fn await_price(shared: &Shared, accounts: &[String], deadline: Instant) {
-    while lacks_price(&shared.pool, accounts, 50) && !shared.clock.is_released() && Instant::now() < deadline {
-        std::thread::sleep(2 * POLL_INTERVAL);
-    }
-}
-
-/// Whether the node shows the price in no more than this share of recent blocks.
-fn lacks_price(pool: &Pool, accounts: &[String], percent: usize) -> bool {
-    let Ok(fees) = pool.client(pool.primary).call_as::<Vec<Value>>(FEES, &json!([accounts])) else { return false };
-    let priced = fees.iter().filter(|fee| fee["prioritizationFee"].as_u64() >= Some(PRICE)).count();
-    100 * priced <= percent * fees.len()
-}
-
-/// Bids for some accounts. Dropping it ends their congestion.
-struct Bidder {
-    shared: Arc<Shared>,
-    key: Keypair,
-    /// Empty if it only fills the fee history, by congesting its own account.
-    keys: Vec<Pubkey>,
-    /// What one account may use in a block.
-    units: u64,
-    bids: u32,
-    /// The signatures of bids that are not confirmed.
-    waiting: Vec<String>,
-}
-
-impl Bidder {
-    fn new(shared: &Arc<Shared>, keys: Vec<Pubkey>) -> Self {
-        shared.market.bidders.fetch_add(1, Ordering::Relaxed);
-        Self { shared: Arc::clone(shared), key: Keypair::new(), keys, units: 0, bids: 0, waiting: Vec::new() }
-    }
-
-    fn end_height(&self) -> u64 {
-        if self.keys.is_empty() { u64::MAX } else { self.shared.market.end_height() }
-    }
-
-    fn start(&mut self) -> Option<()> {
-        let shared = Arc::clone(&self.shared);
-        let Shared { pool, clock, .. } = &*shared;
-        fund(&shared, &self.key.pubkey(), BIDDER_LAMPORTS)?;
-        let limit = account_limit(pool)?;
-        // The feature gate for 200 ms slots halves the limit, and a bid above the limit never lands.
-        for units in [limit, limit / 2] {
-            self.units = units;
-            self.waiting.clear();
-            if clock.wait_until(START_WAIT_BLOCKS, || self.top_up().is_some_and(|landed| landed > 0)) {
-                return Some(());
-            }
-        }
-        None
-    }
-
-    fn run(mut self) {
-        let shared = Arc::clone(&self.shared);
-        while !shared.clock.has_reached(self.end_height()) {
-            self.top_up();
-            shared.clock.wait_until(1, || false);
-        }
-    }
-
-    /// Replaces the bids that were confirmed, and returns how many those were.
-    fn top_up(&mut self) -> Option<usize> {
-        let pool = &self.shared.pool;
-        let mut statuses = pool.statuses(pool.primary, &self.waiting)?.into_iter();
-        let is_confirmed =
-            |status: Value| Commitment::parse(&status["confirmationStatus"]) > Some(Commitment::Processed);
-        let before = self.waiting.len();
-        self.waiting.retain(|_| !statuses.next().is_some_and(is_confirmed));
-        let landed = before - self.waiting.len();
-        let blockhash = latest_blockhash(pool)?;
-        let blocks_left = self.end_height().saturating_sub(self.shared.clock.height());
-        // The fee history can do without a block now and then.
-        let backlog_max = if self.keys.is_empty() { 2 * BACKLOG_MIN } else { BACKLOG_MAX };
-        while (self.waiting.len() as u64) < blocks_left.clamp(BACKLOG_MIN, backlog_max) {
-            self.bids += 1;
-            let bid = BASE64_STANDARD.encode(bid(&self.key, &self.keys, self.units, self.bids, blockhash));
-            let params = json!([bid, {"encoding": "base64", "skipPreflight": true}]);
-            self.waiting.push(submit(pool, pool.primary, &params)?);
-        }
-        Some(landed)
-    }
-}
-
-impl Drop for Bidder {
-    fn drop(&mut self) {
-        self.shared.market.bidders.fetch_sub(1, Ordering::Relaxed);
-        if !self.keys.is_empty() {
-            *lock(&self.shared.market.congestion) = None;
-        }
-    }
-}
-
-/// The compute units that may write one account in a block.
-fn account_limit(pool: &Pool) -> Option<u64> {
-    let params = json!([[RAISE_ACCOUNT_LIMIT, RAISE_BLOCK_LIMIT], {"commitment": "confirmed", "encoding": "base64"}]);
-    let gates = pool.client(pool.primary).call("getMultipleAccounts", &params).ok()?;
-    Some(match [0, 1].map(|gate| !gates["value"][gate].is_null()) {
-        [false, _] => 12_000_000,
-        [true, false] => 24_000_000,
-        [true, true] => 40_000_000,
-    })
-}
-
-/// A signed transaction that writes these accounts and costs just under `units`.
-fn bid(payer: &Keypair, accounts: &[Pubkey], units: u64, number: u32, blockhash: Hash) -> Vec<u8> {
-    let instruction =
-        |program_id, data: &[&[u8]]| Instruction { program_id, accounts: Vec::new(), data: data.concat() };
-    let mut instructions = vec![
-        instruction(compute_budget::ID, &[&[2], &REQUESTED_UNITS.to_le_bytes()]),
-        instruction(compute_budget::ID, &[&[3], &PRICE.to_le_bytes()]),
-        // The default limit on loaded data would reserve units that the bid does not use.
-        instruction(compute_budget::ID, &[&[4], &1_u32.to_le_bytes()]),
-    ];
-    let room = units - FIXED_UNITS - WRITE_LOCK_UNITS * (accounts.len() as u64 + 1);
-    let mut claims = room / SECP256K1_UNITS;
-    while claims > 0 {
-        let count = u8::try_from(claims).unwrap_or(u8::MAX);
-        instructions.push(instruction(secp256k1_program::ID, &[&[count]]));
-        claims -= u64::from(count);
-    }
-    let rest = (room % SECP256K1_UNITS / ED25519_UNITS) as u8;
-    let mut last = instruction(ed25519_program::ID, &[&[rest], &number.to_le_bytes()]);
-    last.accounts = accounts.iter().map(|account| AccountMeta::new(*account, false)).collect();
-    instructions.push(last);
-    let message = Message::new(&instructions, Some(&payer.pubkey()));
-    encode_transaction(&solana_transaction::Transaction::new(&[payer], message, blockhash).into())
-}

@@ -1,27 +1,26 @@
 //! What happens to a transaction between its acceptance and a block. Everything here blocks its thread.
 
 mod front_run;
-mod leaders;
+mod spam;
 mod market;
+mod skipped_slots;
+mod minority_fork;
+mod leaders;
+mod bidding;
 mod root_bank;
 mod spoiler;
 mod stranger;
 
 pub(crate) use front_run::{creates_account, front_run};
-pub(crate) use leaders::{Leaders, fork};
-pub(crate) use market::{Market, await_price, congest, fill_fee_history};
-pub(crate) use root_bank::{RootBank, accept_unrooted, unrooted_table};
+pub(crate) use leaders::Leaders;
+pub(crate) use minority_fork::fork;
+pub(crate) use market::Market;
+pub(crate) use bidding::{await_price, congest, fill_fee_history};
+pub(crate) use root_bank::{accept_unrooted, unrooted_table};
 pub(crate) use spoiler::fail_on_chain;
 pub(crate) use stranger::Stranger;
 
-use crate::{
-    Commitment,
-    call::Call,
-    fault::{Kind, SEND},
-    pool::Pool,
-    server::Shared,
-    tables::Tables,
-};
+use crate::{Commitment, call::Call, fault::{Kind, SEND}, pool::Pool, tables::Tables, shared::Shared, clock::Clock};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use sundog_faults::{Diversion, DiversionStep};
@@ -31,15 +30,6 @@ use sundog_types::{Hash, Pubkey};
 /// The longest wait for one of the gateway's own transactions, in blocks.
 const CONFIRM_WAIT_BLOCKS: u32 = 40;
 
-/// Gives orders to the cluster, in the words of `sundog localnet`.
-pub trait Control: Send + Sync {
-    /// Carries out an order, such as `skip 1 --for 16slots`.
-    fn order(&self, line: &str) -> anyhow::Result<()>;
-    /// Ends what an order began.
-    fn undo(&self, line: &str) -> anyhow::Result<()>;
-    /// Has a node lose or delay the copies of a transaction that it forwards. Returns once the node has the order.
-    fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()>;
-}
 
 /// Changes the chain around a call, with `skip`, `congestion` or `strangers`. Returns the leader or account involved.
 pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32) -> Option<String> {
@@ -49,10 +39,10 @@ pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32
         Some(transaction.writes)
     };
     match kind {
-        Kind::Skip => shared.leaders.skip_around(shared, call, length).map(|node| format!("node-{node}")),
+        Kind::Skip => skipped_slots::skip_around(shared, call, length).map(|node| format!("node-{node}")),
         Kind::Congestion => congest(shared, &writes()?, length),
-        Kind::Strangers if call.method == SEND => stranger::visit(shared, &writes()?),
-        Kind::Strangers => stranger::visit_reader(shared, call),
+        Kind::Strangers if call.method == SEND => spam::visit(shared, &writes()?),
+        Kind::Strangers => spam::visit_reader(shared, call),
         _ => None,
     }
 }
@@ -96,14 +86,14 @@ fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
 }
 
 /// Airdrops to one of the gateway's own keys, and waits for that.
-fn fund(shared: &Shared, key: &Pubkey, lamports: u64) -> Option<()> {
+fn fund(pool: &Pool, clock: &Clock, key: &Pubkey, lamports: u64) -> Option<()> {
     let params = json!([key.to_string(), lamports]);
-    let airdrop: String = shared.pool.client(shared.pool.primary).call_as("requestAirdrop", &params).ok()?;
-    confirm(shared, &airdrop).then_some(())
+    let airdrop: String = pool.client(pool.primary).call_as("requestAirdrop", &params).ok()?;
+    confirm(pool, clock, &airdrop).then_some(())
 }
 
 /// Waits for a transaction. Returns whether it was confirmed in time.
-fn confirm(Shared { pool, clock, .. }: &Shared, signature: &str) -> bool {
+fn confirm(pool: &Pool, clock: &Clock, signature: &str) -> bool {
     clock.wait_until(CONFIRM_WAIT_BLOCKS, || pool.commitment_of(pool.primary, signature) >= Some(Commitment::Confirmed))
 }
 

@@ -4,13 +4,10 @@
 //! leaders would take it, so the gateway keeps it from them, and plays the part of the node's retries.
 
 use super::{preflight, submit};
-use crate::{call::Call, pool::Pool, server::Shared, tables};
+use crate::{call::Call, pool::Pool, tables, shared::Shared};
 use serde_json::json;
 use solana_message::VersionedMessage;
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
-};
+use std::sync::Arc;
 use sundog_types::Signature;
 
 /// The time between a node's retries, in blocks.
@@ -18,19 +15,7 @@ const RETRY_BLOCKS: u32 = 5;
 /// A node retries until the blockhash expires.
 const RETRIES_MAX: u64 = 150 / RETRY_BLOCKS as u64;
 
-/// Whether leaders use their root bank. Once they do, they keep to it.
-#[derive(Default)]
-pub(crate) struct RootBank(AtomicBool);
 
-impl RootBank {
-    pub fn enforce(&self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
-
-    pub fn is_enforced(&self) -> bool {
-        self.0.load(Ordering::Relaxed)
-    }
-}
 
 /// A table that has the entries which a message needs, but not yet at the root.
 pub(crate) fn unrooted_table(pool: &Pool, message: &VersionedMessage) -> Option<String> {

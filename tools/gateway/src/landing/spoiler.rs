@@ -4,7 +4,7 @@
 //! the fee, and a new transaction succeeds.
 
 use super::{CONFIRM_WAIT_BLOCKS, balance, confirm, preflight, submit};
-use crate::{Transaction, call::Call, pool::Pool, server::Shared, tables::Tables};
+use crate::{Transaction, call::Call, pool::Pool, tables::Tables, shared::Shared};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_message::VersionedMessage;
@@ -53,7 +53,7 @@ pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String
 
     let failure = execution_error(pool, call).and_then(|error| Some((submit(pool, pool.primary, &params)?, error)));
     if let Some((signature, _)) = &failure {
-        confirm(shared, signature);
+        confirm(&shared.pool, &shared.clock, signature);
     }
 
     if is_drained {

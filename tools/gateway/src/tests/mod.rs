@@ -6,12 +6,7 @@ mod requests;
 mod rig;
 mod streams;
 
-use crate::{
-    Fact, Transaction,
-    call::Call,
-    server::HELD_MAX,
-    tables::{TABLES_MAX, Tables},
-};
+use crate::{Fact, Transaction, call::Call, tables::{TABLES_MAX, Tables}, shared::HELD_MAX};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rig::Rig;
 use serde_json::{Value, json};

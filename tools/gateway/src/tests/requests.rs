@@ -1,7 +1,7 @@
 //! Faults of HTTP requests and of batches.
 
 use super::{Rig, transaction};
-use crate::server::HELD_MAX;
+use crate::shared::HELD_MAX;
 use serde_json::{Value, json};
 use sundog_faults::DiversionStep;
 

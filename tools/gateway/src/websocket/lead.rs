@@ -3,7 +3,7 @@
 //! An app that is notified of a slot by one node and then reads from another would get stale data. That is the job of
 //! the `stale` fault, and must not happen by chance.
 
-use crate::{Commitment, call::Call, server::Shared};
+use crate::{Commitment, call::Call, shared::Shared};
 use serde_json::Value;
 use std::sync::Arc;
 use sundog_types::bounded::{BoundedMap, Evict};

@@ -1,20 +1,7 @@
 //! Passes one WebSocket's messages on, and carries out the faults of its subscriptions.
 
-use super::{
-    AppSocket, NodeSocket, expose,
-    lead::LeadLimit,
-    spared::{Spared, is_spared},
-};
-use crate::{
-    call::Call,
-    dealer::Target,
-    fault::{Fault, Kind},
-    http::RECORDED_BYTES_MAX,
-    journal::{Exchange, Traffic},
-    landing,
-    origin::Origin,
-    server::Shared,
-};
+use super::{AppSocket, NodeSocket, lead::LeadLimit, spared::{Spared, is_spared}};
+use crate::{call::Call, dealer::Target, fault::{Fault, Kind}, http::RECORDED_BYTES_MAX, journal::{Exchange, Traffic}, landing, origin::Origin, shared::Shared};
 use axum::body::Bytes;
 use futures_util::{SinkExt as _, StreamExt as _};
 use serde_json::Value;
@@ -141,7 +128,7 @@ impl SocketRelay {
         let is_working = !self.is_silent && self.due.is_none();
         let fault = self.shared.fault_for(call, &Target { has_socket: is_working, ..Target::default() }, request);
         if !is_spared && is_working && self.breakage.is_none() {
-            self.breakage = Some(expose(&self.shared).await);
+            self.breakage = Some(self.shared.sockets.expose(&self.shared.clock).await);
         }
         fault.filter(|fault| is_working && fault.kind.applies_to(&fault.trigger))
     }

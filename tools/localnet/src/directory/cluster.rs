@@ -3,7 +3,7 @@
 use super::{gateway::GatewayInfo, overview::Overview};
 use crate::{Layout, supervisor::control};
 use anyhow::{Context as _, bail};
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{Deserialize, Serialize};
 use std::{io::ErrorKind, path::Path};
 use sundog_faults::Network;
 use sundog_net::bound::Bound;
@@ -75,11 +75,6 @@ pub(crate) struct ClusterFile<'a> {
     pub gateway: Option<&'a GatewayInfo>,
 }
 
-/// A field of `cluster.json` that [`Cluster`] lacks. An older localnet may not write it.
-pub fn read_field<T: DeserializeOwned>(layout: &Layout, name: &str) -> Option<T> {
-    let file: serde_json::Value = serde_json::from_slice(&std::fs::read(layout.cluster()).ok()?).ok()?;
-    T::deserialize(file.get(name)?).ok()
-}
 
 impl Cluster {
     pub fn read(path: &Path) -> anyhow::Result<Self> {

@@ -26,7 +26,7 @@ pub struct GatewayInfo {
 impl GatewayInfo {
     /// The gateway of the running localnet, if it has one.
     pub fn read(layout: &Layout) -> Option<Self> {
-        super::cluster::read_field(layout, "gateway")
+        layout.read_cluster_field("gateway")
     }
 
     /// A line for the banner and for `status`.

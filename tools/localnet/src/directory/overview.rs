@@ -42,7 +42,7 @@ impl History {
 impl Overview {
     /// The overview of the running localnet, unless an older release started it.
     pub fn read(layout: &Layout) -> Option<Self> {
-        super::cluster::read_field(layout, "chain")
+        layout.read_cluster_field("chain")
     }
 
     /// A line about the chain, and one about its history.

@@ -1,6 +1,6 @@
 //! The flags that choose a new chain's rules and feature gates.
 
-use super::{Flag, likeness::rent_of};
+use super::Flag;
 use crate::{
     events::{self, Problem},
     genesis::accounts::Brought,
@@ -88,6 +88,12 @@ pub fn gate_address(text: &str, rules: Rules) -> Result<Address, String> {
 /// Checks a flag's value. Its address depends on the rules, which are not known yet.
 fn gate_text(text: &str) -> Result<String, String> {
     gate_address(text, Rules::default()).map(|_| text.trim().to_owned())
+}
+
+
+/// The rent of a genesis, in lamports per byte.
+pub(crate) fn rent_of(genesis: &GenesisConfig) -> u64 {
+    genesis.rent.minimum_balance(1) - genesis.rent.minimum_balance(0)
 }
 
 fn addresses(texts: &BTreeSet<String>) -> impl Iterator<Item = Address> {

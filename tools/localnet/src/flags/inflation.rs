@@ -8,16 +8,9 @@ use crate::{
 };
 use sundog_runtime::genesis::Inflation;
 
-/// At this yearly rate, the default supply outgrows 64 bits of lamports in a day.
-const RATE_MAX: f64 = 1_000.0;
 /// Agave's default, which its test validator keeps.
 const TEST_VALIDATOR: Inflation = Inflation { foundation: 0.05, foundation_term: 7.0, ..Inflation::FULL };
 
-/// Parses the value of `--inflation-fixed`.
-pub fn rate(text: &str) -> Result<f64, String> {
-    let rate = text.trim().parse().ok().filter(|rate| (0.0..=RATE_MAX).contains(rate));
-    rate.ok_or_else(|| format!("expected a yearly rate from 0 to {RATE_MAX}, such as 0.08 for 8%"))
-}
 
 const fn fixed(rate: f64) -> Inflation {
     Inflation { initial: rate, terminal: rate, ..Inflation::PICO }

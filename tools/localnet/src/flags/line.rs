@@ -1,34 +1,28 @@
 //! The options of a start as they were given, so that they can be compared, combined and passed on.
 
-use super::{Flag, StartArgs, no_op, table::Value};
-use crate::genesis::{accounts, plan::Plan};
-use clap::{ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
+use super::{Flag, table::Value};
+use crate::genesis::accounts;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    path::Path,
-    time::Duration,
-};
+use std::{collections::{BTreeMap, BTreeSet}, fmt, path::Path};
 use sundog_gateway::Profile;
-use sundog_terminal::invocation::{meant, parse, quoted};
+use sundog_terminal::invocation::{meant, quoted};
 
 /// Flags by name, each with a hash of its values. The values are not kept, because a URL may contain a key.
 pub type Fingerprints = BTreeMap<String, String>;
 
 /// Each occurrence of a flag, by its long name.
 #[derive(Clone, Default, Serialize, Deserialize)]
-pub struct FlagLine(Vec<Occurrence>);
+pub struct FlagLine(pub(super) Vec<Occurrence>);
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Occurrence {
-    name: String,
-    values: Vec<String>,
+pub(super) struct Occurrence {
+    pub(super) name: String,
+    pub(super) values: Vec<String>,
 }
 
 impl Occurrence {
-    fn flag(&self) -> Option<Flag> {
+    pub(super) fn flag(&self) -> Option<Flag> {
         Flag::named(&self.name)
     }
 
@@ -47,45 +41,9 @@ impl fmt::Debug for FlagLine {
     }
 }
 
-/// As a field, it must come first in its struct, because clap consumes the values of each field that it parses.
-impl Args for FlagLine {
-    fn augment_args(command: Command) -> Command {
-        command.args(no_op::arguments())
-    }
 
-    fn augment_args_for_update(command: Command) -> Command {
-        Self::augment_args(command)
-    }
-}
-
-impl FromArgMatches for FlagLine {
-    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let mut line = Self::default();
-        for (flag, arg) in StartArgs::arguments() {
-            let id = arg.get_id().as_str();
-            // `sundog coverage` lacks an option that `sundog test` carries out itself.
-            if matches.try_contains_id(id).is_err() || matches.value_source(id) != Some(ValueSource::CommandLine) {
-                continue;
-            }
-            for values in matches.get_raw_occurrences(id).into_iter().flatten() {
-                let values =
-                    values.filter(|_| arg.get_action().takes_values()).map(|value| value.display().to_string());
-                line.0.push(Occurrence { name: flag.row().name.to_owned(), values: values.collect() });
-            }
-        }
-        Ok(line)
-    }
-
-    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        *self = Self::from_arg_matches(matches)?;
-        Ok(())
-    }
-}
 
 impl FlagLine {
-    pub fn parse(words: &[String]) -> anyhow::Result<Self> {
-        Ok(parse::<StartArgs>(words)?.given)
-    }
 
     /// The options that it has, each once.
     pub fn flags(&self) -> impl Iterator<Item = Flag> + use<> {
@@ -166,35 +124,9 @@ impl FlagLine {
         Ok(())
     }
 
-    /// Adds the flags of `other`, and returns the names of those that conflict with this line and were left out.
-    pub fn merge(&mut self, other: &Self) -> Vec<String> {
-        let own = self.clone();
-        let arguments = BTreeMap::from_iter(StartArgs::arguments());
-        let is_repeatable = |flag| flag != Flag::Stakes && matches!(arguments[&flag].get_action(), ArgAction::Append);
 
-        let mut left_out = Vec::new();
-        for flag in other.0.iter().filter(|flag| !own.0.contains(flag)) {
-            self.0.push(flag.clone());
-            if own.has(&flag.name) && !flag.flag().is_some_and(is_repeatable) || self.plan().is_err() {
-                self.0.pop();
-                left_out.push(flag.name.clone());
-            }
-        }
-        left_out
-    }
 
-    /// The slot time of a new localnet with these flags.
-    pub fn slot_time(&self) -> anyhow::Result<Duration> {
-        Ok(Duration::from_millis(self.plan()?.slot_ms))
-    }
 
-    pub fn slots_per_epoch(&self) -> anyhow::Result<u64> {
-        Ok(self.plan()?.slots_per_epoch)
-    }
-
-    fn plan(&self) -> anyhow::Result<Plan> {
-        Plan::of(&parse(self.words())?, None)
-    }
 }
 
 /// A short hash of an option's values, which is the same however a URL or path is spelled.

@@ -89,7 +89,7 @@ pub struct StartArgs {
     #[arg(long, value_enum)]
     pub(crate) inflation: Option<crate::genesis::InflationKind>,
     /// A constant yearly inflation rate instead, such as 0.08 for 8%.
-    #[arg(long, value_name = "RATE", value_parser = super::inflation::rate)]
+    #[arg(long, value_name = "RATE", value_parser = notation::inflation_rate)]
     #[arg(allow_negative_numbers = true, overrides_with = "inflation_fixed")]
     pub(crate) inflation_fixed: Option<f64>,
     /// Turbine fanout, for every node in the cluster. Default: 200, as in the protocol.

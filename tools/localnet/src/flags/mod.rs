@@ -1,6 +1,7 @@
 //! The options of a start: how they are written, and the [`table`] that describes them.
 
 pub mod chain_settings;
+mod parsing;
 pub mod conceal;
 pub mod environment;
 pub mod feature_choice;

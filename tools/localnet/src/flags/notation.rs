@@ -1,4 +1,4 @@
-//! How addresses, sizes and stakes are written on the command line.
+//! How addresses, sizes, stakes and rates are written on the command line.
 
 use crate::genesis::{LAMPORTS_PER_SOL, lamports};
 use std::net::{IpAddr, Ipv4Addr};
@@ -52,6 +52,16 @@ pub fn hashes_per_tick(text: &str) -> Result<u64, &'static str> {
         Ok(hashes @ (0 | 2..=1_000_000)) => Ok(hashes),
         _ => Err("expected 2 to 1,000,000, or 0 to pace ticks by sleeping"),
     }
+}
+
+
+/// At this yearly rate, the default supply outgrows 64 bits of lamports in a day.
+const RATE_MAX: f64 = 1_000.0;
+
+/// Parses the value of `--inflation-fixed`.
+pub fn inflation_rate(text: &str) -> Result<f64, String> {
+    let rate = text.trim().parse().ok().filter(|rate| (0.0..=RATE_MAX).contains(rate));
+    rate.ok_or_else(|| format!("expected a yearly rate from 0 to {RATE_MAX}, such as 0.08 for 8%"))
 }
 
 #[cfg(test)]

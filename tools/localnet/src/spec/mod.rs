@@ -4,6 +4,7 @@
 //! afterwards never sees the arguments.
 
 mod chain;
+mod likeness;
 mod plan;
 mod ports;
 pub(crate) mod remembered;

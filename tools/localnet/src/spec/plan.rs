@@ -73,6 +73,12 @@ impl Plan {
         })
     }
 
+
+    /// Whether `--forget` has anything to turn off.
+    pub(super) fn remembers(&self, flag: Flag) -> bool {
+        self.node_setting(flag).is_some() || self.remembered.as_ref().is_some_and(|remembered| remembered.has(flag))
+    }
+
     /// The value of an option that is kept on the nodes, if it is set.
     pub(super) fn node_setting(&self, flag: Flag) -> Option<u64> {
         match flag {

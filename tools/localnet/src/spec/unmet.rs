@@ -1,6 +1,6 @@
 //! Finds the options that an existing chain or a running localnet lacks, so that none is ignored in silence.
 
-use super::remembered::{self, RunSettings};
+use super::remembered::RunSettings;
 use crate::{
     Cluster, FlagLine, Layout, StartArgs,
     directory::urls::Urls,
@@ -104,7 +104,7 @@ fn by_running(args: &StartArgs, layout: &Layout, plan: &Plan, genesis: &GenesisC
     let running = control::run_flags(layout)?;
     flags.extend(changed(given_for_run(&args.given), &running));
     flags.retain(|flag| flag != "--faults" || !running.contains_key(flag));
-    if args.forget.iter().any(|flag| remembered::is_set(*flag, plan)) {
+    if args.forget.iter().any(|flag| plan.remembers(*flag)) {
         flags.push("--forget".to_owned());
     }
     let urls = Urls::read(layout, &Cluster::read(&layout.cluster())?);

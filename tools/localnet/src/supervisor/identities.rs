@@ -1,6 +1,6 @@
 //! Moves identities between a localnet's nodes, so that no two nodes ever have the same one.
 
-use super::{localnet::Localnet, registry::Registry};
+use super::registry::Registry;
 use crate::{
     directory::{
         gateway,
@@ -40,8 +40,7 @@ pub(super) fn recover(registry: &mut Registry, notify: &dyn Fn(&str)) -> anyhow:
 }
 
 /// Gives a running node another identity, and with it that identity's vote account.
-pub(super) fn set(localnet: &mut Localnet, node: usize, request: &SetIdentity) -> anyhow::Result<String> {
-    let registry = &mut localnet.registry;
+pub(super) fn set(registry: &mut Registry, node: usize, request: &SetIdentity) -> anyhow::Result<String> {
     let layout = &registry.layout;
     registry.check_exists(node)?;
     ensure!(registry.is_running(node), node_down(node));
@@ -76,8 +75,6 @@ pub(super) fn set(localnet: &mut Localnet, node: usize, request: &SetIdentity) -
     registry.refresh_identities(&[])?;
 
     let report = response?.map_err(anyhow::Error::msg)?;
-    localnet.damage.remember_tower(registry, node)?;
-    localnet.spread_addresses()?;
     let displaced =
         holder.map(|holder| format!("\nnode-{holder} is down, and will restart with a new unstaked identity"));
     Ok(format!("node-{node}: {report}{}", displaced.unwrap_or_default()))

@@ -1,5 +1,6 @@
 //! A running localnet: its parts, and the steps that involve several of them.
 
+use sundog_net::admin::SetIdentity;
 use super::{
     damage::Damage,
     faults::Faults,
@@ -51,6 +52,15 @@ impl Localnet {
         identities::recover(&mut self.registry, notify)?;
         power_cut::recover(&self.registry, ledgers, notify)
     }
+
+    /// Gives a running node another identity, and returns the report for the user.
+    pub(super) fn set_identity(&mut self, node: usize, request: &SetIdentity) -> anyhow::Result<String> {
+        let report = identities::set(&mut self.registry, node, request)?;
+        self.damage.remember_tower(&self.registry, node)?;
+        self.spread_addresses()?;
+        Ok(report)
+    }
+
 
     /// Starts nodes side by side, and waits until Sundog's have bound their ports.
     pub fn start(&mut self, nodes: impl IntoIterator<Item = usize>, boot: Boot) -> anyhow::Result<()> {

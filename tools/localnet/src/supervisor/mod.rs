@@ -11,6 +11,8 @@
 //! ```
 
 mod advisories;
+pub(crate) mod ledgers;
+mod rollback;
 pub mod agave;
 mod agave_node;
 mod airdrop_button;

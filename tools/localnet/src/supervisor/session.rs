@@ -1,31 +1,7 @@
 //! The supervisor's loop: it carries out commands, checks on the nodes, and reports.
 
-use super::{
-    advisories::Advisories,
-    agave_node,
-    control::{self, PendingRequest, Request},
-    disk_guard::DiskGuard,
-    faucet,
-    frontend::Frontend,
-    hub::Hub,
-    identities,
-    interrupt::Interrupt,
-    launcher::Boot,
-    localnet::Localnet,
-    reload::Reloads,
-    terminal::Terminal,
-    watch::Watch,
-};
-use crate::{
-    Cluster, Ledgers,
-    collecting::{self, Collecting},
-    directory::{self, saves, urls::Urls},
-    embedded::conditions::Conditions,
-    events::{self, Event},
-    flags::Flag,
-    spec::{Output, RunSpec},
-    staking::Registrar,
-};
+use super::{advisories::Advisories, agave_node, control::{self, PendingRequest, Request}, disk_guard::DiskGuard, faucet, frontend::Frontend, hub::Hub, interrupt::Interrupt, launcher::Boot, localnet::Localnet, reload::Reloads, terminal::Terminal, watch::Watch, rollback};
+use crate::{Cluster, Ledgers, collecting::{self, Collecting}, directory::{self, urls::Urls}, embedded::conditions::Conditions, events::{self, Event}, flags::Flag, spec::{Output, RunSpec}, staking::Registrar};
 use anyhow::bail;
 use std::{
     sync::{
@@ -209,13 +185,13 @@ impl<'a> Session<'a> {
     fn serve(&mut self, asked: PendingRequest) {
         let localnet = &mut *self.localnet;
         let done = asked.request.order().and_then(|order| match (order, &asked.request) {
-            (None, Request::Save { name }) => saves::save(localnet, name),
-            (None, Request::Restore { name }) => saves::restore(localnet, name),
+            (None, Request::Save { name }) => rollback::save(localnet, name),
+            (None, Request::Restore { name }) => rollback::restore(localnet, name),
             (None, Request::Divert { node, diversion }) => {
                 localnet.faults.divert(&mut localnet.registry, &mut localnet.processes, *node, *diversion)
             }
             (None, Request::AddStaked { sol }) => localnet.add(Some(*sol)).map(|node| node.to_string()),
-            (None, Request::SetIdentity { node, request }) => identities::set(localnet, *node, request),
+            (None, Request::SetIdentity { node, request }) => localnet.set_identity(*node, request),
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
             (Some(order), _) => localnet.obey(&order, self.ledgers),

@@ -1,11 +1,8 @@
 //! Packs several experiments into one run, so that a slow start-up is paid once.
 
+use std::{time::Duration, collections::BTreeSet};
 use super::{calls::have_same_effects, dependencies::Dependencies, experiment::Experiment, queue::Queue, suite::Suite};
-use crate::{
-    attach::results::Status,
-    clusters::Speed,
-    trial::{AGING_FAULTS, Trial},
-};
+use crate::{attach::results::Status, clusters::Speed, trial::{AGING_FAULTS, Trial, Setup, Trials}};
 use sundog_gateway::{fault::Kind, plan::Plan, scope::Scope};
 
 /// The most experiments in one run. The search learns nothing from any of them until the run has ended.
@@ -13,6 +10,13 @@ pub(super) const EXPERIMENTS_MAX: usize = 16;
 /// The faults that can outlast their test.
 const LASTING: [Kind; 6] =
     [Kind::Silence, Kind::Disconnect, Kind::Congestion, Kind::Fork, Kind::Skip, Kind::UnrootedTable];
+
+
+/// How much longer than in the calm run a test may take before it has hung. These exceed the longest confirmation
+/// timeouts of web3.js and solana-py.
+const PATIENCE: Duration = Duration::from_secs(65);
+
+const PYTHON_PATIENCE: Duration = Duration::from_secs(95);
 
 /// Experiments in different tests, the most promising first.
 pub(super) struct Batch {
@@ -55,6 +59,24 @@ impl Batch {
         suits_speed
             && !adds_node
             && !self.experiments.iter().any(|member| endangers(member, next) || endangers(next, member))
+    }
+
+
+    /// The run that carries out these experiments.
+    pub fn setup(&self, suite: &Suite<'_>, trials: &Trials<'_>) -> Setup {
+        let patience = if suite.calm.results.runner.as_deref() == Some("pytest") { PYTHON_PATIENCE } else { PATIENCE };
+        let mut ids = BTreeSet::new();
+        let mut watched = Vec::new();
+        for Experiment { test, after, faults, .. } in &self.experiments {
+            ids.extend(after.iter().chain([test]).map(String::as_str));
+            ids.extend(suite.dependencies.needed_by(test));
+
+            let expiry = trials.time_to_expire(faults.iter().map(|fault| fault.length).sum());
+            watched.push((test.clone(), patience.max(expiry) + 2 * suite.calm_time(test)));
+        }
+
+        let plan = self.plan().with_fee_history(suite.calm.record.reads_fees());
+        Setup { plan, selection: suite.select(&ids), watched, deadline: suite.deadline, speed: self.speed }
     }
 
     pub fn plan(&self) -> Plan {

@@ -165,7 +165,7 @@ impl<'a, 'b> Search<'a, 'b> {
     fn open(&mut self, job: &mut Trials<'a>, rehearsal: &mut Rehearsal<'a, 'b>) -> anyhow::Result<()> {
         let Some(batch) = Batch::pack(&mut self.queue, &self.suite, false) else { return Ok(()) };
         show_progress(&batch.experiments[0].label());
-        let setup = self.suite.setup(&batch, job);
+        let setup = batch.setup(&self.suite, job);
         let trial = rehearsal.accompany(&self.suite, job, &setup)?;
         self.review(&batch, &trial)
     }
@@ -210,7 +210,7 @@ impl<'a, 'b> Search<'a, 'b> {
                     && let Some(job) = idle.pop()
                 {
                     show_progress(&batch.experiments[0].label());
-                    let setup = self.suite.setup(&batch, job);
+                    let setup = batch.setup(&self.suite, job);
                     running.push((batch, scope.spawn(move || (job.run(&setup), job))));
                 }
                 if running.is_empty() {
@@ -324,6 +324,6 @@ impl<'a, 'b> Search<'a, 'b> {
         selection: Selection,
     ) -> anyhow::Result<Trial> {
         let batch = Batch { experiments: vec![experiment.clone()], speed: Speed::RealTime };
-        trials.run(&Setup { selection, ..self.suite.setup(&batch, trials) })
+        trials.run(&Setup { selection, ..batch.setup(&self.suite, trials) })
     }
 }

@@ -1,6 +1,6 @@
 //! What the search knows about a suite, and the runs and time limits that follow from that.
 
-use super::{batch::Batch, calls::have_same_effects, dependencies::Dependencies, experiment::Experiment};
+use super::{calls::have_same_effects, dependencies::Dependencies, experiment::Experiment};
 use crate::{
     TestArgs,
     attach::results::Status,
@@ -14,11 +14,7 @@ use std::{
 use sundog_gateway::{fault::Kind, plan::Plan};
 use sundog_terminal::invocation::quoted;
 
-/// How much longer than in the calm run a test may take before it has hung. These exceed the longest confirmation
-/// timeouts of web3.js and solana-py.
-const PATIENCE: Duration = Duration::from_secs(65);
-const PYTHON_PATIENCE: Duration = Duration::from_secs(95);
-/// The same in a run without faults.
+/// How much longer than in the calm run a test may take in another run without faults.
 const CALM_PATIENCE: Duration = Duration::from_secs(15);
 /// The least time that a `hang` needs.
 const HANG_TIME: Duration = Duration::from_secs(40);
@@ -59,7 +55,7 @@ impl<'a> Suite<'a> {
         if experiment.has_any(&[Kind::Hang]) { HANG_TIME } else { self.calm_time(&experiment.test) }
     }
 
-    fn calm_time(&self, test: &str) -> Duration {
+    pub fn calm_time(&self, test: &str) -> Duration {
         self.calm.results.test(test).map_or(Duration::ZERO, |test| test.duration)
     }
 
@@ -80,7 +76,7 @@ impl<'a> Suite<'a> {
         ids.filter(|id| has_passed(id) && have_same_effects(self.calm, trial, id)).collect()
     }
 
-    fn select(&self, ids: &BTreeSet<&str>) -> Selection {
+    pub fn select(&self, ids: &BTreeSet<&str>) -> Selection {
         Selection::of_tests(self.calm.results.tests.iter().filter(|test| ids.contains(test.id.as_str())))
     }
 
@@ -90,21 +86,6 @@ impl<'a> Suite<'a> {
         Setup { plan: Plan::CALM, selection: self.select(ids), watched, deadline: self.deadline, speed }
     }
 
-    pub fn setup(&self, batch: &Batch, trials: &Trials<'_>) -> Setup {
-        let patience = if self.calm.results.runner.as_deref() == Some("pytest") { PYTHON_PATIENCE } else { PATIENCE };
-        let mut ids = BTreeSet::new();
-        let mut watched = Vec::new();
-        for Experiment { test, after, faults, .. } in &batch.experiments {
-            ids.extend(after.iter().chain([test]).map(String::as_str));
-            ids.extend(self.dependencies.needed_by(test));
-
-            let expiry = trials.time_to_expire(faults.iter().map(|fault| fault.length).sum());
-            watched.push((test.clone(), patience.max(expiry) + 2 * self.calm_time(test)));
-        }
-
-        let plan = batch.plan().with_fee_history(self.calm.record.reads_fees());
-        Setup { plan, selection: self.select(&ids), watched, deadline: self.deadline, speed: batch.speed }
-    }
 
     /// Selects a test alone if it passes alone with the same effects, and otherwise with all tests before it.
     pub fn isolate(&self, experiment: &Experiment, trials: &mut Trials<'_>) -> anyhow::Result<Rerun> {
@@ -136,3 +117,5 @@ impl<'a> Suite<'a> {
         format!("--test {}", quoted(if self.args.test.is_empty() { self.calm.results.short_name(id) } else { id }))
     }
 }
+
+

@@ -3,10 +3,8 @@
 //! Programs build [`Rules`] with a literal and call its setters, so its two lists are the only place for [`Settings`].
 //! They are one entry of `always`, which no other module sees.
 
-mod file;
 pub(crate) mod wording;
 
-pub(crate) use file::{RulesTable, ScenarioFile};
 
 use crate::{Protocol, Rule, Rules, Scenario, Settings, rule::Fact};
 

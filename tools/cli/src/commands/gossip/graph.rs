@@ -1,20 +1,10 @@
 //! Who pushes to whom on a localnet, as its nodes report.
 
-use super::svg;
-use anyhow::{Context as _, bail};
 use serde::Serialize;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::Path,
-    time::Duration,
-};
-use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::client::Client;
+use std::collections::{BTreeMap, BTreeSet};
+use sundog_localnet::ClusterNode;
 use sundog_shell::run::pushes::PushPage;
-use sundog_terminal::{say, say_json};
 
-/// How long a node may take to answer.
-const PATIENCE: Duration = Duration::from_secs(2);
 /// How many guests are drawn at most; the others are only counted.
 const GUESTS_MAX: usize = 16;
 /// Characters of an identity that are shown as a guest's name.
@@ -69,39 +59,7 @@ pub struct Arrow {
     pub buckets: Vec<usize>,
 }
 
-/// Asks every node, and writes the picture.
-///
-/// # Errors
-/// If no localnet runs there, none of its nodes answers, or the file cannot be written.
-pub fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
-    let cluster = Cluster::read(&Layout::new(dir).cluster())?;
-    // A paused node would not answer.
-    let awake = |at: usize| !cluster.network.paused.contains(&at);
-    let pages: Vec<Option<PushPage>> =
-        cluster.nodes.iter().enumerate().map(|(at, node)| if awake(at) { ask(node) } else { None }).collect();
-    if pages.iter().all(Option::is_none) {
-        bail!(
-            "no node in {0} reports its push peers; see `sundog localnet status --dir {0}`, and restart the localnet \
-             with this version",
-            dir.display()
-        );
-    }
-    let graph = Graph::new(&cluster.nodes, &pages);
-    sundog_storage::files::write_whole(file, svg::draw(&graph).as_bytes())
-        .with_context(|| format!("cannot write {}; choose a file in an existing directory", file.display()))?;
-    if json {
-        say_json(&graph);
-    } else {
-        say(format_args!("{}: {} nodes, {} arrows", file.display(), graph.nodes.len(), graph.arrows.len()));
-    }
-    Ok(())
-}
 
-fn ask(node: &ClusterNode) -> Option<PushPage> {
-    let url = format!("{}/gossip", node.metrics.trim_end_matches("/metrics"));
-    let (status, text) = Client::patient(&url, PATIENCE).page(&url).ok()?;
-    (status == 200).then(|| serde_json::from_str(&text).ok())?
-}
 
 impl Graph {
     /// The picture of a localnet, from the page of each of its nodes, if there is one.
@@ -199,10 +157,4 @@ pub mod tests {
         assert_eq!((graph.nodes.len(), graph.arrows.len(), graph.left_out), (1 + GUESTS_MAX, GUESTS_MAX, 3));
     }
 
-    #[test]
-    fn a_directory_without_a_localnet_is_named() {
-        let directory = tempfile::tempdir().expect("a directory");
-        let error = run(&directory.path().join("x.svg"), directory.path(), false).expect_err("nothing runs there");
-        assert!(format!("{error:#}").contains("no localnet is running"), "{error:#}");
-    }
 }

@@ -1,6 +1,7 @@
 //! `sundog gossip`: lists the nodes that gossip knows and their latest messages, or draws a localnet's push graph.
 
 mod graph;
+mod draw;
 mod stakes;
 mod svg;
 mod table;
@@ -107,7 +108,7 @@ impl GossipArgs {
 /// One line with the cause and one with the remedy.
 pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
     if let Some(file) = &args.graph {
-        return graph::run(file, &args.localnet(), args.json);
+        return draw::run(file, &args.localnet(), args.json);
     }
     let wanted = args.pubkey.as_deref().map(identity).transpose()?;
     let entrypoints = entrypoints(args)?;

@@ -1,8 +1,6 @@
 //! Flags of `surfpool start` that have no counterpart, including those of releases that we have never seen.
 
-use super::start::Start;
-use clap::{Arg, Args, Command};
-use std::ffi::OsString;
+use clap::Args;
 
 /// Surfpool's flags that a user may miss: the long and short name, and what to do instead.
 const ADVICE: [(&str, &str, &str); 4] = [
@@ -28,7 +26,7 @@ pub struct Ignored {
     manifest_file_path: Option<String>,
     #[arg(long, short, hide = true)]
     runbook: Vec<String>,
-    /// The name of a flag that [`set_aside_unknown_flags`] removed.
+    /// The name of a flag that [`super::set_aside_unknown_flags`] removed.
     #[arg(long, hide = true, allow_hyphen_values = true)]
     unknown_flag: Vec<String>,
 }
@@ -57,43 +55,5 @@ impl Ignored {
     }
 }
 
-/// Rewrites the arguments after `surfpool`, so that `start` accepts any flag. An unknown flag is kept only by name,
-/// since its values may be secret.
-pub fn set_aside_unknown_flags(arguments: Vec<OsString>) -> Vec<OsString> {
-    if !arguments.first().is_some_and(|verb| verb == "start" || verb == "simnet") {
-        return arguments;
-    }
-    let mut command = Start::augment_args(Command::new("start"));
-    command.build();
-    let mut kept = Vec::new();
-    // `start` has no positional arguments, so the words up to the next flag are an unknown flag's values.
-    let mut is_in_unknown = false;
-    for argument in arguments {
-        match argument.to_str().and_then(flag_name) {
-            Some(name) => {
-                is_in_unknown = !command.get_arguments().any(|arg| is_named(arg, name));
-                let set_aside = is_in_unknown.then(|| format!("--unknown-flag={name}").into());
-                kept.push(set_aside.unwrap_or(argument));
-            }
-            None if is_in_unknown => {}
-            None => kept.push(argument),
-        }
-    }
-    kept
-}
 
-/// The flag that a word begins with, such as `--port` or `-p`.
-fn flag_name(word: &str) -> Option<&str> {
-    let letters = word.strip_prefix('-')?;
-    match letters.chars().next()? {
-        '-' => word.split('=').next(),
-        letter => letter.is_ascii_alphabetic().then(|| &word[..2]),
-    }
-}
 
-fn is_named(arg: &Arg, name: &str) -> bool {
-    match name.strip_prefix("--") {
-        Some(long) => arg.get_long() == Some(long) || arg.get_all_aliases().unwrap_or_default().contains(&long),
-        None => arg.get_short().is_some_and(|short| name.ends_with(short)),
-    }
-}

@@ -1,11 +1,12 @@
 //! `sundog surfpool`: stands in for Surfpool, which `anchor test` starts by default.
 
 mod ignored;
+mod unknown_flags;
 mod start;
 #[cfg(test)]
 mod tests;
 
-pub use ignored::set_aside_unknown_flags;
+pub use unknown_flags::set_aside_unknown_flags;
 
 use super::localnet::{self, LocalnetArgs};
 use anyhow::anyhow;

@@ -1,43 +1,19 @@
-//! Saves the ledgers of all nodes under a name, and rolls the cluster back to them.
-//!
-//! A save copies the files of suspended processes, which is what a kill would leave behind. Ledgers and towers go back
-//! together, so no node can contradict a vote that the restored cluster knows of.
-//!
-//! `restore` verifies the checksums before it touches a ledger, and returns once the nodes confirm a new block. The clock
-//! returns to the present, plus any time travel in the save. After a kill, a power cut or a full disk, either command
-//! leaves the old state or the new one, on all nodes.
+//! The named copies of all nodes' ledgers that a localnet keeps in its directory.
 
 mod compat;
-mod disk;
-mod manifest;
+pub(crate) mod disk;
+pub(crate) mod manifest;
 mod store;
 #[cfg(test)]
 mod tests;
 
 pub use store::Store;
 
-use crate::{
-    directory::gateway,
-    genesis::plan::Plan,
-    supervisor::{
-        clock_wait::ClockWait, interrupt::Interrupt, lagging, launcher::Boot, localnet::Localnet, registry::Registry,
-    },
-};
-use anyhow::ensure;
-use disk::{Disk, Step};
-use manifest::Manifest;
-use std::{
-    io,
-    time::{Duration, Instant},
-};
-use sundog_net::{client::Client, page::fetch_numbering};
-use sundog_platform::kernel::process::{self, Signal};
+use crate::supervisor::interrupt::Interrupt;
+use disk::Step;
+use std::io;
 
 const NAME_CHARS_MAX: usize = 64;
-/// How long a restored cluster may take to confirm a new block, and how often it is asked.
-const READY_TIMEOUT: Duration = Duration::from_secs(40);
-const ASK_EVERY: Duration = Duration::from_millis(10);
-const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Parses the name of a save, which becomes a directory's.
 pub fn name(text: &str) -> Result<String, String> {
@@ -46,21 +22,10 @@ pub fn name(text: &str) -> Result<String, String> {
     is_valid.then(|| text.to_owned()).ok_or_else(|| format!("use 1 to {NAME_CHARS_MAX} letters, digits, `-` or `_`"))
 }
 
-/// Suspended nodes, which resume when this is dropped. A node exits if a write fails, so none may run while a copy
-/// might fill the disk.
-struct Suspended(Vec<u32>);
 
-impl Drop for Suspended {
-    fn drop(&mut self) {
-        for pid in &self.0 {
-            // A node that has just ended is noticed elsewhere.
-            let _ = process::signal(*pid, Signal::CONT);
-        }
-    }
-}
 
 /// A fault point that ends a copy once the localnet is asked to stop. Cleaning up still works, as it writes nothing.
-fn stop_on(interrupt: Interrupt) -> impl Fn(Step) -> io::Result<()> {
+pub(crate) fn stop_on(interrupt: Interrupt) -> impl Fn(Step) -> io::Result<()> {
     move |step| {
         if step == Step::Write && interrupt.is_asked() {
             return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the localnet is stopping"));
@@ -69,110 +34,8 @@ fn stop_on(interrupt: Interrupt) -> impl Fn(Step) -> io::Result<()> {
     }
 }
 
-fn clients(registry: &Registry) -> Vec<Client> {
-    registry.cluster.own_awake().map(|node| Client::patient(&node.rpc, ASK_TIMEOUT)).collect()
-}
 
-/// The number that RPC gives a confirmed slot of the ledger.
-fn number_of(slot: u64, clients: &[Client]) -> u64 {
-    let informed = clients.iter().find(|client| client.slot("confirmed").is_ok_and(|confirmed| confirmed >= slot));
-    informed.map_or(slot, |client| fetch_numbering(client).number(slot))
-}
 
-fn suspend(registry: &Registry) -> anyhow::Result<Suspended> {
-    let suspended = Suspended(registry.cluster.own_awake().filter_map(|node| node.pid).collect());
-    for pid in &suspended.0 {
-        process::suspend(*pid)?;
-    }
-    Ok(suspended)
-}
 
-/// Saves the ledgers of all nodes.
-pub(crate) fn save(Localnet { registry, interrupt, .. }: &Localnet, name: &str) -> anyhow::Result<String> {
-    registry.needs_own_nodes("its ledger cannot be saved")?;
-    let fault_point = &stop_on(interrupt.clone());
-    let store = Store { layout: &registry.layout.clone(), disk: Disk { fault_point } };
-    store.finish_restore()?;
 
-    let clients = clients(registry);
-    let highest = |level| clients.iter().filter_map(|client| client.slot(level).ok()).max().unwrap_or_default();
-    let confirmed = highest("confirmed");
-    let manifest = Manifest {
-        genesis_hash: registry.cluster.genesis_hash.clone(),
-        hard_forks: registry.plan.hard_forks.clone(),
-        confirmed,
-        finalized: highest("finalized"),
-        ledgers: None,
-    };
 
-    let suspended = suspend(registry)?;
-    store.commit_save(name, manifest)?;
-    drop(suspended);
-    store.clean_up()?;
-    let slot = number_of(confirmed, &clients);
-    Ok(format!("saved {name} at slot {slot}; `sundog localnet restore {name}` returns to it"))
-}
-
-/// Rolls all nodes back to a save.
-pub(crate) fn restore(localnet: &mut Localnet, name: &str) -> anyhow::Result<String> {
-    let Localnet { registry, processes, interrupt, .. } = localnet;
-    registry.needs_own_nodes("its ledger cannot be restored")?;
-    let fault_point = &stop_on(interrupt.clone());
-    let store = Store { layout: &registry.layout.clone(), disk: Disk { fault_point } };
-    let manifest = store.manifest(name)?;
-    ensure!(
-        manifest.genesis_hash == registry.cluster.genesis_hash,
-        "{name} is a save of another localnet; save it again"
-    );
-
-    let plan = Plan { hard_forks: manifest.hard_forks.clone(), ..registry.plan.clone() };
-    let mut suspended = suspend(registry)?;
-    store.commit_restore(name, &manifest, &plan)?;
-    registry.plan = plan;
-    // The old chain is abandoned, so its nodes must not confirm anything more.
-    suspended.0.clear();
-    for node in registry.nodes() {
-        if registry.is_running(node) {
-            processes.kill(registry, node)?;
-        }
-    }
-
-    let started = localnet.start(localnet.registry.nodes(), Boot::Normal).and_then(|()| localnet.spread_addresses());
-    // Deleting takes time, which the nodes now use to replay.
-    let cleaned = store.clean_up();
-    started.and(cleaned)?;
-    wait_beyond(localnet, &manifest)?;
-    let slot = number_of(manifest.confirmed, &clients(&localnet.registry));
-    Ok(format!("restored {name}; the cluster continues from slot {slot}"))
-}
-
-/// Waits until every node shows all that the saved cluster did, and has confirmed a new block.
-fn wait_beyond(Localnet { registry, interrupt, .. }: &Localnet, saved: &Manifest) -> anyhow::Result<()> {
-    // A fault may hold the cluster up on purpose.
-    if !registry.cluster.network.is_whole() {
-        return Ok(());
-    }
-    let deadline = Instant::now() + READY_TIMEOUT;
-    let mut lagging_deadline = Some(Instant::now() + lagging::READY_WAIT);
-    let mut clients = clients(registry);
-    let mut clock =
-        registry.settings.clock_catches_up.then(|| ClockWait::new(Duration::from_millis(registry.plan.slot_ms)));
-    let is_ready = |client: &Client| {
-        client.slot("confirmed").is_ok_and(|slot| slot > saved.confirmed)
-            && client.slot("finalized").is_ok_and(|slot| slot >= saved.finalized)
-            && client.call("getHealth", &serde_json::json!([])).is_ok()
-    };
-    while !(clients.iter().all(is_ready) && clock.as_mut().is_none_or(|clock| clock.is_over(&clients))) {
-        ensure!(
-            Instant::now() < deadline,
-            "the ledgers were restored, but the cluster confirms no block; see `sundog localnet status`"
-        );
-        ensure!(!interrupt.is_asked(), "the ledgers were restored, and the localnet is stopping");
-        if lagging_deadline.take_if(|end| Instant::now() > *end).is_some() {
-            let needed = registry.nodes().filter(|node| !gateway::owns_node(&registry.layout, *node));
-            clients = needed.map(|node| Client::patient(&registry.cluster.nodes[node].rpc, ASK_TIMEOUT)).collect();
-        }
-        std::thread::sleep(ASK_EVERY);
-    }
-    Ok(())
-}

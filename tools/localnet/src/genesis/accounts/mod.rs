@@ -1,6 +1,7 @@
 //! Accounts and programs that people bring along to a genesis, named as for `solana-test-validator`.
 
 mod address;
+mod brought;
 mod clone;
 mod download;
 mod dump;
@@ -12,6 +13,7 @@ mod remote;
 mod snapshot;
 
 pub use address::{address, wallet};
+pub use brought::Brought;
 pub use clone::resolved;
 pub use dump::decode;
 pub use fork::{Fork, ForkArgs, SourceFacts};
@@ -31,17 +33,8 @@ use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use solana_account::Account;
 use solana_address::Address;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    path::{Path, PathBuf},
-    time::Duration,
-};
-use sundog_runtime::{
-    Rules,
-    bank::missing_syscalls,
-    genesis::{GenesisConfig, Inflation, deployed_in_slot_zero, program_accounts},
-    rules::{Support, slot_time_gates},
-};
+use std::{collections::BTreeMap, path::{Path, PathBuf}, time::Duration};
+use sundog_runtime::{bank::missing_syscalls, genesis::{GenesisConfig, deployed_in_slot_zero, program_accounts}};
 use sundog_terminal::{invocation::meant, tell};
 
 /// What the mint has at the start: 500,000,000 SOL, as with `solana-test-validator`.
@@ -95,31 +88,6 @@ pub struct AccountArgs {
     cloned: clone::CloneArgs,
 }
 
-/// What a genesis gets beside what every localnet has.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Brought {
-    pub accounts: BTreeMap<Address, Account>,
-    /// Feature gates that are not active on the cluster whose gates were asked for.
-    pub deactivated: BTreeSet<Address>,
-    /// Those that are active there.
-    pub activated: BTreeSet<Address>,
-    /// What the faucet starts with, if it was given.
-    pub faucet_lamports: Option<u64>,
-    /// The slot at which the chain begins.
-    pub first_slot: u64,
-    /// The epoch length of a forked cluster, unless the user chose one.
-    pub slots_per_epoch: Option<u64>,
-    /// Whether that cluster's first epochs were shorter.
-    pub epoch_warmup: bool,
-    /// Whether the faucet may cheat.
-    pub cheatcodes: bool,
-    /// What a forked cluster said about itself.
-    pub(crate) source: SourceFacts,
-    /// The rent, if it is not the default.
-    pub(crate) lamports_per_byte: Option<u64>,
-    /// Inflation rates that replace those of the plan.
-    pub(crate) inflation: Option<Inflation>,
-}
 
 impl AccountArgs {
     /// The accounts from files, and those that need none. Nothing is asked of another cluster.
@@ -268,27 +236,6 @@ impl Brought {
         sentences.into_iter().map(|text| events::warning(&Problem::new(Code::MissingSyscall).text(text))).collect()
     }
 
-    /// Follows another cluster's active gates. Returns a line that names those that are left out.
-    fn take_feature_set(&mut self, rules: Rules, active: &BTreeSet<Address>) -> Option<String> {
-        let mut left_out = Vec::new();
-        for gate in rules.gates() {
-            if !active.contains(&gate.id) {
-                self.deactivated.insert(gate.id);
-            } else if gate.id == sundog_runtime::genesis::ALPENGLOW_GATE {
-                left_out.push(format!("{} (needs --alpenglow)", gate.name));
-            } else if gate.support == Support::Unsupported {
-                left_out.push(format!("{} (not supported)", gate.name));
-            } else if slot_time_gates().any(|(id, _)| id == gate.id) {
-                left_out.push(format!("{} (needs --like mainnet or --activate-feature)", gate.name));
-            } else {
-                self.activated.insert(gate.id);
-            }
-        }
-        let newer =
-            Rules::default().gates().iter().filter(|gate| active.contains(&gate.id) && rules.gate(&gate.id).is_none());
-        left_out.extend(newer.map(|gate| format!("{} (not in the {rules} rules)", gate.name)));
-        (!left_out.is_empty()).then(|| format!("--clone-feature-set leaves out {}", left_out.join(", ")))
-    }
 
     fn backdate_tables(&mut self) {
         for account in self.accounts.values_mut() {

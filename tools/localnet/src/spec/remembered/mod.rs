@@ -5,17 +5,7 @@ mod fork;
 #[cfg(test)]
 mod tests;
 
-use crate::{
-    Layout, StartArgs, directory,
-    events::{self, Code, Problem},
-    flags::{
-        Flag,
-        line::{is_built_in, profile_name},
-        table::Resume,
-    },
-    genesis::{accounts::ForkArgs, plan::Plan},
-    ports::RPC_PORT,
-};
+use crate::{Layout, StartArgs, directory, events::{self, Code, Problem}, flags::{Flag, line::{is_built_in, profile_name}, table::Resume}, genesis::accounts::ForkArgs, ports::RPC_PORT};
 use fork::RememberedFork;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, path::Path};
@@ -53,19 +43,19 @@ impl Remembered {
             last_run,
         }
     }
-}
 
-/// Whether `--forget` has anything to turn off.
-pub fn is_set(flag: Flag, plan: &Plan) -> bool {
-    let remembered = plan.remembered.clone().unwrap_or_default();
-    match flag {
-        Flag::Fork => remembered.fork.is_some(),
-        Flag::ForkCache => remembered.fork.is_some_and(|fork| fork.cache.is_some()),
-        Flag::Conditions => remembered.conditions.is_some(),
-        Flag::Faults => remembered.faults,
-        _ => plan.node_setting(flag).is_some(),
+    /// Whether it keeps this flag for the next start.
+    pub(super) fn has(&self, flag: Flag) -> bool {
+        match flag {
+            Flag::Fork => self.fork.is_some(),
+            Flag::ForkCache => self.fork.as_ref().is_some_and(|fork| fork.cache.is_some()),
+            Flag::Conditions => self.conditions.is_some(),
+            Flag::Faults => self.faults,
+            _ => false,
+        }
     }
 }
+
 
 /// What a start runs with: its own flags, completed by the remembered ones.
 pub struct RunSettings {

@@ -1,62 +1,22 @@
 //! `sundog localnet restart --hard-fork`: does for a localnet what the operators of a stopped cluster do together.
 
-mod compat;
 mod losses;
 
-pub use compat::Survey;
 
-use super::{launcher::Boot, localnet::Localnet, registry::Registry};
+use super::{launcher::Boot, localnet::Localnet, registry::Registry, ledgers::Ledgers};
 use anyhow::Context as _;
 use losses::Losses;
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    time::Duration,
-};
-use sundog_faults::hard_fork::{HardFork, StoppedNode, start_command};
+use std::{collections::BTreeMap, time::Duration};
+use sundog_faults::hard_fork::{HardFork, start_command};
 use sundog_net::client::Client;
 use sundog_storage::files;
-use sundog_types::{HardForks, Hash, Pubkey, Slot};
+use sundog_types::{HardForks, Hash, Slot};
 
 /// How long a node may take to report its confirmed slot.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Begins the last line of a response if too little stake is running for the cluster to continue.
 pub const WAITING: &str = "the hard fork is in place, but";
 
-/// Reads the ledgers of stopped nodes. That takes the node's own code, which this crate does not know.
-pub trait Ledgers {
-    /// What the ledger directory of node number `node` holds, which may be nothing. `nodes` lists every node's identity
-    /// and genesis stake. By default, this calls [`Self::survey`] and [`Self::block_ids`].
-    fn stopped_node(&self, ledger: &Path, nodes: &[(Pubkey, u64)], node: usize) -> anyhow::Result<StoppedNode> {
-        compat::stopped_node(self, ledger, nodes, node)
-    }
-
-    /// What the ledger and the tower of a node with this identity and stake hold.
-    fn survey(&self, ledger: &Path, identity: &Pubkey, stake: u64) -> anyhow::Result<Survey>;
-
-    /// The bank hash that the block of `slot` has after the restart, computed from a ledger that holds it.
-    fn bank_hash(&self, ledger: &Path, forks: &HardForks, slot: Slot) -> anyhow::Result<Hash>;
-
-    /// The block ids of the surveyed blocks, which tell duplicate blocks apart. A block without one matches any other.
-    fn block_ids(&self, _ledger: &Path, _survey: &Survey) -> anyhow::Result<BTreeMap<Slot, Hash>> {
-        Ok(BTreeMap::new())
-    }
-
-    /// Removes the blocks above the root, so that the node fetches the cluster's versions of them.
-    fn discard_unrooted(&self, _ledger: &Path) -> anyhow::Result<()> {
-        Ok(())
-    }
-
-    /// Roots all ledgers at one block after a power cut, and voids the towers. Returns notices for the user.
-    fn recover(
-        &self,
-        _ledgers: &[PathBuf],
-        _nodes: &[(Pubkey, u64)],
-        _forks: &HardForks,
-    ) -> anyhow::Result<Vec<String>> {
-        Ok(Vec::new())
-    }
-}
 
 /// The slot that a node reports as confirmed, from its metrics. RPC numbers slots differently after time travel.
 fn confirmed_slot(metrics_url: &str) -> Option<u64> {

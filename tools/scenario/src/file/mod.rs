@@ -1,9 +1,9 @@
 //! What a scenario file holds. docs/reference/scenarios.md describes each key.
 
-use crate::{
-    Consensus, Deed, Rule,
-    compat::{RulesTable, ScenarioFile},
-};
+mod tables;
+
+use tables::{RulesTable, ScenarioFile};
+use crate::{Consensus, Deed, Rule};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
 use sundog_faults::{Order, Refusal, Span, Verb, in_words};

@@ -1,4 +1,4 @@
-//! The tables of a scenario file, which have keys that the released structs have no fields for.
+//! How a scenario is serialized. A file has more keys than the public structs, which cannot gain fields.
 
 use crate::{Cluster, Consensus, Load, Protocol, Rule, Rules, Scenario, Settings, Sim, Step};
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// A scenario as a file spells it.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, expecting = "a scenario")]
-pub(crate) struct ScenarioFile {
+pub(super) struct ScenarioFile {
     title: String,
     about: String,
     slots: Option<u32>,
@@ -65,7 +65,7 @@ impl From<Scenario> for ScenarioFile {
 /// The `[rules]` table as a file spells it.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "the table [rules]")]
-pub(crate) struct RulesTable {
+pub(super) struct RulesTable {
     always: Vec<Rule>,
     end: Vec<Rule>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -1,0 +1,64 @@
+//! The `strangers` fault: somebody else's transactions show up in an app's blocks and account histories.
+
+use super::{confirm, stranger::{FUNDS_LAMPORTS, Manner}};
+use crate::{call::Call, shared::Shared};
+use solana_keypair::Keypair;
+use solana_system_interface::instruction::transfer;
+use std::sync::Arc;
+use sundog_types::Pubkey;
+use solana_signer::Signer as _;
+
+
+
+/// More than the stranger ever has.
+const UNCOVERED_LAMPORTS: u64 = 5 * FUNDS_LAMPORTS;
+
+/// The most accounts of one request whose histories the stranger appears in. They fit into one transaction.
+const ACCOUNTS_MAX: usize = 16;
+
+/// For how many further blocks the spam continues when an app follows blocks, because the app may only sample them.
+const STAY_BLOCKS: u32 = 16;
+
+/// Puts the stranger's transactions into these accounts' histories, and waits for that. Returns the last account.
+pub(super) fn visit(shared: &Shared, accounts: &[String]) -> Option<String> {
+    // Signers come first, and the recipients, whose histories apps watch, come last.
+    let keys: Vec<Pubkey> = accounts.iter().rev().filter_map(|key| key.parse().ok()).take(ACCOUNTS_MAX).collect();
+    let last = keys.first()?.to_string();
+    for signature in spam(shared, &keys)? {
+        if !confirm(&shared.pool, &shared.clock, &signature) {
+            break;
+        }
+    }
+    Some(last)
+}
+
+/// The same for the account that a read or a subscription is about. If it has none, they go to an unrelated one.
+pub(super) fn visit_reader(shared: &Arc<Shared>, call: &Call) -> Option<String> {
+    let mut subjects = call.subjects().into_iter().chain(call.param(0)["mentionsAccountOrProgram"].as_str());
+    if let Some(account) = subjects.find(|subject| subject.parse::<Pubkey>().is_ok()) {
+        return visit(shared, &[account.to_owned()]);
+    }
+
+    let shared = Arc::clone(shared);
+let unrelated = Keypair::new().pubkey();
+    let account = visit(&shared, &[unrelated.to_string()])?;
+    let end_height = shared.clock.deadline(STAY_BLOCKS);
+    tokio::task::spawn_blocking(move || {
+        while !shared.clock.has_reached(end_height) && spam(&shared, &[unrelated]).is_some() {
+            shared.clock.wait_until(1, || false);
+        }
+    });
+    Some(account)
+}
+
+    /// Sends these accounts dust in both encodings, and a transfer that fails. None of it moves a lamport.
+    fn spam(Shared { stranger, pool, clock, market, .. }: &Shared, accounts: &[Pubkey]) -> Option<Vec<String>> {
+        let address = stranger.funded(pool, clock)?;
+        let mut signatures = Vec::new();
+        for (lamports, manner) in [(0, Manner::Versioned), (UNCOVERED_LAMPORTS, Manner::Legacy), (0, Manner::Legacy)] {
+            let transfers = accounts.iter().map(|account| transfer(&address, account, lamports)).collect();
+            signatures.extend(stranger.send(pool, market, transfers, manner));
+        }
+        (!signatures.is_empty()).then_some(signatures)
+    }
+

@@ -1,0 +1,79 @@
+//! The state that all of the gateway's requests and connections share.
+
+use crate::{Control, call::Call, clock::Clock, dealer::{Dealer, Target}, fault::Fault, idle::Idle, journal::{Exchange, Journal}, landing::{Leaders, Market, Stranger}, lock, plan::Plan, pool::Pool, scope::Positions, setup::Setup, websocket::Sockets};
+use std::sync::{Arc, Mutex, atomic::{AtomicBool, Ordering}};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+
+
+/// Requests and transactions that faults may delay at once. Further ones meet no fault.
+pub(crate) const HELD_MAX: usize = 1_024;
+
+/// What all requests share.
+pub(crate) struct Shared {
+    pub plan: Plan,
+    /// Whether the plan has no fault, so that requests need not be parsed on their way.
+    pub is_calm: bool,
+    pub positions: Mutex<Positions>,
+    pub dealer: Mutex<Dealer>,
+    pub pool: Arc<Pool>,
+    pub control: Box<dyn Control>,
+    pub clock: Arc<Clock>,
+    pub journal: Journal,
+    pub setup: Setup,
+    pub idle: Idle,
+    pub sockets: Sockets,
+    pub leaders: Leaders,
+    pub market: Market,
+    pub stranger: Stranger,
+    pub root_bank: RootBank,
+    pub held: Arc<Semaphore>,
+}
+
+impl Shared {
+    /// Counts a call, notes its position in the exchange, and returns the fault that it meets.
+    pub fn fault_for(&self, call: &Call, target: &Target, exchange: &mut Exchange) -> Option<Fault> {
+        if self.setup.confirms_airdrop(call) {
+            return None;
+        }
+        let signature = call.bundle_id().or_else(|| call.signatures().pop());
+        let position = lock(&self.positions).next(&call.method, signature.as_deref(), exchange.origin.as_deref());
+        exchange.position = position.in_test;
+
+        let origin = exchange.origin.as_deref();
+        let plan = self.plan.for_origin(origin);
+        let fault = position.in_scope.and_then(|trigger| lock(&self.dealer).deal(&plan, &trigger, target));
+        self.idle.note_call(&call.method, origin, fault.is_some());
+        fault
+    }
+
+    /// A permit to delay one request, unless too many are delayed. The record stays open until it is dropped.
+    pub fn hold(&self) -> Option<OwnedSemaphorePermit> {
+        Arc::clone(&self.held).try_acquire_owned().ok()
+    }
+
+    /// Runs work that waits for the cluster on a thread of its own.
+    pub async fn blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Arc<Self>) -> T + Send + 'static,
+    ) -> Option<T> {
+        let shared = Arc::clone(self);
+        tokio::task::spawn_blocking(move || work(&shared)).await.ok()
+    }
+}
+
+
+/// Whether leaders resolve lookup tables in their root bank. Once they do, they keep to it.
+#[derive(Default)]
+pub(crate) struct RootBank(AtomicBool);
+
+impl RootBank {
+    pub fn enforce(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    pub fn is_enforced(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+

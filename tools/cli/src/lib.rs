@@ -17,7 +17,6 @@ mod entrypoints;
 mod heartbeat;
 mod help;
 mod hints;
-mod plural;
 mod printer;
 pub mod query;
 mod spellings;

@@ -1,12 +1,8 @@
 //! Tells the user about each run, and keeps the report's files up to date.
 
-use crate::{
-    TestArgs,
-    report::{Report, Run, count},
-    trial::Trial,
-};
+use crate::{TestArgs, report::{Report, Run}, trial::Trial};
 use std::io::{IsTerminal as _, Write as _};
-use sundog_terminal::{invocation::meant, say};
+use sundog_terminal::{invocation::meant, say, text::counted};
 
 /// How many lines of a failed app's output, and how many warnings of a run, are printed.
 const OUTPUT_LINES: usize = 20;
@@ -55,7 +51,7 @@ pub(crate) fn show_progress(name: &str) {
 /// Prints one line about a run of the whole command.
 pub(crate) fn print_result(name: &str, trial: &Trial) {
     let verdict = if trial.failure.is_some() { "FAILED" } else { "passed" };
-    let (seconds, faults) = (trial.duration.as_secs_f64(), count(trial.record.faults().len(), "fault"));
+    let (seconds, faults) = (trial.duration.as_secs_f64(), counted(trial.record.faults().len(), "fault"));
     let why = trial.failure.as_ref().map(|why| format!(", {why}")).unwrap_or_default();
     say(format_args!("{name:<8} {verdict} {seconds:>5.1} s  {faults}{why}"));
 }

@@ -1,20 +1,9 @@
 //! The seeded search: runs the whole command under random faults, and reduces each failure to its cause.
 
-use crate::{
-    TestArgs,
-    aimed::judge_failed_send,
-    args::inject_flag,
-    attach::results::Status,
-    explain::explain,
-    logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
-    reduce::{Reduction, reduce},
-    report::{Run, count, coverage::Site},
-    search::judge::judge,
-    trial::{Setup, Trial, Trials},
-};
+use crate::{TestArgs, aimed::judge_failed_send, args::inject_flag, attach::results::Status, explain::explain, logbook::{Logbook, print_details, print_result, show_progress, warning_lines}, reduce::{Reduction, reduce}, report::{Run, coverage::Site}, search::judge::judge, trial::{Setup, Trial, Trials}};
 use std::time::{Duration, Instant};
 use sundog_gateway::{Profile, fault::Fault, plan::Plan, scope::Scope};
-use sundog_terminal::say;
+use sundog_terminal::{say, text::counted};
 
 /// A failure with more faults is repeated by its seed, to keep the command short.
 const REPEATED_FAULTS_MAX: usize = 16;
@@ -144,7 +133,7 @@ impl Seeds<'_, '_> {
 
 fn headline(seed: u64, first: usize, reduction: &Reduction) -> String {
     let Reduction { faults, failures, attempts, is_minimal, .. } = reduction;
-    let size = count(faults.len(), "fault");
+    let size = counted(faults.len(), "fault");
     let cause = match faults.len() {
         0 => "failed without any fault, so the tests may be flaky".to_owned(),
         _ if *attempts > 0 && *failures == 0 => format!("failed with {size}, so the tests may be flaky"),

@@ -1,15 +1,6 @@
 //! `sundog test`: makes the calm run, picks the search that suits the app, and sets the exit code.
 
-use crate::{
-    TestArgs, aimed,
-    attach::results::Status,
-    explain::explain,
-    logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
-    report::{Run, count},
-    search::{Search, judge::first_line},
-    seeds::Seeds,
-    trial::{Setup, Trial, Trials},
-};
+use crate::{TestArgs, aimed, attach::results::Status, explain::explain, logbook::{Logbook, print_details, print_result, show_progress, warning_lines}, report::Run, search::{Search, judge::first_line}, seeds::Seeds, trial::{Setup, Trial, Trials}};
 use anyhow::ensure;
 use std::{path::Path, process::ExitCode};
 use sundog_gateway::{
@@ -18,7 +9,7 @@ use sundog_gateway::{
     plan::Plan,
 };
 use sundog_localnet::Interrupt;
-use sundog_terminal::{invocation::meant, say, tell};
+use sundog_terminal::{invocation::meant, say, tell, text::counted};
 
 const FAILED_UNDER_CONDITIONS: u8 = 1;
 /// The calm run failed, or a run could not take place.
@@ -214,7 +205,7 @@ impl<'a> Session<'a> {
             if unattributed > 0 {
                 tell(format_args!(
                     "note: {} came from a client that Sundog cannot see into",
-                    count(unattributed, "request")
+                    counted(unattributed, "request")
                 ));
             }
             return Ok(true);

@@ -1,7 +1,8 @@
 //! What came of a run.
 
+use sundog_telemetry::{junit, text::escape_xml};
 use serde::Serialize;
-use std::fmt::{self, Write as _};
+use std::fmt;
 
 /// A broken rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -106,39 +107,34 @@ impl Report {
 /// Reports as JUnit XML: a suite for each scenario, a case for each rule.
 #[must_use]
 pub fn junit(reports: &[Report]) -> String {
-    let mut xml = String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n");
-    for report in reports {
-        let (name, tests, time) =
-            (escaped(&format!("{} on {}", report.name, report.on)), report.rules.len(), report.seconds);
-        let [failures, skipped] = [Verdict::Broken, Verdict::Unchecked].map(|verdict| report.count(verdict));
-        let _ = writeln!(
-            xml,
-            r#"<testsuite name="{name}" tests="{tests}" failures="{failures}" errors="0" skipped="{skipped}" time="{time:.3}">"#
-        );
-        for (number, check) in (1..).zip(&report.rules) {
-            let inside = match (check.verdict, &report.broken) {
-                (Verdict::Held, _) => String::new(),
-                (Verdict::Broken, Some(broken)) => {
-                    format!(r#"<failure message="slot {}: {}"/>"#, report.slot, escaped(&broken.why))
-                }
-                _ => "<skipped/>".to_owned(),
-            };
-            let _ = writeln!(
-                xml,
-                r#"<testcase classname="{name}" name="{number}. {}">{inside}</testcase>"#,
-                escaped(&check.rule)
-            );
-        }
-        let log: Vec<String> =
-            report.log.iter().map(|(slot, line)| format!("slot {slot}: {}", escaped(line))).collect();
-        let _ = writeln!(xml, "<system-out>{}</system-out>\n</testsuite>", log.join("\n"));
+    junit::document(&String::from_iter(reports.iter().map(junit_suite)))
+}
+
+fn junit_suite(report: &Report) -> String {
+    let name = escaped(&format!("{} on {}", report.name, report.on));
+    let mut content = String::new();
+    for (number, check) in (1..).zip(&report.rules) {
+        let outcome = match (check.verdict, &report.broken) {
+            (Verdict::Held, _) => String::new(),
+            (Verdict::Broken, Some(broken)) => {
+                format!(r#"<failure message="slot {}: {}"/>"#, report.slot, escaped(&broken.why))
+            }
+            _ => "<skipped/>".to_owned(),
+        };
+        content += &junit::case(&name, &format!("{number}. {}", escaped(&check.rule)), None, &outcome);
     }
-    xml + "</testsuites>\n"
+
+    let log = Vec::from_iter(report.log.iter().map(|(slot, line)| format!("slot {slot}: {}", escaped(line))));
+    content += &format!("<system-out>{}</system-out>\n", log.join("\n"));
+
+    let failures = report.count(Verdict::Broken);
+    let skipped = report.count(Verdict::Unchecked);
+    let counts = [("tests", report.rules.len()), ("failures", failures), ("errors", 0), ("skipped", skipped)];
+    junit::suite(&name, &counts, report.seconds, &content)
 }
 
 fn escaped(text: &str) -> String {
-    let text = text.replace(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'), " ");
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    escape_xml(&text.replace(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'), " "))
 }
 
 #[cfg(test)]

@@ -18,6 +18,8 @@ pub mod screen;
 pub mod style;
 pub mod table;
 
+pub use sundog_watch::{junit, text};
+
 use std::{
     fmt::Display,
     io::{self, Write as _},

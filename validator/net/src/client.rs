@@ -84,8 +84,7 @@ impl Client {
     /// A client that waits at most `patience` for an answer.
     #[must_use]
     pub fn patient(url: &str, patience: Duration) -> Self {
-        let config = ureq::Agent::config_builder().timeout_global(Some(patience)).http_status_as_error(false);
-        let config = config.proxy(proxy::for_url(url)).build();
+        let config = proxy::agent_config(url).timeout_global(Some(patience)).http_status_as_error(false).build();
         let agent = ureq::Agent::with_parts(config, DefaultConnector::new(), DirectResolver::default());
         Self { agent, url: url.to_owned(), wants_ledger_view: true }
     }
@@ -159,8 +158,7 @@ impl Client {
     /// If the node does not answer.
     pub fn page(&self, url: &str) -> Result<(u16, String), CallError> {
         let unreachable = |e: ureq::Error| CallError::unreachable(url, &e);
-        let request = self.agent.get(url).config().proxy(proxy::for_url(url)).build();
-        let mut response = request.call().map_err(unreachable)?;
+        let mut response = proxy::get(&self.agent, url).call().map_err(unreachable)?;
         let text = response
             .body_mut()
             .with_config()

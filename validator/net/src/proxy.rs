@@ -1,7 +1,18 @@
 //! Chooses the HTTP proxy for a request. By default, ureq sends even loopback requests to the environment's proxy.
 
 use std::net::{IpAddr, UdpSocket};
-use ureq::{Proxy, http::Uri};
+use ureq::{Proxy, http::Uri, Agent, RequestBuilder, config::ConfigBuilder, typestate::{AgentScope, WithoutBody}};
+
+
+/// The settings of an HTTP client for one server, with the right proxy. Start from these, not from ureq's defaults.
+pub fn agent_config(url: &str) -> ConfigBuilder<AgentScope> {
+    Agent::config_builder().proxy(for_url(url))
+}
+
+/// A GET request with the right proxy, for a client that talks to several servers.
+pub fn get(agent: &Agent, url: &str) -> RequestBuilder<WithoutBody> {
+    agent.get(url).config().proxy(for_url(url)).build()
+}
 
 /// The proxy that the environment names for a URL. A request to this machine never has one.
 #[must_use]

@@ -21,8 +21,7 @@ impl Roots {
     pub fn new(url: &str) -> Self {
         let [begin, end] = PATIENCE.map(Some);
         // A peer must not be able to send this node elsewhere.
-        let config = ureq::Agent::config_builder().max_redirects(0).timeout_connect(begin).timeout_global(end);
-        let config = config.proxy(crate::proxy::for_url(url));
+        let config = crate::proxy::agent_config(url).max_redirects(0).timeout_connect(begin).timeout_global(end);
         Self { agent: config.build().into(), url: format!("{}/roots", url.trim_end_matches('/')) }
     }
 

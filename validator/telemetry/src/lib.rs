@@ -17,6 +17,8 @@
 //! Nodes, sockets and clocks.
 
 mod compat;
+pub mod junit;
+pub mod text;
 mod question;
 mod diagnosis;
 pub mod event;

@@ -1,6 +1,7 @@
 //! Reads the examples and notes in a command's `after_help`.
 
-use super::{pages, wrapped};
+use sundog_terminal::text::wrapped;
+use super::pages;
 use clap::Command;
 
 /// A line such as `sundog tower --watch    (redraws on every vote)`.

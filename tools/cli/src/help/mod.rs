@@ -81,17 +81,3 @@ fn with_long_help(command: Command, path: &str, inherited: &[Example], columns: 
     })
 }
 
-/// Splits a text between words into lines of at most `columns`, except for a word that is longer.
-fn wrapped(text: &str, columns: usize) -> Vec<String> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in text.split_whitespace() {
-        match lines.last_mut() {
-            Some(line) if line.chars().count() + word.chars().count() < columns => {
-                line.push(' ');
-                line.push_str(word);
-            }
-            _ => lines.push(word.to_owned()),
-        }
-    }
-    lines
-}

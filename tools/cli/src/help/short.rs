@@ -1,10 +1,7 @@
 //! Lays out `-h`. Clap cannot group subcommands, or limit the length of a page.
 
-use super::{
-    examples::{self, Example},
-    pages::{self, Group},
-    wrapped,
-};
+use sundog_terminal::text::wrapped;
+use super::{examples::{self, Example}, pages::{self, Group}};
 use clap::{Arg, Command};
 
 /// The most lines of a page, at 80 columns or more.

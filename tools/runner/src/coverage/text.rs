@@ -1,9 +1,9 @@
 //! The summary by file, as a table and as JSON.
 
-use crate::{app::Ending, report::count};
+use crate::app::Ending;
 use serde_json::{Value, json};
 use sundog_debug::coverage::{Coverage, Share};
-use sundog_terminal::table::{Column, Table};
+use sundog_terminal::{table::{Column, Table}, text::counted};
 
 /// The stretches of a file that its row names. The page has them all.
 const STRETCHES_SHOWN: usize = 6;
@@ -31,8 +31,8 @@ pub fn table(coverage: &Coverage) -> String {
 
 pub fn headline(coverage: &Coverage) -> String {
     let share = coverage.share();
-    let transactions = count(coverage.transactions as usize, "transaction");
-    format!("{transactions} ran {} of {} ({share})", share.covered, count(share.lines, "line"))
+    let transactions = counted(coverage.transactions as usize, "transaction");
+    format!("{transactions} ran {} of {} ({share})", share.covered, counted(share.lines, "line"))
 }
 
 pub fn stretch(&(first, last): &(u32, u32)) -> String {

@@ -1,6 +1,6 @@
 //! Which faults each of the product's call sites met, and which it did not.
 
-use super::count;
+use sundog_terminal::text::counted;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt};
 use sundog_gateway::journal::Event;
@@ -120,8 +120,8 @@ impl Coverage {
         }
 
         let reached = self.0.iter().filter(|each| !each.tried.is_empty()).count();
-        let sites = count(self.0.len(), "call site");
-        lines.insert(0, format!("coverage: {tried} of {}, at {reached} of {sites}", count(planned, "fault")));
+        let sites = counted(self.0.len(), "call site");
+        lines.insert(0, format!("coverage: {tried} of {}, at {reached} of {sites}", counted(planned, "fault")));
         lines
     }
 }

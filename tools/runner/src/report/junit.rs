@@ -1,35 +1,34 @@
 //! A report as JUnit XML: one test case for each run.
 
+use sundog_terminal::junit;
 use super::{Report, escape};
 
 pub(super) fn render(report: &Report) -> String {
     let mut cases = properties(report);
     for run in &report.runs {
-        cases += &format!(r#"<testcase classname="sundog" name="{}" time="{:.3}">"#, escape(&run.name), run.seconds);
+        let mut content = String::new();
         if let Some(why) = &run.failure {
-            cases += &format!(r#"<failure message="{}">{}</failure>"#, escape(why), escape(&run.cause.join("\n")));
+            content += &format!(r#"<failure message="{}">{}</failure>"#, escape(why), escape(&run.cause.join("\n")));
         }
         let warnings: String = run.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
-        cases += &format!("<system-out>{}{}</system-out></testcase>\n", escape(&warnings), escape(&run.output));
+        content += &format!("<system-out>{}{}</system-out>", escape(&warnings), escape(&run.output));
+        cases += &junit::case("sundog", &escape(&run.name), Some(run.seconds), &content);
     }
+
     // The file of a killed command must not look like a pass.
     let mut errors = usize::from(!report.is_finished);
     if errors > 0 {
-        cases +=
-            "<testcase classname=\"sundog\" name=\"remaining runs\"><error message=\"did not finish\"/></testcase>\n";
+        cases += &junit::case("sundog", "remaining runs", None, r#"<error message="did not finish"/>"#);
     }
     if let Some(why) = report.shortfall() {
         errors += 1;
-        cases += &format!("<testcase classname=\"sundog\" name=\"coverage\"><error message=\"{why}\"/></testcase>\n");
+        cases += &junit::case("sundog", "coverage", None, &format!(r#"<error message="{why}"/>"#));
     }
 
-    let (name, tests) = (escape(&report.command), report.runs.len() + errors);
     let failures = report.runs.iter().filter(|run| run.failure.is_some()).count();
+    let counts = [("tests", report.runs.len() + errors), ("failures", failures), ("errors", errors)];
     let seconds = report.runs.iter().fold(0.0, |sum, run| sum + run.seconds);
-    format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites>\n<testsuite name=\"{name}\" tests=\"{tests}\" \
-         failures=\"{failures}\" errors=\"{errors}\" time=\"{seconds:.3}\">\n{cases}</testsuite>\n</testsuites>\n"
-    )
+    junit::document(&junit::suite(&escape(&report.command), &counts, seconds, &cases))
 }
 
 /// The coverage of a planned search.

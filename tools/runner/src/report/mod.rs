@@ -6,6 +6,7 @@ mod html;
 mod junit;
 pub(crate) mod merge;
 
+use sundog_terminal::text::{escape_xml, counted};
 use crate::{Shard, explain::truth, trial::Trial};
 use coverage::Coverage;
 use findings::Findings;
@@ -154,15 +155,15 @@ impl Report {
             let (tried, planned) = self.coverage.totals();
             return format!(
                 "{} and {} in {}, which tried {tried} of {} ({}%)",
-                count(findings, "finding"),
-                count(notes, "note"),
-                count(self.runs.len(), "run"),
-                count(planned, "fault"),
+                counted(findings, "finding"),
+                counted(notes, "note"),
+                counted(self.runs.len(), "run"),
+                counted(planned, "fault"),
                 self.coverage.percent()
             );
         }
         let failed = self.runs.iter().filter(|run| run.failure.is_some()).count();
-        let warnings = count(self.runs.iter().map(|run| run.warnings.len()).sum(), "warning");
+        let warnings = counted(self.runs.iter().map(|run| run.warnings.len()).sum(), "warning");
         format!("{} passed, {failed} failed, {warnings}", self.runs.len() - failed)
     }
 
@@ -204,13 +205,10 @@ pub fn write_search_report(
     report.write(directory).and(result)
 }
 
-pub(crate) fn count(number: usize, noun: &str) -> String {
-    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
-}
 
 /// Text as XML or HTML.
 pub(crate) fn escape(text: &str) -> String {
-    without_controls(text).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    escape_xml(&without_controls(text))
 }
 
 /// Text without terminal colors and the control characters that XML forbids.

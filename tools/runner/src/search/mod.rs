@@ -21,14 +21,7 @@ mod suite;
 #[cfg(test)]
 mod tests;
 
-use crate::{
-    TestArgs,
-    attach::results::Status,
-    clusters::Speed,
-    logbook::{Logbook, show_progress},
-    report::{count, coverage::Site},
-    trial::{Selection, Setup, Trial, Trials},
-};
+use crate::{TestArgs, attach::results::Status, clusters::Speed, logbook::{Logbook, show_progress}, report::coverage::Site, trial::{Selection, Setup, Trial, Trials}};
 use batch::Batch;
 use experiment::{Experiment, LAG_MAX};
 use leads::{Lead, Leads};
@@ -45,7 +38,7 @@ use sundog_gateway::{
     Profile,
     origin::{Role, names_test},
 };
-use sundog_terminal::say;
+use sundog_terminal::{say, text::counted};
 
 /// The default budget is this many calm runs, and at least [`BUDGET_MIN`].
 const CALM_RUNS: u32 = 10;
@@ -91,7 +84,7 @@ impl<'a, 'b> Search<'a, 'b> {
         self.costly_time = budget * 2 / 5;
 
         let planned = self.plan()?;
-        say(format_args!("{} planned, for up to {} s", count(planned, "run"), budget.as_secs()));
+        say(format_args!("{} planned, for up to {} s", counted(planned, "run"), budget.as_secs()));
         if planned == 0 {
             return Ok(());
         }

@@ -1,14 +1,9 @@
 //! Finds out, without faults, which shortcuts a suite can bear.
 
 use super::suite::Suite;
-use crate::{
-    clusters::Speed,
-    logbook::show_progress,
-    report::count,
-    trial::{Setup, Trial, Trials},
-};
+use crate::{clusters::Speed, logbook::show_progress, trial::{Setup, Trial, Trials}};
 use std::{collections::BTreeSet, num::NonZero, time::Duration};
-use sundog_terminal::tell;
+use sundog_terminal::{tell, text::counted};
 
 /// By default there is one job more than there are cores, because runs often wait. Each needs memory for a cluster.
 const DEFAULT_JOBS_MAX: usize = 6;
@@ -75,7 +70,7 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
             }
         }
         if passed != all {
-            let tests = count(all.len() - passed.len(), "test");
+            let tests = counted(all.len() - passed.len(), "test");
             tell(format_args!("{tests} did not pass on an instant chain, and will run in real time"));
         }
         suite.quick_tests = passed;

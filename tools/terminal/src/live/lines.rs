@@ -1,7 +1,7 @@
 //! The lines of the live view, for a screen of any size.
 
 use super::keys::View;
-use crate::table::{Column, Table};
+use crate::{table::{Column, Table}, text::wrapped_with_indent};
 use ratatui::{
     style::{Color, Style, Stylize as _},
     text::Line,
@@ -209,14 +209,7 @@ fn fitted(parts: impl IntoIterator<Item = String>, columns: usize) -> Line<'stat
 
 /// A text on as many lines as it takes. All but the first are indented.
 fn wrapped(text: &str, columns: usize, style: Style) -> Vec<Line<'static>> {
-    let mut lines: Vec<String> = Vec::new();
-    for word in plain(text).split_whitespace() {
-        match lines.last_mut() {
-            Some(line) if line.chars().count() + word.chars().count() < columns => *line += &format!(" {word}"),
-            Some(_) => lines.push(format!("     {word}")),
-            None => lines.push(word.to_owned()),
-        }
-    }
+    let lines = wrapped_with_indent(&plain(text), columns, "     ");
     lines.into_iter().map(|line| Line::styled(line, style)).collect()
 }
 

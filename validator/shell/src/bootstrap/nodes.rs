@@ -95,7 +95,7 @@ impl Nodes {
 
     fn request(&self, node: SocketAddr, path: &str) -> Result<ureq::http::Response<ureq::Body>, ureq::Error> {
         let url = format!("http://{node}{path}");
-        self.agent.get(&url).config().proxy(sundog_net::proxy::for_url(&url)).build().call()
+        sundog_net::proxy::get(&self.agent, &url).call()
     }
 
     fn genesis_of(&self, node: SocketAddr, expected: Option<&str>) -> Result<GenesisConfig, Useless> {

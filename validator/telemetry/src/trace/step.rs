@@ -168,6 +168,5 @@ pub(super) fn ordinal(number: u32) -> String {
 /// A number with its noun, such as `1 vote` or `2,000 hashes`.
 #[must_use]
 pub fn counted(number: u64, noun: &str) -> String {
-    let plural = if noun.ends_with("sh") { "es" } else { "s" };
-    format!("{} {noun}{}", grouped(number), if number == 1 { "" } else { plural })
+    crate::text::counted(grouped(number), noun)
 }

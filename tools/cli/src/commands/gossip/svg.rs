@@ -1,5 +1,6 @@
 //! The picture of who pushes to whom: nodes on a circle, arrows between them.
 
+use sundog_terminal::text::escape_xml;
 use super::graph::{Arrow, Graph, Node, NodeState};
 use std::{
     collections::BTreeMap,
@@ -59,9 +60,6 @@ fn number(value: f64) -> String {
     if text == "-0.0" { "0.0".to_owned() } else { text }
 }
 
-fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
-}
 
 /// A node and where it is drawn.
 struct Disc<'a> {
@@ -160,8 +158,8 @@ fn draw_arrow(arrow: &Arrow, from: &Disc<'_>, to: &Disc<'_>, busiest: u64) -> St
         "<g class=\"arrow\" opacity=\"0.8\"><title>{} pushes to {}: {} values, stake buckets {}</title>\
          <path d=\"M{} Q{} {}\" fill=\"none\" stroke=\"{colour}\" stroke-width=\"{}\"{dashes}/>\
          <path d=\"M{} L{} L{}Z\" fill=\"{colour}\"/></g>\n",
-        escaped(&from.node.name),
-        escaped(&to.node.name),
+        escape_xml(&from.node.name),
+        escape_xml(&to.node.name),
         arrow.values,
         buckets.join(" "),
         start.text(),
@@ -199,14 +197,14 @@ fn drawn_node(disc: &Disc<'_>) -> String {
         "<g class=\"node\"><title>{}</title><circle cx=\"{}\" cy=\"{}\" r=\"{}\" {look}/>\
          <text class=\"name\" text-anchor=\"{anchor}\" x=\"{x}\" y=\"{}\">{}</text>\
          <text class=\"more\" text-anchor=\"{anchor}\" x=\"{x}\" y=\"{}\">{}</text></g>\n",
-        escaped(&node.identity),
+        escape_xml(&node.identity),
         number(centre.x),
         number(centre.y),
         number(disc.radius),
         number(y),
-        escaped(&node.name),
+        escape_xml(&node.name),
         number(y + 15.0),
-        escaped(&more),
+        escape_xml(&more),
         x = number(x),
     )
 }

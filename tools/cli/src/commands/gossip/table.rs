@@ -6,7 +6,7 @@ use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
 use sundog_node::VERSION;
 use sundog_shell::run::spy::{Sighting, Spy};
-use sundog_terminal::table::{Column, Table};
+use sundog_terminal::{table::{Column, Table}, text::counted};
 use sundog_types::peer::{Addresses, Version};
 
 /// Lamports in a SOL.
@@ -232,9 +232,8 @@ pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
         all => format!("{} entrypoints", all.len()),
     };
     let mut text = format!(
-        "{} node{}{stake}, shred version {}; found in {:.1} s from {entrypoints}\n\n",
-        seen.nodes.len(),
-        if seen.nodes.len() == 1 { "" } else { "s" },
+        "{}{stake}, shred version {}; found in {:.1} s from {entrypoints}\n\n",
+        counted(seen.nodes.len(), "node"),
         seen.shred_version,
         seen.seconds,
     );

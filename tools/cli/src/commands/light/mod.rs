@@ -2,7 +2,7 @@
 
 mod wallet;
 
-use crate::{plural::counted, query::asked::Asked};
+use crate::query::asked::Asked;
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
@@ -11,7 +11,7 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::{path::PathBuf, str::FromStr, time::Duration};
 use sundog_light::{Checkpoint, Inclusion, Refusal, Stakes, WriteSet, wire};
 use sundog_net::client::CallError;
-use sundog_terminal::{say, say_json, tell};
+use sundog_terminal::{say, say_json, tell, text::counted};
 use sundog_types::{Pubkey, Signature, Slot};
 use wallet::{Wallet, refused};
 

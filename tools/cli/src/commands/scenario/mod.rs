@@ -5,11 +5,10 @@ mod library;
 mod run;
 mod story;
 
-use crate::plural::counted;
 use clap::Subcommand;
 use library::{Found, find};
 use serde_json::json;
-use sundog_terminal::{say, say_json};
+use sundog_terminal::{say, say_json, text::counted};
 
 pub const EXAMPLES: &str = "Specify scenarios by file, directory or built-in name.
 `apps`, `outages`, `agave`, `faults`, `halts` and `all` select groups.

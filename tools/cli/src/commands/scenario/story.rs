@@ -1,9 +1,8 @@
 //! What `sundog scenario run` prints for people: the background, the timeline, the lesson and the verdict.
 
 use super::printable;
-use crate::plural::counted;
 use sundog_scenario::{Report, Scenario, Verdict};
-use sundog_terminal::say;
+use sundog_terminal::{say, text::{counted, self}};
 
 /// The width to which paragraphs are wrapped.
 const COLUMNS: usize = 100;
@@ -71,12 +70,5 @@ pub fn summary(report: &Report) -> String {
 }
 
 fn wrapped(paragraph: &str) -> String {
-    let mut lines: Vec<String> = Vec::new();
-    for word in printable(paragraph).split_whitespace() {
-        match lines.last_mut() {
-            Some(line) if line.len() + word.len() < COLUMNS => *line += &format!(" {word}"),
-            _ => lines.push(word.to_owned()),
-        }
-    }
-    lines.join("\n")
+    text::wrapped(&printable(paragraph), COLUMNS).join("\n")
 }

@@ -1,7 +1,7 @@
 //! `sundog sim --chaos`.
 
 use super::{SimArgs, page, search, summary::example_of};
-use crate::{heartbeat::Heartbeat, plural::counted};
+use crate::heartbeat::Heartbeat;
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use std::{fmt::Display, ops::Range, path::PathBuf};
@@ -11,7 +11,7 @@ use sundog_sim::{
     search::{Outcome, Trial},
     votes::{self, VotesConfig, VotesOutcome, checker::Standstill},
 };
-use sundog_terminal::{invocation::quoted, say, say_json, tell};
+use sundog_terminal::{invocation::quoted, say, say_json, tell, text::counted};
 
 /// The only search: faults generated from the seed.
 #[derive(Clone, Copy)]

@@ -1,10 +1,10 @@
 //! Shows how far a search has come, and notices Ctrl-C.
 
-use crate::{heartbeat::Heartbeat, plural::counted};
+use crate::heartbeat::Heartbeat;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{fmt::Display, ops::Range, time::Duration};
 use sundog_localnet::Interrupt;
-use sundog_terminal::tell;
+use sundog_terminal::{tell, text::counted};
 
 /// The progress of a search, on standard error.
 pub(super) struct Monitor {

@@ -2,7 +2,6 @@
 //! nothing but the time.
 
 use super::{SimArgs, monitor::Monitor, progress::Progress, summary::Summary};
-use crate::plural::counted;
 use anyhow::{bail, ensure};
 use rayon::prelude::*;
 use std::{
@@ -13,10 +12,7 @@ use sundog_localnet::Interrupt;
 use sundog_scenario::{Broken, Scenario, shrink};
 use sundog_sim::search::Trial;
 use sundog_storage::files;
-use sundog_terminal::{
-    invocation::{meant, quoted},
-    say, say_json, tell,
-};
+use sundog_terminal::{invocation::{meant, quoted}, say, say_json, tell, text::counted};
 
 /// Seeds in a round. The first rounds are short, so that a common failure is told soon.
 const ROUND_SEEDS: Range<u64> = 16..512;

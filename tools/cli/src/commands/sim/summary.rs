@@ -1,6 +1,6 @@
 //! What a chaos search prints at its end.
 
-use crate::plural::counted;
+use sundog_terminal::text::counted;
 use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_sim::{
     search::{Outcome, Search, Sums},

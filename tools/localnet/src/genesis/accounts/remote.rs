@@ -160,11 +160,10 @@ impl Connection {
     pub fn new(url: &str, timeout: Duration) -> anyhow::Result<Self> {
         let endpoint = Endpoint::parse(url)?;
         let roots = if endpoint.is_https() { trusted_roots()? } else { RootCerts::WebPki };
-        let config = ureq::Agent::config_builder()
+        let config = sundog_net::proxy::agent_config(&endpoint.target())
             .timeout_global(Some(timeout))
             .http_status_as_error(false)
             .max_redirects(0)
-            .proxy(sundog_net::proxy::for_url(&endpoint.target()))
             .tls_config(TlsConfig::builder().root_certs(roots).build());
         Ok(Self { endpoint, agent: config.build().into() })
     }

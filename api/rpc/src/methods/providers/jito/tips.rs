@@ -1,5 +1,6 @@
 //! The tip accounts, and what recent transactions paid to them.
 
+use time::{Duration, OffsetDateTime, format_description::well_known::Rfc3339};
 use super::engine;
 use crate::{
     block_engine::BlockEngine,
@@ -17,7 +18,6 @@ use sundog_types::Pubkey;
 const TIPS_MAX: usize = 100;
 /// The moving average takes the median of this many tips at a time, with a weight of one half.
 const TIPS_PER_PERIOD: usize = 10;
-const SECONDS_PER_DAY: i64 = 86_400;
 /// The last second of the year 9999. Time travel can go further, but the format cannot.
 const UNIX_SECONDS_MAX: i64 = 253_402_300_799;
 
@@ -77,25 +77,8 @@ fn percentile(tips: &[u64], percent: usize) -> u64 {
 }
 
 fn rfc_3339(unix_seconds: i64) -> String {
-    let seconds = unix_seconds.clamp(0, UNIX_SECONDS_MAX);
-    let (mut year, mut month, mut days) = (1970, 1, seconds / SECONDS_PER_DAY);
-    loop {
-        let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-        let length = match month {
-            2 => 28 + i64::from(is_leap),
-            4 | 6 | 9 | 11 => 30,
-            _ => 31,
-        };
-        if days < length {
-            break;
-        }
-        days -= length;
-        year += month / 12;
-        month = month % 12 + 1;
-    }
-
-    let (hour, minute, second) = (seconds / 3_600 % 24, seconds / 60 % 60, seconds % 60);
-    format!("{year}-{month:02}-{:02}T{hour:02}:{minute:02}:{second:02}Z", days + 1)
+    let time = OffsetDateTime::UNIX_EPOCH + Duration::seconds(unix_seconds.clamp(0, UNIX_SECONDS_MAX));
+    time.format(&Rfc3339).expect("the year has four digits")
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Says what a report's runs computed with real code, what they modeled, and what they left out.
 
+use sundog_terminal::text::counted;
 use super::{args::NetworkArgs, sweep::Sweep};
-use crate::plural::counted;
 use serde::{Deserialize, Serialize};
 use sundog_network::Protocol;
 

@@ -1,7 +1,7 @@
 //! The figures of the page. A run keeps its color in all of them.
 
+use sundog_terminal::text::{counted, escape_xml};
 use super::{report::Row, stage::Stage};
-use crate::plural::counted;
 use sundog_network::{Latency, Protocol};
 
 /// Visible on light and dark backgrounds. Dashes tell runs apart once the colors repeat.
@@ -14,7 +14,8 @@ const TOP: f64 = 12.0;
 const BOTTOM: f64 = 228.0;
 
 pub(super) fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('\'', "&#39;")
+    // These pages put their attributes in single quotes.
+    escape_xml(text).replace('\'', "&#39;")
 }
 
 fn stroke(run: usize) -> String {

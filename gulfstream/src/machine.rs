@@ -67,7 +67,6 @@ impl Gulfstream {
         self
     }
 
-
     /// For fault injection: a transaction from RPC goes only to other leaders, and is not held for our own blocks. The
     /// caller bounds their number.
     pub fn set_forward_only(&mut self, signature: Signature, is_set: bool) {

@@ -124,7 +124,6 @@ fn paths_from_the_crate_root_are_followed_however_deep_the_crate_lies() {
     }
 }
 
-
 #[test]
 fn keeping_a_released_path_is_no_import_unless_the_file_uses_it() {
     let with = |a| imports::cycles(&[File::new("poh/src/a.rs", a), File::new("poh/src/compat.rs", "use crate::a::A;")]);
@@ -289,7 +288,6 @@ fn only_code_for_released_apis_may_use_deprecated_items() {
         finds(&with(path, "#![allow(deprecated)]"), &[":1: `#![allow(`"]);
     }
 }
-
 
 #[test]
 fn empty_names_are_found() {

@@ -295,8 +295,7 @@ pub fn loose_ends(files: &[File]) -> Vec<String> {
         for (name, instead) in attributes {
             // A kernel allows `unsafe` at the top of its module; the lint keeps it out of all other code.
             let kernel = file.path.contains("/src/kernel/") && name == "#![allow(";
-            let found =
-                named(file, &code, name).filter(|_| !kernel || !file.code.contains("#![allow(unsafe_code)]"));
+            let found = named(file, &code, name).filter(|_| !kernel || !file.code.contains("#![allow(unsafe_code)]"));
             wrong.extend(found.map(|place| format!("{place}: `{name}`; {instead}")));
         }
     }
@@ -311,7 +310,6 @@ fn without_allowed_deprecations(file: &File) -> String {
     }
     file.code.clone()
 }
-
 
 /// The one way to leave a test out of `cargo t`. A run counts it as ignored, and prints the reason.
 pub const SLOW: &str = r#"#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]"#;

@@ -45,13 +45,13 @@
 #![doc = include_str!("../ESSAY.md")]
 
 mod certificates;
-mod sending;
 mod history;
 mod machine;
 mod outbox;
 mod pool;
 mod ports;
 mod rules;
+mod sending;
 #[cfg(test)]
 mod tests;
 mod timers;

@@ -2,8 +2,10 @@
 
 use crate::{Effect, History, window_of};
 use std::collections::{BTreeMap, VecDeque};
-use sundog_types::{Now, Slot, alpenglow::{Message, Signature, Vote}};
-
+use sundog_types::{
+    Now, Slot,
+    alpenglow::{Message, Signature, Vote},
+};
 
 struct Own {
     /// The save that makes it durable, or 0 if an earlier run saved it.
@@ -26,7 +28,6 @@ pub(crate) struct Outbox {
 }
 
 impl Outbox {
-
     /// Notes that the history has a vote that no save includes yet.
     pub(crate) const fn mark_dirty(&mut self) {
         self.is_dirty = true;
@@ -120,4 +121,3 @@ impl Outbox {
         }
     }
 }
-

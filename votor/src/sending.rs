@@ -1,14 +1,14 @@
 //! Takes our votes through signing and saving to the network, and repeats them when the cluster stalls.
 
-use std::time::Duration;
 use crate::{Effect, TIMEOUT_MARGIN, Votor};
-use sundog_types::{Now, alpenglow::{Claim, Message, Signature, Vote}};
-
-
+use std::time::Duration;
+use sundog_types::{
+    Now,
+    alpenglow::{Claim, Message, Signature, Vote},
+};
 
 /// Repeats go out at 20 a second, which is what Agave's rate limit leaves for them.
 const REPEAT_EVERY: Duration = Duration::from_millis(50);
-
 
 impl Votor {
     /// Queues a vote that was just added to the history. Signing and saving run side by side.
@@ -94,4 +94,3 @@ impl Votor {
         }
     }
 }
-

@@ -1,6 +1,9 @@
 //! Decides which of the node's blocks a destination may take.
 
-use crate::{ExportError, rows::{Rows, Cursor}};
+use crate::{
+    ExportError,
+    rows::{Cursor, Rows},
+};
 
 /// Keeps the blocks that continue the cursor up to slot `end`. Returns the export's result if it ends after them.
 pub(crate) fn trim(blocks: &mut Vec<Rows>, cursor: Option<&Cursor>, end: u64) -> Option<Result<(), ExportError>> {

@@ -48,4 +48,3 @@ pub(crate) async fn within<T>(what: &'static str, work: impl Future<Output = T>)
     let late = |_| ExportError::Unavailable { what, why: format!("no response within {} s", TIMEOUT.as_secs()) };
     tokio::time::timeout(TIMEOUT, work).await.map_err(late)
 }
-

@@ -1,7 +1,11 @@
 //! Parquet: a directory for each range of slots, with a file for each table and the cursor. It gets its name when all of
 //! that is on disk.
 
-use crate::{ExportError, rows::{Cell, Kind, Row, Rows, TABLES, Table, Cursor}, sink::{Opened, Sink}};
+use crate::{
+    ExportError,
+    rows::{Cell, Cursor, Kind, Row, Rows, TABLES, Table},
+    sink::{Opened, Sink},
+};
 use parquet::{
     basic::Compression,
     column::writer::ColumnWriter,

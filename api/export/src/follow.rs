@@ -1,6 +1,12 @@
 //! Follows a node's finalized blocks into a destination, through the failures of both.
 
-use crate::{Destination, ExportError, continuity, error::{explained, incomplete, within}, files, nats, postgres, rows::{Rows, slot_before, Cursor}, sink::{Opened, Sink}};
+use crate::{
+    Destination, ExportError, continuity,
+    error::{explained, incomplete, within},
+    files, nats, postgres,
+    rows::{Cursor, Rows, slot_before},
+    sink::{Opened, Sink},
+};
 use futures_util::{FutureExt as _, future::LocalBoxFuture, stream};
 use serde::Serialize;
 use std::time::{Duration, Instant};
@@ -88,7 +94,6 @@ impl Export {
         }
     }
 }
-
 
 fn genesis_hash_in(version: &str) -> Option<String> {
     let version: serde_json::Value = serde_json::from_str(version).ok()?;

@@ -1,7 +1,7 @@
 //! The three tables, and the rows that a block gives.
 
 use bytes::Bytes;
-use serde::{Serialize, Deserialize};
+use serde::{Deserialize, Serialize};
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, Signature, block::ROLLING_SYSVARS};
 use yellowstone_grpc_proto::{
@@ -91,7 +91,6 @@ pub(crate) const TABLES: [Table; 3] = [
         ],
     },
 ];
-
 
 /// The last block that a destination has whole.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,8 +1,9 @@
 //! What every destination can do.
 
-use crate::{ExportError, rows::{Rows, Cursor}};
-
-
+use crate::{
+    ExportError,
+    rows::{Cursor, Rows},
+};
 
 /// An open destination. After an error it is opened anew.
 #[yellowstone_grpc_proto::tonic::async_trait]

@@ -1,6 +1,10 @@
 //! HTTP/2 around the gRPC services: limits on calls and requests, and eviction of idle connections.
 
-use crate::{Guard, Peer, batch::Encoding, subscription::{PIECE_BYTES, Subscription, STREAMS_MAX}};
+use crate::{
+    Guard, Peer,
+    batch::Encoding,
+    subscription::{PIECE_BYTES, STREAMS_MAX, Subscription},
+};
 use futures_util::{FutureExt as _, StreamExt as _};
 use http_body_util::{BodyExt as _, StreamBody};
 use hyper::{
@@ -21,7 +25,10 @@ use std::{
     time::Duration,
 };
 use sundog_rpc::budget::Charge;
-use tokio::{time::timeout, io::{AsyncRead, AsyncWrite}};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    time::timeout,
+};
 use yellowstone_grpc_proto::tonic::{Status, body::Body, service::Routes};
 
 /// Concurrent calls on one connection. Clients queue further calls silently, so subscriptions alone must never reach it.
@@ -34,7 +41,6 @@ const WINDOW_BYTES: u32 = 256 << 10;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often an evicted connection is checked if a call arrived just before GOAWAY.
 const DRAIN_POLL: Duration = Duration::from_secs(5);
-
 
 /// The bytes to and from a client.
 pub trait Connection: AsyncRead + AsyncWrite + Send + Unpin {}

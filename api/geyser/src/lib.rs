@@ -20,7 +20,6 @@
 //! The node, and how connections are accepted.
 
 mod batch;
-mod source;
 mod connection;
 mod filters;
 mod journal;
@@ -28,13 +27,14 @@ mod messages;
 mod peer;
 mod reader;
 mod server;
+mod source;
 mod subscription;
 #[cfg(test)]
 mod tests;
 mod updates;
 
+pub use connection::Connection;
 pub use journal::Journal;
 pub use peer::{Guard, Peer};
-pub use source::Source;
 pub use server::Server;
-pub use connection::Connection;
+pub use source::Source;

@@ -1,12 +1,16 @@
 //! Where a stream stands: in the ledger, or in the journal.
 
-use crate::{Journal, filters::Filters, journal::Event, updates::{self, Updates}, Source};
+use crate::{
+    Journal, Source,
+    filters::Filters,
+    journal::Event,
+    updates::{self, Updates},
+};
 use std::sync::{Arc, Weak};
 use sundog_rpc::{Commitment, chain::Timeline, subscriptions::FrozenBlock};
 use sundog_types::{Hash, Slot};
 use tokio::sync::watch;
 use yellowstone_grpc_proto::tonic::Status;
-
 
 /// One stream.
 #[derive(Clone)]

@@ -1,6 +1,13 @@
 //! The gRPC services on a connection.
 
-use crate::{Journal, Peer, Source, connection::{self, Call}, filters, peer::Unscheduled, reader::Reader, subscription::{Subscription, STREAMS_MAX, Messages}, Connection};
+use crate::{
+    Connection, Journal, Peer, Source,
+    connection::{self, Call},
+    filters,
+    peer::Unscheduled,
+    reader::Reader,
+    subscription::{Messages, STREAMS_MAX, Subscription},
+};
 use futures_util::{StreamExt as _, future::BoxFuture, stream};
 use serde_json::json;
 use std::sync::Arc;
@@ -24,8 +31,6 @@ use yellowstone_grpc_proto::{
 const PROTO: &str = "14.0.1";
 
 type Answer<T> = Result<Response<T>, Status>;
-
-
 
 /// Serves `geyser.Geyser` and its health.
 pub struct Server {

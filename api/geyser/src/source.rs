@@ -4,8 +4,6 @@ use std::sync::Arc;
 use sundog_rpc::{BankView, Commitment, chain::Timeline, subscriptions::FrozenBlock};
 use sundog_types::{Hash, Slot};
 
-
-
 /// The node as streams see it, apart from its journal. A level is a commitment level. Calls may wait for the disk.
 pub trait Source: Send + Sync {
     /// The first block from this slot on that has reached a level: its slot, its own level and its bank hash.
@@ -25,4 +23,3 @@ pub trait Source: Send + Sync {
         Arc::default()
     }
 }
-

@@ -3,9 +3,20 @@
 //! A stream reserves all the memory that a block needs before it sends any of it. If the budget refuses, the stream drops
 //! the block and waits empty-handed, so streams cannot deadlock.
 
-use crate::{Peer, batch::{BATCH_BYTES, Batch, Encoding}, filters::Filters, journal::estimated_bytes, peer::Guard, reader::Reader, updates};
+use crate::{
+    Peer,
+    batch::{BATCH_BYTES, Batch, Encoding},
+    filters::Filters,
+    journal::estimated_bytes,
+    peer::Guard,
+    reader::Reader,
+    updates,
+};
 use bytes::Bytes;
-use futures_util::{StreamExt as _, stream::{self, BoxStream}};
+use futures_util::{
+    StreamExt as _,
+    stream::{self, BoxStream},
+};
 use std::{pin::pin, sync::Arc, time::Duration};
 use sundog_rpc::Purse;
 use sundog_types::Slot;
@@ -27,7 +38,6 @@ const PAUSED_BYTES_MAX: usize = 512 << 10;
 const READ_BYTES_MIN: usize = 256 << 10;
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 const BUDGET_POLL: Duration = Duration::from_millis(250);
-
 
 /// Streams at a time. Each holds at most one block; further ones are refused.
 pub(crate) const STREAMS_MAX: usize = 64;

@@ -81,9 +81,6 @@ pub struct SignatureStatus {
     pub confirmations: u64,
 }
 
-
-
-
 /// A short wait that takes no thread.
 pub type Delay = std::pin::Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -374,5 +371,3 @@ pub trait BankView: Send + Sync {
         transactions.iter().map(|transaction| Some(self.simulate(transaction).error().is_none())).collect()
     }
 }
-
-

@@ -5,9 +5,6 @@ use solana_transaction::versioned::VersionedTransaction;
 use sundog_cheats::Cheat;
 use sundog_types::{Pubkey, Signature, Slot};
 
-
-
-
 pub use crate::error::CheatError;
 
 /// Sends cheats, and imports accounts from a fork's source.

@@ -7,17 +7,14 @@ use sundog_types::{Pubkey, Signature};
 pub const SIGNATURE_VERIFICATION_FAILURE: i64 = -32_003;
 
 pub(crate) mod batch_limits {
-/// The former limit on calls in a batch.
-#[deprecated(note = "it has no effect")]
-pub const BATCH_MAX: usize = 256;
+    /// The former limit on calls in a batch.
+    #[deprecated(note = "it has no effect")]
+    pub const BATCH_MAX: usize = 256;
 
-/// The former limit on the response to a batch; see [`crate::Budget`].
-#[deprecated(note = "it has no effect; see `Budget`")]
-pub const BATCH_REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
+    /// The former limit on the response to a batch; see [`crate::Budget`].
+    #[deprecated(note = "it has no effect; see `Budget`")]
+    pub const BATCH_REPLY_BYTES_MAX: usize = 64 * 1024 * 1024;
 }
-
-
-
 
 /// A summary of a transaction for subscribers.
 #[derive(Clone, Debug, PartialEq)]

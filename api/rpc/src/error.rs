@@ -1,7 +1,7 @@
 //! Errors as a caller sees them: a code that programs match on, and a sentence for people.
 
-use sundog_cheats::Refusal;
 use serde_json::{Value, json};
+use sundog_cheats::Refusal;
 
 #[doc(hidden)]
 pub use crate::compat::SIGNATURE_VERIFICATION_FAILURE;
@@ -181,4 +181,3 @@ impl From<CheatError> for RpcError {
         }
     }
 }
-

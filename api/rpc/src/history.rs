@@ -5,8 +5,6 @@ use std::ops::RangeInclusive;
 use sundog_ledger::{AddressRecord, Block, Located};
 use sundog_types::{Pubkey, Signature, Slot};
 
-
-
 /// The stored blocks, both rooted ones and those above the root.
 pub trait History: Send + Sync {
     /// The commitment level of the block of `slot`; `None` if there is no block, or neither the confirmed nor the
@@ -42,4 +40,3 @@ pub struct AddressWindow {
     /// The most transactions to return.
     pub limit: usize,
 }
-

@@ -29,8 +29,6 @@
 //! HTTP, WebSocket frames, sockets, clocks, how banks and ledgers work inside.
 
 pub mod block_engine;
-mod submission;
-mod history;
 pub mod budget;
 pub mod chain;
 pub mod cheater;
@@ -41,6 +39,7 @@ mod encoding;
 pub mod error;
 pub mod fork_source;
 pub mod genesis_alias;
+mod history;
 mod idls;
 mod methods;
 pub mod params;
@@ -51,6 +50,7 @@ pub mod request;
 pub mod rest;
 pub mod rewards;
 mod rpc;
+mod submission;
 pub mod subscriptions;
 pub mod text;
 

@@ -2,8 +2,6 @@
 
 use sundog_types::Signature;
 
-
-
 /// A transaction to send to the next leaders.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Submission {
@@ -39,4 +37,3 @@ pub enum AirdropRefusal {
     #[error(transparent)]
     Busy(#[from] SubmitRefusal),
 }
-

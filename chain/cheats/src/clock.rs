@@ -92,6 +92,3 @@ impl Offset {
         }
     }
 }
-
-
-

@@ -19,12 +19,12 @@
 //! Banks, RPC, and where imported accounts come from.
 
 mod cheat;
-mod state;
 pub mod clock;
 pub mod detached;
 mod payload;
 mod plan;
 pub mod program;
+mod state;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -51,7 +51,6 @@ pub const ACCOUNT_BYTES_MAX: usize = 10 << 20;
 
 /// The most bytes of cheats that take effect together: the largest account, with room for small ones beside it.
 pub const CHEATS_BYTES_MAX: usize = 11 << 20;
-
 
 /// The genesis account at [`PROGRAM`] that lets `authority` cheat.
 #[must_use]

@@ -1,6 +1,6 @@
 //! Cheats as transactions. Those that exceed one transaction are staged in accounts, and then applied by a last one.
 
-use crate::{Cheat, PROGRAM, Refusal, State, own_address, CHEATS_BYTES_MAX};
+use crate::{CHEATS_BYTES_MAX, Cheat, PROGRAM, Refusal, State, own_address};
 use bincode::Options;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_bytes as as_bytes;

@@ -28,4 +28,3 @@ pub(crate) fn set_authority(data: &mut Account, authority: Option<Pubkey>) {
     data.data[HAS_AUTHORITY] = authority.is_some().into();
     data.data[AUTHORITY].copy_from_slice(authority.unwrap_or_default().as_ref());
 }
-

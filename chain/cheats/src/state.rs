@@ -1,11 +1,14 @@
 //! The chain's state as cheats see it: which accounts they must leave alone, and which were closed.
 
-use crate::{PROGRAM, TIMELINE, clock::{LEDGER_CLOCK, Pace}, detached::is_staking_program, own_account, own_address};
+use crate::{
+    PROGRAM, TIMELINE,
+    clock::{LEDGER_CLOCK, Pace},
+    detached::is_staking_program,
+    own_account, own_address,
+};
 use solana_account::{Account, AccountSharedData, ReadableAccount};
 use solana_sdk_ids::{feature, native_loader, sysvar};
 use sundog_types::Pubkey;
-
-
 
 /// The owners of accounts that consensus always depends on.
 const PROTECTED_OWNERS: [Pubkey; 4] = [sysvar::ID, native_loader::ID, feature::ID, PROGRAM];
@@ -56,4 +59,3 @@ pub fn is_tombstone(account: &impl ReadableAccount) -> bool {
 pub fn was_closed(state: &dyn State, address: &Pubkey) -> bool {
     state.account(&tombstone(address).0).is_some_and(|account| *account.owner() == PROGRAM)
 }
-

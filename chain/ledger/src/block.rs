@@ -1,9 +1,7 @@
 //! Executed blocks and transactions, as reads return them.
 
-use sundog_types::{Slot, executed::ExecutedTransaction};
 use crate::SlotMeta;
-
-
+use sundog_types::{Slot, executed::ExecutedTransaction};
 
 /// The most transactions read from one block: three times what fits into a block's compute limit.
 pub const TRANSACTIONS_PER_BLOCK_MAX: usize = 1 << 17;
@@ -27,4 +25,3 @@ pub struct Located {
     /// The transaction and its result.
     pub record: ExecutedTransaction,
 }
-

@@ -1,6 +1,15 @@
 //! The header, the entries and the writes of a block.
 
-use crate::{Block, FrozenBlock, Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX, block_data::BlockData, error::{decode, encode}, index::put_tables, keys::{self, Detail, Family}, put_transactions, results::put_results, sweep::Sweep};
+use crate::{
+    Block, FrozenBlock, Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX,
+    block_data::BlockData,
+    error::{decode, encode},
+    index::put_tables,
+    keys::{self, Detail, Family},
+    put_transactions,
+    results::put_results,
+    sweep::Sweep,
+};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, ReadableAccount as _};

@@ -55,9 +55,8 @@
 //! # What this crate does not know
 //! Files, which database stores the keys, whether a block is valid, what a fork is.
 
-mod block_data;
 mod block;
-mod sweep;
+mod block_data;
 mod details;
 mod error;
 mod frozen;
@@ -77,12 +76,14 @@ mod results;
 mod single;
 mod standalone;
 mod stretch;
+mod sweep;
 #[cfg(test)]
 mod tests;
 mod transactions;
 mod versions;
 mod write;
 
+pub use block::{Block, Located, TRANSACTIONS_PER_BLOCK_MAX};
 pub use details::{put_block, put_header};
 pub use error::LedgerError;
 pub use frozen::FrozenBlock;
@@ -97,7 +98,6 @@ pub use single::SingleShreds;
 pub use standalone::put_transactions;
 pub use stretch::{RootedBlock, Stretch};
 pub use sundog_types::executed::{Reward, RewardKind};
-pub use block::{Block, Located, TRANSACTIONS_PER_BLOCK_MAX};
 pub use versions::{put_alternate, put_outline};
 pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root};
 

@@ -1,7 +1,15 @@
 //! Removal of old slots.
 
-use crate::{Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX, keys::{self, Family}, sweep::Sweep};
-use sundog_types::{Slot, shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND}, store::{Batch, Space}};
+use crate::{
+    Ledger, LedgerError, TRANSACTIONS_PER_BLOCK_MAX,
+    keys::{self, Family},
+    sweep::Sweep,
+};
+use sundog_types::{
+    Slot,
+    shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
+    store::{Batch, Space},
+};
 
 impl Ledger {
     /// The changes that remove everything stored for slots below `below`, at most `limit` rows at a time. Empty when
@@ -61,5 +69,3 @@ impl Ledger {
         Ok(batch)
     }
 }
-
-

@@ -1,9 +1,19 @@
 //! Typed reads.
 
-use crate::{LedgerError, SlotMeta, error::decode, keys::{self, Family}, packed, packed_set, sweep::Sweep};
+use crate::{
+    LedgerError, SlotMeta,
+    error::decode,
+    keys::{self, Family},
+    packed, packed_set,
+    sweep::Sweep,
+};
 use bytes::Bytes;
 use std::{collections::BTreeMap, fmt, sync::Arc};
-use sundog_types::{Hash, ShredIndex, Slot, shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND}, store::{Batch, Space, Store}};
+use sundog_types::{
+    Hash, ShredIndex, Slot,
+    shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
+    store::{Batch, Space, Store},
+};
 
 /// The ledger of a node, for reading. Cheap to clone; readers may be on any thread.
 #[derive(Clone)]
@@ -16,7 +26,6 @@ impl fmt::Debug for Ledger {
         f.write_str("Ledger")
     }
 }
-
 
 impl Ledger {
     /// Reads from a store.
@@ -287,5 +296,4 @@ impl Ledger {
         }
         Ok(slots)
     }
-
 }

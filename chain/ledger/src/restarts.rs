@@ -1,6 +1,11 @@
 //! What is stored about coordinated restarts, and how a ledger is rolled back to the slot of one.
 
-use crate::{Ledger, LedgerError, error::{decode, encode}, keys::{self, Family}, sweep::Sweep};
+use crate::{
+    Ledger, LedgerError,
+    error::{decode, encode},
+    keys::{self, Family},
+    sweep::Sweep,
+};
 use sundog_types::{
     HardForks, Hash, Slot,
     store::{Batch, Space},

@@ -7,7 +7,15 @@
 //! The shreds can be purged, or replaced by another version of the block, before the results are. The fingerprint
 //! shows that, and the transaction then counts as removed.
 
-use crate::{Ledger, LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX, block_data::{BlockData, Span, parse_shred}, error::decode, index::{Place, signature_fingerprint}, keys::{self, ROW_RESULTS}, packed_set, standalone::Standalone};
+use crate::{
+    Ledger, LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX,
+    block_data::{BlockData, Span, parse_shred},
+    error::decode,
+    index::{Place, signature_fingerprint},
+    keys::{self, ROW_RESULTS},
+    packed_set,
+    standalone::Standalone,
+};
 use bytes::Bytes;
 use sundog_types::{
     ShredIndex, Slot,

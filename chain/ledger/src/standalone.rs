@@ -3,7 +3,11 @@
 //! Ledgers of format 4 have only these. A node now uses this layout only for a block whose shreds it does not hold.
 //! Format 3 has a row for each transaction in all three spaces, and the length of a key tells its format.
 
-use crate::{LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX, index::Place, keys::{self, ROW_RESULTS}};
+use crate::{
+    LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX,
+    index::Place,
+    keys::{self, ROW_RESULTS},
+};
 use bytes::Bytes;
 use sundog_types::{
     Pubkey, Signature, Slot,

@@ -3,8 +3,6 @@
 use crate::{LedgerError, keys, standalone::forget_indexes};
 use sundog_types::store::{Batch, Space, Store};
 
-
-
 /// Removes ranges of rows until `room` is used up.
 pub(crate) struct Sweep<'a> {
     pub(crate) store: &'a dyn Store,
@@ -31,9 +29,8 @@ impl Sweep<'_> {
     /// Removes shreds and transactions.
     pub(crate) fn blocks(&mut self, first: &[u8], last: &[u8]) -> Result<(), LedgerError> {
         for space in [Space::DataShreds, Space::FecSets, Space::Transactions] {
-self.rows(space, first, last)?;
-}
-Ok(())
+            self.rows(space, first, last)?;
+        }
+        Ok(())
     }
 }
-

@@ -1,9 +1,12 @@
 //! Reads of executed transactions, by signature and by position.
 
-use crate::{Ledger, LedgerError, index::Indexes, results::{TransactionReader, block_transactions}, standalone::Standalone, Block, Located};
+use crate::{
+    Block, Ledger, LedgerError, Located,
+    index::Indexes,
+    results::{TransactionReader, block_transactions},
+    standalone::Standalone,
+};
 use sundog_types::{Signature, Slot, executed::ExecutedTransaction, store::Batch};
-
-
 
 impl Ledger {
     /// Where a signature is: slot and position in the block, newest slot first.
@@ -86,7 +89,6 @@ impl Ledger {
         let Some(meta) = self.slot_meta(slot)?.filter(|meta| meta.executed() && !meta.dead) else { return Ok(None) };
         Ok(block_transactions(self, slot)?.map(|transactions| Block { slot, meta, transactions }))
     }
-
 
     /// The changes that merge the index tables of rooted blocks into one run. Empty if too few blocks have been rooted
     /// since the last run. Lookups give the same results before and after. Commit the batch before the next call.

@@ -4,8 +4,6 @@ use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 use sundog_types::Hash;
 
-
-
 /// The hash of an epoch's [`Stakes`](crate::Stakes), or an [`Anchor`](crate::Anchor). As text it is `EPOCH:HASH`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
@@ -32,7 +30,7 @@ impl FromStr for Checkpoint {
     fn from_str(text: &str) -> Result<Self, NoCheckpoint> {
         let (epoch, hash) = text.split_once(':').ok_or(NoCheckpoint)?;
         let epoch = epoch.trim().parse().or(Err(NoCheckpoint))?;
-let hash = hash.trim().parse().or(Err(NoCheckpoint))?;
+        let hash = hash.trim().parse().or(Err(NoCheckpoint))?;
         Ok(Self { epoch, hash })
     }
 }
@@ -56,4 +54,3 @@ impl From<Checkpoint> for String {
         checkpoint.to_string()
     }
 }
-

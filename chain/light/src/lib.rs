@@ -38,9 +38,9 @@
 //! Whether a transaction succeeded: no hash covers that. Whether a newer block exists. Sockets, files and threads.
 
 mod accounts;
-mod checkpoint;
 mod anchor;
 mod certificate;
+mod checkpoint;
 mod finality;
 mod inclusion;
 pub mod prove;
@@ -51,8 +51,8 @@ pub mod wire;
 pub use accounts::{AllAccounts, Change, State, WriteSet, Written};
 pub use anchor::{AncestryError, Anchor, HeaderPage, verify_ancestry};
 pub use certificate::{Certificate, Confirmed, HEADERS_MAX};
+pub use checkpoint::{Checkpoint, NoCheckpoint};
 pub use finality::{Footers, key_digest};
 pub use inclusion::Inclusion;
 pub use refusal::Refusal;
-pub use checkpoint::{Checkpoint, NoCheckpoint};
 pub use stakes::{Stakes, Trust};

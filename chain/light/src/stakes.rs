@@ -1,6 +1,6 @@
 //! The trusted stakes by which votes count (protocol/proofs.md#checkpoints).
 
-use crate::{Refusal, wire, Checkpoint};
+use crate::{Checkpoint, Refusal, wire};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
@@ -37,13 +37,6 @@ impl Stakes {
         Checkpoint { epoch, hash: Hash::new_from_array(Sha256::digest(wire::encode(self)).into()) }
     }
 }
-
-
-
-
-
-
-
 
 /// The stakes that a wallet believes: no more than its user has given.
 #[derive(Clone, Debug, Default)]

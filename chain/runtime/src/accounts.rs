@@ -19,7 +19,6 @@ use sundog_types::{
     store::{Batch, Space, Store, StoreError},
 };
 
-
 pub use crate::layers::Stored;
 
 /// The capacity of the account cache: enough for a localnet's programs and about 150,000 busy accounts. When it is
@@ -32,7 +31,6 @@ pub(crate) const ENTRY_BYTES: usize = 160;
 const ROW_BUFFER_BYTES: usize = 16 << 10;
 /// The fields in front of an account's data in the store.
 const HEAD_BYTES: usize = 57;
-
 
 /// The accounts as of the root, for all banks. Readers on any thread may use it.
 ///

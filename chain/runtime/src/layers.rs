@@ -9,7 +9,6 @@ use std::{
 };
 use sundog_types::{Hash, Pubkey};
 
-
 /// An account with the slot in which it was last written.
 pub type Stored = (AccountSharedData, u64);
 

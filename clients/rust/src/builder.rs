@@ -37,7 +37,6 @@ impl Default for Builder {
     }
 }
 
-
 impl Localnet {
     /// The default options, to change and then [start](Builder::start).
     pub fn builder() -> Builder {

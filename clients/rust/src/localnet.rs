@@ -40,7 +40,6 @@ pub struct Node {
 }
 
 impl Localnet {
-
     pub(crate) fn new(keeper: Keeper, binary: PathBuf, directory: PathBuf, timeout: Duration) -> Result<Self, Error> {
         let mut localnet = Self { keeper, binary, directory, timeout, cluster: Value::Null };
         localnet.cluster = localnet.read_cluster()?;

@@ -12,7 +12,6 @@ use sundog_rpc::block_engine::{TRANSACTIONS_MAX, id_of};
 use sundog_types::{Pubkey, Signature, transaction};
 use xxhash_rust::xxh3::xxh3_64;
 
-
 /// The longest request that a node takes, except for cheats. Longer ones are streamed to a node, which decides.
 pub(crate) const REQUEST_BYTES_MAX: usize = 50 * 1024;
 

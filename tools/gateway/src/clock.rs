@@ -11,7 +11,6 @@ use tokio::sync::watch;
 /// How often the chain is polled.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-
 /// A moment of a run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Stamp {

@@ -2,8 +2,6 @@
 
 use sundog_faults::Diversion;
 
-
-
 /// Gives orders to the cluster, in the words of `sundog localnet`.
 pub trait Control: Send + Sync {
     /// Carries out an order, such as `skip 1 --for 16slots`.
@@ -13,4 +11,3 @@ pub trait Control: Send + Sync {
     /// Has a node lose or delay the copies of a transaction that it forwards. Returns once the node has the order.
     fn divert(&self, node: usize, diversion: Diversion) -> anyhow::Result<()>;
 }
-

@@ -1,6 +1,12 @@
 //! Relays Yellowstone gRPC connections to a node as plain TCP, and drops them.
 
-use crate::{dealer::Target, fault::{GRPC, Kind}, journal::{Event, Traffic}, lock, shared::Shared};
+use crate::{
+    dealer::Target,
+    fault::{GRPC, Kind},
+    journal::{Event, Traffic},
+    lock,
+    shared::Shared,
+};
 use std::{
     net::SocketAddr,
     sync::{

@@ -5,7 +5,10 @@
 
 use crate::{fault::SEND, lock, origin::Origin, pool::Pool};
 use serde_json::json;
-use std::{sync::{Mutex, OnceLock}, time::{Duration, Instant}};
+use std::{
+    sync::{Mutex, OnceLock},
+    time::{Duration, Instant},
+};
 use sundog_types::Pubkey;
 
 /// Followed by the milliseconds until the app's next timer. The response has the milliseconds that were skipped.
@@ -82,7 +85,6 @@ impl Idle {
         wait.disturbed.is_none_or(|at| at.elapsed() > OTHERS_QUIET).then(|| action(wait))
     }
 }
-
 
 /// Moves the chain forward for an idle test, and returns how far the app's clock should jump.
 pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Option<Duration> {

@@ -23,10 +23,9 @@
 //! How a localnet is started, and whether an app passed.
 
 mod call;
-mod shared;
-mod control;
 mod clock;
 mod compat;
+mod control;
 mod dealer;
 pub mod effect;
 pub mod fault;
@@ -43,6 +42,7 @@ mod profile;
 pub mod scope;
 pub mod server;
 mod setup;
+mod shared;
 mod tables;
 #[cfg(test)]
 mod tests;
@@ -50,9 +50,9 @@ mod websocket;
 
 pub use {
     call::{Commitment, Transaction},
+    control::Control,
     fault::Trigger,
     journal::{Fact, Landing, Stamp},
-    control::Control,
     listeners::Listeners,
     pool::Node,
     profile::Profile,

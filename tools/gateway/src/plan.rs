@@ -1,6 +1,11 @@
 //! Decides which request meets which fault.
 
-use crate::{Profile, Trigger, fault::{Fault, Kind}, origin::Origin, scope::Scope};
+use crate::{
+    Profile, Trigger,
+    fault::{Fault, Kind},
+    origin::Origin,
+    scope::Scope,
+};
 use std::{borrow::Cow, collections::BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -214,9 +219,6 @@ fn draw(seed: u64, kind: Kind, purpose: &str) -> u64 {
     xxh3_64(format!("{seed} {} {purpose}", kind.name()).as_bytes())
 }
 
-
-
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -279,6 +281,4 @@ mod tests {
         };
         assert_eq!(["a", "b", "c"].map(met), [Some(Kind::Drop), Some(Kind::Hang), None]);
     }
-
-
 }

@@ -1,9 +1,13 @@
 //! Limits a plan to the product's requests, or to those of one test.
 
+use crate::{
+    Trigger,
+    fault::{SEND, SEND_BUNDLE, is_method_name},
+    origin::{Origin, Role, names_test},
+};
+use std::collections::VecDeque;
 use sundog_types::bounded::{BoundedMap, Evict};
 use xxhash_rust::xxh3::xxh3_64;
-use crate::{Trigger, origin::{Origin, Role, names_test}, fault::{SEND, SEND_BUNDLE, is_method_name}};
-use std::collections::VecDeque;
 
 /// Tests whose requests are counted at once. The one that has been quiet for longest is forgotten.
 const TESTS_MAX: usize = 64;
@@ -94,7 +98,6 @@ impl Positions {
         Some(&mut self.tests[0].1)
     }
 }
-
 
 /// Signatures that are remembered. Beyond that, the resend of a forgotten one counts as a new transaction.
 const SIGNATURES_MAX: usize = 65_536;

@@ -1,10 +1,26 @@
 //! Starts and ends the gateway.
 
-use crate::{Control, Listeners, Node, clock::Clock, fault::Kind, grpc, http, idle::Idle, journal::{Journal, Record}, landing::{self, Leaders, Market, Stranger}, plan::Plan, pool::Pool, scope::Positions, setup::Setup, websocket::Sockets, shared::{HELD_MAX, Shared, RootBank}};
+use crate::{
+    Control, Listeners, Node,
+    clock::Clock,
+    fault::Kind,
+    grpc, http,
+    idle::Idle,
+    journal::{Journal, Record},
+    landing::{self, Leaders, Market, Stranger},
+    plan::Plan,
+    pool::Pool,
+    scope::Positions,
+    setup::Setup,
+    shared::{HELD_MAX, RootBank, Shared},
+    websocket::Sockets,
+};
 use axum::Router;
-use std::{sync::{Arc, Mutex}, time::Duration};
+use std::{
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 use tokio::{runtime::Runtime, sync::Semaphore};
-
 
 pub use crate::journal::Output;
 
@@ -12,9 +28,6 @@ pub use crate::journal::Output;
 const RELEASE_WAIT: Duration = Duration::from_secs(15);
 /// Threads that wait for the cluster. Further waits queue.
 const BLOCKING_THREADS_MAX: usize = 64;
-
-
-
 
 /// A running gateway. Dropping it closes its ports.
 pub struct Gateway {

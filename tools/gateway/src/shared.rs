@@ -1,10 +1,26 @@
 //! The state that all of the gateway's requests and connections share.
 
-use crate::{Control, call::Call, clock::Clock, dealer::{Dealer, Target}, fault::Fault, idle::Idle, journal::{Exchange, Journal}, landing::{Leaders, Market, Stranger}, lock, plan::Plan, pool::Pool, scope::Positions, setup::Setup, websocket::Sockets};
-use std::sync::{Arc, Mutex, atomic::{AtomicBool, Ordering}};
+use crate::{
+    Control,
+    call::Call,
+    clock::Clock,
+    dealer::{Dealer, Target},
+    fault::Fault,
+    idle::Idle,
+    journal::{Exchange, Journal},
+    landing::{Leaders, Market, Stranger},
+    lock,
+    plan::Plan,
+    pool::Pool,
+    scope::Positions,
+    setup::Setup,
+    websocket::Sockets,
+};
+use std::sync::{
+    Arc, Mutex,
+    atomic::{AtomicBool, Ordering},
+};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-
-
 
 /// Requests and transactions that faults may delay at once. Further ones meet no fault.
 pub(crate) const HELD_MAX: usize = 1_024;
@@ -62,7 +78,6 @@ impl Shared {
     }
 }
 
-
 /// Whether leaders resolve lookup tables in their root bank. Once they do, they keep to it.
 #[derive(Default)]
 pub(crate) struct RootBank(AtomicBool);
@@ -76,4 +91,3 @@ impl RootBank {
         self.0.load(Ordering::Relaxed)
     }
 }
-

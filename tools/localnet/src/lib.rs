@@ -56,6 +56,6 @@ pub use flags::{
 };
 pub use start::start;
 pub use supervisor::{
-    ledgers::{Ledgers, Survey},
     interrupt::Interrupt,
+    ledgers::{Ledgers, Survey},
 };

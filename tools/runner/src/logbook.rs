@@ -1,6 +1,10 @@
 //! Tells the user about each run, and keeps the report's files up to date.
 
-use crate::{TestArgs, report::{Report, Run}, trial::Trial};
+use crate::{
+    TestArgs,
+    report::{Report, Run},
+    trial::Trial,
+};
 use std::io::{IsTerminal as _, Write as _};
 use sundog_terminal::{invocation::meant, say, text::counted};
 

@@ -1,6 +1,17 @@
 //! The seeded search: runs the whole command under random faults, and reduces each failure to its cause.
 
-use crate::{TestArgs, aimed::judge_failed_send, args::inject_flag, attach::results::Status, explain::explain, logbook::{Logbook, print_details, print_result, show_progress, warning_lines}, reduce::{Reduction, reduce}, report::{Run, coverage::Site}, search::judge::judge, trial::{Setup, Trial, Trials}};
+use crate::{
+    TestArgs,
+    aimed::judge_failed_send,
+    args::inject_flag,
+    attach::results::Status,
+    explain::explain,
+    logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
+    reduce::{Reduction, reduce},
+    report::{Run, coverage::Site},
+    search::judge::judge,
+    trial::{Setup, Trial, Trials},
+};
 use std::time::{Duration, Instant};
 use sundog_gateway::{Profile, fault::Fault, plan::Plan, scope::Scope};
 use sundog_terminal::{say, text::counted};

@@ -1,6 +1,15 @@
 //! `sundog test`: makes the calm run, picks the search that suits the app, and sets the exit code.
 
-use crate::{TestArgs, aimed, attach::results::Status, explain::explain, logbook::{Logbook, print_details, print_result, show_progress, warning_lines}, report::Run, search::{Search, judge::first_line}, seeds::Seeds, trial::{Setup, Trial, Trials}};
+use crate::{
+    TestArgs, aimed,
+    attach::results::Status,
+    explain::explain,
+    logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
+    report::Run,
+    search::{Search, judge::first_line},
+    seeds::Seeds,
+    trial::{Setup, Trial, Trials},
+};
 use anyhow::ensure;
 use std::{path::Path, process::ExitCode};
 use sundog_gateway::{

@@ -1,6 +1,13 @@
 //! Whether a rule's fact is true at this moment.
 
-use crate::{Broken, Level, Life, Rule, Stage, Transfers, client::Client, compat::wording, picture::{Picture, Seen}, rule::{Fact, Fate, Finding}, scan};
+use crate::{
+    Broken, Level, Life, Rule, Stage, Transfers,
+    client::Client,
+    compat::wording,
+    picture::{Picture, Seen},
+    rule::{Fact, Fate, Finding},
+    scan,
+};
 use sundog_faults::notation::word;
 
 /// The moment at which a rule began to be checked.
@@ -18,7 +25,6 @@ pub struct Facts<'a> {
     pub picture: Picture,
     pub client: Client,
 }
-
 
 fn furthest(nodes: &[Seen], level: Level) -> u64 {
     nodes.iter().map(|node| node.at(level)).max().unwrap_or_default()

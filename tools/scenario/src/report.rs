@@ -1,8 +1,8 @@
 //! What came of a run.
 
-use sundog_telemetry::{junit, text::escape_xml};
 use serde::Serialize;
 use std::fmt;
+use sundog_telemetry::{junit, text::escape_xml};
 
 /// A broken rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

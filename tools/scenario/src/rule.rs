@@ -21,7 +21,6 @@ const EXAMPLES: &str = "finalized within 20 slots; a new block is confirmed on n
     NAME is processed, confirmed, finalized, refused, expired, paid once; all accepted transfers land or are refused; \
     account scans are consistent; rpc p99 < 200 ms; no two roots; the cluster recovers";
 
-
 /// Whether something is true, and what was found.
 pub type Finding = (bool, String);
 

@@ -2,8 +2,11 @@
 
 use crate::{Consensus, consensus::LivenessRules};
 
-const V2_RULES: LivenessRules =
-    LivenessRules { records_votes_after_replay: false, super_refreshes_on_duplicates: false, accepts_retractions: false };
+const V2_RULES: LivenessRules = LivenessRules {
+    records_votes_after_replay: false,
+    super_refreshes_on_duplicates: false,
+    accepts_retractions: false,
+};
 
 impl Consensus {
     /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.

@@ -62,4 +62,3 @@ impl LivenessRules {
     pub(super) const ALL: Self =
         Self { records_votes_after_replay: true, super_refreshes_on_duplicates: true, accepts_retractions: true };
 }
-

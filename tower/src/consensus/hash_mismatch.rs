@@ -4,7 +4,7 @@
 //! which it cannot. Agave treats both alike: `dump_then_repair_correct_slots` retries, and eventually panics. We tell
 //! them apart by the block ID in each vote, and stop voting while a mismatch lasts.
 
-use super::{gossip_votes::LatestGossipVotes, progress_map::ProgressMap, LivenessRules};
+use super::{LivenessRules, gossip_votes::LatestGossipVotes, progress_map::ProgressMap};
 use crate::commitment::{Commitment, Level, is_superminority};
 use crate::{Divergence, Effect};
 use std::collections::BTreeSet;

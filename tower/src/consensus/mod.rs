@@ -39,8 +39,8 @@ pub(crate) use config::LivenessRules;
 pub use config::{Checks, ConsensusConfig};
 pub use marked::MAX_MARKED_SLOTS;
 
-use crate::{Decision, Effect, ForkChoice, Input, Lockouts, Metrics, RootFork, SavedTower, Tower};
 use crate::commitment::Commitment;
+use crate::{Decision, Effect, ForkChoice, Input, Lockouts, Metrics, RootFork, SavedTower, Tower};
 use commitment_cache::BlockCommitmentCache;
 use duplicate_slots::DuplicateSlotsTracker;
 use gossip_votes::LatestGossipVotes;
@@ -99,8 +99,6 @@ impl Consensus {
             metrics: Metrics::default(),
         }
     }
-
-
 
     /// The machine's counters.
     #[must_use]

@@ -2,7 +2,10 @@
 //!
 //! Every function here is pure. [`select_vote_and_reset_forks`] is the entry point, and the rules follow in its order.
 
-use super::{progress_map::{LastVote, ProgressMap}, LivenessRules};
+use super::{
+    LivenessRules,
+    progress_map::{LastVote, ProgressMap},
+};
 use super::{config::Checks, duplicate_slots::PurgedVote, fork_stats::ForkStats};
 use super::{gossip_votes::LatestGossipVotes, vote_refresh::SLOT_HASHES_MAX};
 use crate::switch::{self, Switch};

@@ -1,8 +1,12 @@
 //! Chooses the HTTP proxy for a request. By default, ureq sends even loopback requests to the environment's proxy.
 
 use std::net::{IpAddr, UdpSocket};
-use ureq::{Proxy, http::Uri, Agent, RequestBuilder, config::ConfigBuilder, typestate::{AgentScope, WithoutBody}};
-
+use ureq::{
+    Agent, Proxy, RequestBuilder,
+    config::ConfigBuilder,
+    http::Uri,
+    typestate::{AgentScope, WithoutBody},
+};
 
 /// The settings of an HTTP client for one server, with the right proxy. Start from these, not from ureq's defaults.
 pub fn agent_config(url: &str) -> ConfigBuilder<AgentScope> {

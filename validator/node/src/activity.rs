@@ -2,7 +2,11 @@
 //!
 //! It is read from the node's effects, and decides nothing. Every view holds a copy, which shares nearly all its memory.
 
-use crate::{job::Done, ports::{Effect, Event, Input}, block_work::{is_produced, ticks_and_hashes}};
+use crate::{
+    block_work::{is_produced, ticks_and_hashes},
+    job::Done,
+    ports::{Effect, Event, Input},
+};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -65,7 +69,6 @@ pub struct Activity {
     /// Whether the current input is a vote from gossip.
     is_gossip_input: bool,
 }
-
 
 impl Activity {
     /// The blocks and votes that the node saw.
@@ -194,9 +197,6 @@ impl Activity {
         }
     }
 }
-
-
-
 
 fn is_gossip_vote(done: &Done) -> bool {
     match done {

@@ -2,13 +2,11 @@
 
 use sundog_ledger::FrozenBlock;
 
-
-
 /// Logs the work of Proof of History and Turbine on a block that this node produced.
 pub(crate) fn log_production(block: &FrozenBlock, data_shreds: u32) {
     if is_produced(block) {
         let slot = block.slot;
-let (ticks, hashes) = ticks_and_hashes(block);
+        let (ticks, hashes) = ticks_and_hashes(block);
         tracing::info!(%slot, ticks, entries = block.details.entries.len(), hashes, "poh recorded");
 
         let fec_sets = data_shreds as usize / sundog_types::shred::SHREDS_PER_KIND;
@@ -26,4 +24,3 @@ pub(crate) fn ticks_and_hashes(block: &FrozenBlock) -> (u64, u64) {
     let entries = &block.details.entries;
     (entries.len() as u64 - block.entries, entries.iter().map(|entry| entry.num_hashes).sum())
 }
-

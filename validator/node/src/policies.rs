@@ -60,7 +60,6 @@ pub(crate) struct StartupPolicy {
     pub(crate) skips_interrupted_slots: bool,
 }
 
-
 /// How a node under Tower BFT keeps the cluster moving after a fault.
 #[derive(Clone, Copy)]
 pub(crate) struct LivenessPolicy {
@@ -87,12 +86,16 @@ impl Policies {
             adapts_pause: false,
             discards_saved_time: false,
             coalesces_batches: true,
-requeues_displaced: true,
+            requeues_displaced: true,
         },
         votes: VotePolicy { broadcasts: false, throttles_gossip: false, verifies_fast_path_first: false },
         network: NetworkPolicy { forwarding: ForwardingPolicy::NEXT_LEADERS, broadcasts_shreds_directly: false },
         startup: StartupPolicy { gossips_eagerly: false, skips_interrupted_slots: false },
-        liveness: LivenessPolicy { stops_waiting_for_stalled_forks: true, must_vote_to_keep_leading: true, forwards_when_overtaken: true },
+        liveness: LivenessPolicy {
+            stops_waiting_for_stalled_forks: true,
+            must_vote_to_keep_leading: true,
+            forwards_when_overtaken: true,
+        },
         roots: RootPolicy { writes_early_when_busy: true },
     };
 
@@ -103,7 +106,7 @@ requeues_displaced: true,
             adapts_pause: true,
             discards_saved_time: true,
             coalesces_batches: false,
-requeues_displaced: true,
+            requeues_displaced: true,
         },
         votes: VotePolicy { broadcasts: true, throttles_gossip: true, verifies_fast_path_first: true },
         network: NetworkPolicy { forwarding: ForwardingPolicy::ALL_LEADERS, broadcasts_shreds_directly: true },

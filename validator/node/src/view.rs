@@ -143,7 +143,6 @@ impl View {
         self.backlog.takes(handed_in, blocks_left)
     }
 
-
     /// The node's recent votes and forwards.
     #[must_use]
     pub fn activity(&self) -> &Activity {

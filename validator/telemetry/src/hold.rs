@@ -40,7 +40,7 @@ pub enum Cause {
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let name = serde_json::to_value(self).or(Err(fmt::Error))?;
-f.write_str(&name.as_str().unwrap_or_default().replace('_', " "))
+        f.write_str(&name.as_str().unwrap_or_default().replace('_', " "))
     }
 }
 

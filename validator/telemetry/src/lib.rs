@@ -17,9 +17,6 @@
 //! Nodes, sockets and clocks.
 
 mod compat;
-pub mod junit;
-pub mod text;
-mod question;
 mod diagnosis;
 pub mod event;
 pub mod explanation;
@@ -27,12 +24,15 @@ mod failures;
 mod glance;
 mod hold;
 mod journal;
+pub mod junit;
 mod meter;
 mod network;
 mod note;
 mod numbering;
 mod overload;
+mod question;
 mod recording;
+pub mod text;
 pub mod trace;
 
 pub use diagnosis::{Condition, Diagnosis, Finding};

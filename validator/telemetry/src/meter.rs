@@ -1,6 +1,6 @@
 //! Measures how fast a chain grows.
 
-use crate::{State, Pace};
+use crate::{Pace, State};
 use std::collections::VecDeque;
 
 /// How often the pace is told, in milliseconds.
@@ -11,7 +11,6 @@ const TRANSACTIONS_OVER: usize = 4;
 const SKIPPED_OVER: usize = 30;
 /// Slots that wait to be confirmed. Further ones are not timed.
 const WAITING_MAX: usize = 1_024;
-
 
 /// What the confirmed chain holds.
 #[derive(Clone, Copy, Debug, Default)]

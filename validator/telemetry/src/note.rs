@@ -119,7 +119,6 @@ impl Vote {
     }
 }
 
-
 /// How fast a chain grows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Pace {

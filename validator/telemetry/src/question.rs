@@ -6,8 +6,6 @@ use serde_json::Value;
 use std::{fmt, str::FromStr};
 use sundog_types::{Signature, Slot};
 
-
-
 /// A question to every node. As text, it is a path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Question {
@@ -52,4 +50,3 @@ pub struct Answer {
     pub node: Who,
     pub facts: Value,
 }
-

@@ -1,6 +1,9 @@
 //! A history for the dashboard to show offline: the nodes' notes, and their answers to the questions that it may ask.
 
-use crate::{Batch, Diagnosis, Glance, Numbering, What, trace::{Journey, rank_poh_answers}, Answer, Question};
+use crate::{
+    Answer, Batch, Diagnosis, Glance, Numbering, Question, What,
+    trace::{Journey, rank_poh_answers},
+};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,10 +17,6 @@ const POH_BLOCKS_MAX: usize = 64;
 
 /// The newest gossip messages of each kind in a recording. The nodes share this equally.
 const GOSSIP_MESSAGES_MAX: usize = 2_048;
-
-
-
-
 
 /// All that the dashboard needs to show a history without a server.
 #[derive(Debug, Serialize)]
@@ -54,7 +53,7 @@ impl Recording {
         let failed = failed.filter_map(|failure| failure["signature"].as_str()?.parse().ok());
         let first: BTreeSet<Signature> = named.iter().copied().chain(failed).collect();
         let first = [Question::Failures].into_iter().chain(first.into_iter().map(Question::Transaction));
-        
+
         let blocks = batch.notes.iter().rev().filter_map(|note| match &note.what {
             What::Block { key, last, .. } => Some((Slot::new(numbering.reachable(key.0)?), last)),
             _ => None,
@@ -62,8 +61,8 @@ impl Recording {
         let transactions =
             blocks.clone().filter_map(|(_, last)| last.as_ref()?.parse().ok()).map(Question::Transaction);
 
-let mut answers = BTreeMap::new();
-let mut bytes = 0;
+        let mut answers = BTreeMap::new();
+        let mut bytes = 0;
         for question in first.chain(transactions).chain(blocks.map(|(slot, _)| Question::Shreds(slot))) {
             let answered = ask(question);
             if let Question::Transaction(signature) = question {
@@ -124,8 +123,7 @@ fn diagnoses(batch: &Batch, numbering: &Numbering) -> Vec<(u64, Diagnosis)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Who;
-    use crate::{BlockKey, Note};
+    use crate::{BlockKey, Note, Who};
 
     #[test]
     fn a_question_is_read_from_its_path() {

@@ -13,7 +13,6 @@ pub fn counted(number: impl Display, noun: &str) -> String {
     format!("{number} {noun}{ending}")
 }
 
-
 /// Splits a text between words into lines of at most `columns` characters. A longer word gets a line of its own.
 pub fn wrapped(text: &str, columns: usize) -> Vec<String> {
     wrapped_with_indent(text, columns, "")

@@ -1,6 +1,6 @@
 //! A block as NATS messages, each with the export's position in its headers.
 
-use crate::rows::{Cell, Kind, Row, Rows, TABLES, Table, Cursor};
+use crate::rows::{Cell, Cursor, Kind, Row, Rows, TABLES, Table};
 use async_nats::HeaderMap;
 use base64::{display::Base64Display, prelude::BASE64_STANDARD};
 use bytes::Bytes;

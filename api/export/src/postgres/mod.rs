@@ -7,7 +7,12 @@ mod settings;
 mod tls;
 mod verifier;
 
-use crate::{ExportError, error::{explained, within}, rows::{Cell, Row, Rows, TABLES, Cursor}, sink::{Opened, Sink}};
+use crate::{
+    ExportError,
+    error::{explained, within},
+    rows::{Cell, Cursor, Row, Rows, TABLES},
+    sink::{Opened, Sink},
+};
 use bytes::Bytes;
 use futures_util::SinkExt as _;
 use std::{fmt::Write as _, pin::pin};

@@ -2,7 +2,15 @@
 
 mod limits;
 
-use crate::{Journal, Source, filters::{FILTERS_MAX, Filters}, journal::{BLOCKS_MAX, EVENTS_MAX, UNREAD_TRANSACTIONS_MAX}, reader::Reader, server::Calls, updates, subscription::STREAMS_MAX};
+use crate::{
+    Journal, Source,
+    filters::{FILTERS_MAX, Filters},
+    journal::{BLOCKS_MAX, EVENTS_MAX, UNREAD_TRANSACTIONS_MAX},
+    reader::Reader,
+    server::Calls,
+    subscription::STREAMS_MAX,
+    updates,
+};
 use futures_util::{StreamExt as _, stream};
 use solana_account::Account;
 use solana_signer::Signer as _;

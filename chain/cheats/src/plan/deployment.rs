@@ -1,12 +1,13 @@
 //! The cheats that write an upgradeable program's code and change its upgrade authority.
 
-use crate::{ACCOUNT_BYTES_MAX, Refusal, program::{AUTHORITY, DATA_TAG, PROGRAM_TAG, data_address, is_program_data, set_authority}};
+use super::Draft;
+use crate::{
+    ACCOUNT_BYTES_MAX, Refusal,
+    program::{AUTHORITY, DATA_TAG, PROGRAM_TAG, data_address, is_program_data, set_authority},
+};
 use solana_account::Account;
 use solana_sdk_ids::bpf_loader_upgradeable::ID as LOADER;
 use sundog_types::Pubkey;
-use super::Draft;
-
-
 
 impl Draft<'_> {
     /// Writes `bytes` at `offset` in a program's code. Its accounts are created or grown as needed.
@@ -26,8 +27,8 @@ impl Draft<'_> {
 
         // As in Surfpool, a new program's authority is the address of zeros, for which nobody can sign.
         let deployment_slot = [0; 8];
-let has_authority = [1];
-let header = [&DATA_TAG[..], &deployment_slot, &has_authority, &[0; 32]].concat();
+        let has_authority = [1];
+        let header = [&DATA_TAG[..], &deployment_slot, &has_authority, &[0; 32]].concat();
         let empty = || Account { data: header, owner: LOADER, ..Account::default() };
         let mut data = self.get(&address).filter(is_program_data).unwrap_or_else(empty);
 
@@ -62,4 +63,3 @@ let header = [&DATA_TAG[..], &deployment_slot, &has_authority, &[0; 32]].concat(
         self.set(address, data)
     }
 }
-

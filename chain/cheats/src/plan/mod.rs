@@ -1,9 +1,15 @@
 //! Computes the account writes of a payload, without changing anything.
 
-mod time_travel;
 mod deployment;
+mod time_travel;
 
-use crate::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, PROGRAM, Payload, Refusal, detached::{self, is_staking_program}, own_account, payload::{self, PART_BYTES, part_address}, program, CHEATS_BYTES_MAX, State, is_protected, is_tombstone, tombstone, was_closed};
+use crate::{
+    ACCOUNT_BYTES_MAX, AccountChange, CHEATS_BYTES_MAX, Cheat, PROGRAM, Payload, Refusal, State,
+    detached::{self, is_staking_program},
+    is_protected, is_tombstone, own_account,
+    payload::{self, PART_BYTES, part_address},
+    program, tombstone, was_closed,
+};
 use sha2::{Digest as _, Sha256};
 use solana_account::{Account, ReadableAccount as _};
 use solana_sdk_ids::address_lookup_table;
@@ -15,13 +21,8 @@ const SUPPLY_MAX: u64 = 17_000_000_000_000_000_000;
 /// Where a lookup table holds the slot of its last extension.
 const LAST_EXTENDED: Range<usize> = 12..20;
 
-
 /// New accounts by address. One without lamports is removed.
 pub type Writes = BTreeMap<Pubkey, Account>;
-
-
-
-
 
 /// Whether a payload may be part of a block. Staged and compressed cheats are not read: a leader that cannot finish a
 /// check within its slot would repeat it in every slot, and include no vote meanwhile.

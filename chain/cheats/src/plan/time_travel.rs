@@ -2,13 +2,14 @@
 //!
 //! No slot is skipped. Each cheat changes the [`Offset`] from the ledger's own clock, and derives the Clock sysvar from it.
 
-use crate::{Destination, Refusal, TIMELINE, Timeline, clock::{LEDGER_CLOCK, Offset}};
+use super::Draft;
+use crate::{
+    Destination, Refusal, TIMELINE, Timeline,
+    clock::{LEDGER_CLOCK, Offset},
+};
 use solana_account::Account;
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
-use super::Draft;
-
-
 
 /// The end of the year 9999. Date libraries fail on later timestamps.
 const TIMESTAMP_MAX: i64 = 253_402_300_799;
@@ -175,4 +176,3 @@ impl Draft<'_> {
         self.write_clock(&travel)
     }
 }
-

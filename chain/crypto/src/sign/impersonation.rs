@@ -50,4 +50,3 @@ impl Verifier {
         self.cheat_authority.is_some_and(|authority| is_authorized(&authority, transaction, self))
     }
 }
-

@@ -100,7 +100,6 @@ impl Verifier {
         Self { cheat_authority, ..self }
     }
 
-
     /// How Alpenglow's votes are signed.
     #[must_use]
     pub const fn scheme(&self) -> Scheme {

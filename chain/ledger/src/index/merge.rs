@@ -7,7 +7,12 @@ use super::{
     Index, Indexes, POSITION_BITS, bucket,
     table::{self, Table},
 };
-use crate::{LedgerError, error::{decode, encode}, keys::{self, Family}, sweep::Sweep};
+use crate::{
+    LedgerError,
+    error::{decode, encode},
+    keys::{self, Family},
+    sweep::Sweep,
+};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sundog_types::{

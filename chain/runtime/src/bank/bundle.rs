@@ -2,7 +2,7 @@
 //!
 //! Executing a batch does not change the bank, so a bundle needs no rollback: the leader commits the batch or drops it.
 
-use super::{Bank, Executed, Simulation, execute::Item, groups::ExecuteOptions, capture};
+use super::{Bank, Executed, Simulation, capture, execute::Item, groups::ExecuteOptions};
 use crate::{genesis::minimum_lamports, retained::Kind};
 use solana_account::Account;
 use solana_transaction::versioned::VersionedTransaction;

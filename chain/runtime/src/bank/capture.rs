@@ -1,12 +1,14 @@
 //! Decides which executions a bank retains for tracing, and captures the state that they share.
 
 use super::Bank;
-use crate::{retained::{Setting, Retained}, rules::Rules, svm::{Environment, Outcome, Source, Svm, TransactionView}};
+use crate::{
+    retained::{Retained, Setting},
+    rules::Rules,
+    svm::{Environment, Outcome, Source, Svm, TransactionView},
+};
+use solana_account::ReadableAccount as _;
 use solana_sdk_ids::{compute_budget, native_loader, vote};
 use std::sync::Arc;
-use solana_account::ReadableAccount as _;
-
-
 
 /// The executions of this bank and of all its relatives.
 #[must_use]
@@ -43,4 +45,3 @@ pub(super) fn setting(bank: &Bank, svm: &Svm, environment: &Environment<'_>) -> 
         sysvars: sysvars.iter().map(|(address, account)| retained(bank).keyframes.pack(*address, account)).collect(),
     })
 }
-

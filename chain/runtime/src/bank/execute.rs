@@ -3,7 +3,11 @@
 //! First, each transaction is prepared with all checks that do not depend on other transactions in the batch. Then the
 //! transactions are executed in groups that do not affect each other (see `groups`).
 
-use super::{Bank, cost_tracker::CostTracker, groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready}, capture};
+use super::{
+    Bank, capture,
+    cost_tracker::CostTracker,
+    groups::{self, ExecuteOptions, LIGHT_CHUNK_MIN, Ready},
+};
 use crate::{
     layers::Seeded,
     rules::gates,

@@ -1,7 +1,10 @@
 //! Feature gates that become active later than genesis (protocol/epochs.md#gates).
 
 use super::{parameters::folded, state::BankState, sysvars::Sysvar as _, upgrades};
-use crate::{rules::{self, Active, Rules, Support, gates}, svm::Features};
+use crate::{
+    rules::{self, Active, Rules, Support, gates},
+    svm::Features,
+};
 use solana_account::{ReadableAccount, WritableAccount};
 use solana_rent::Rent;
 use solana_sdk_ids::{feature, native_loader};

@@ -8,8 +8,13 @@
 //! since each call of it costs as much as a few transactions. A transfer overtakes those that wait unless they share an
 //! account with it.
 
-use super::{Bank, clock_offset::ClockView, gates::upcoming_gates, svm_queue::SvmQueue, capture};
-use crate::{accounts::Stored, layers::Seeded, retained::{Subject, Execution, Kind}, svm::{Checked, Environment, FastPath, FastTransfer, Outcome, Source, Svm, TransactionView}};
+use super::{Bank, capture, clock_offset::ClockView, gates::upcoming_gates, svm_queue::SvmQueue};
+use crate::{
+    accounts::Stored,
+    layers::Seeded,
+    retained::{Execution, Kind, Subject},
+    svm::{Checked, Environment, FastPath, FastTransfer, Outcome, Source, Svm, TransactionView},
+};
 use indexmap::IndexMap;
 use rayon::prelude::*;
 use solana_account::{AccountSharedData, ReadableAccount};
@@ -241,7 +246,7 @@ impl<'a, 'b> Group<'a, 'b> {
             {
                 let subject = Subject { tx, checked: &queue.checks[position], message_hash: message_hashes[index] };
                 let setting = capture::setting(bank, svm, environment);
-let mut execution = Execution::new(kind, setting, environment, subject, &outcome.meta);
+                let mut execution = Execution::new(kind, setting, environment, subject, &outcome.meta);
                 execution.read_inputs(self, tx, &outcome.writes);
                 outcome.retained = Some(Arc::new(execution));
             }

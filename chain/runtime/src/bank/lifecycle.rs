@@ -19,7 +19,17 @@ use super::{
     sysvars::{self, LastRestartSlot, RecentBlockhashes, SlotHashes, Sysvar as _},
     warp,
 };
-use crate::{accounts::RootedAccounts, blockhash_queue::BlockhashQueue, genesis::{GenesisConfig, alpenglow}, lattice::{Elements, Lattice}, layers::{Layer, Seeded}, rules::{Rules, Support, activation, gates}, stakes::{StakeHistory, Stakes}, status_cache::StatusCache, svm::{LAMPORTS_PER_SIGNATURE, Svm, Features}};
+use crate::{
+    accounts::RootedAccounts,
+    blockhash_queue::BlockhashQueue,
+    genesis::{GenesisConfig, alpenglow},
+    lattice::{Elements, Lattice},
+    layers::{Layer, Seeded},
+    rules::{Rules, Support, activation, gates},
+    stakes::{StakeHistory, Stakes},
+    status_cache::StatusCache,
+    svm::{Features, LAMPORTS_PER_SIGNATURE, Svm},
+};
 use solana_account::AccountSharedData;
 use solana_sdk_ids::{feature, incinerator};
 use std::{

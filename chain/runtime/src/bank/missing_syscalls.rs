@@ -1,7 +1,7 @@
 //! Tells users which syscall a program lacks (protocol/banks.md#missing-syscalls). Blocks never depend on this.
 
 use super::Bank;
-use crate::svm::{elf_in, syscalls, Features};
+use crate::svm::{Features, elf_in, syscalls};
 use solana_account::Account;
 use std::{cell::LazyCell, collections::BTreeMap};
 use sundog_cheats::program::data_address;

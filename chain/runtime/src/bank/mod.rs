@@ -16,9 +16,9 @@
 //! A frozen bank goes to the store as `BankFields`, and to other nodes as a `SnapshotPackage`.
 
 mod admission;
-mod capture;
 mod alpenglow;
 pub mod bundle;
+mod capture;
 mod cheats;
 mod clock_offset;
 mod compat;

@@ -1,6 +1,12 @@
 //! The plain values of a bank: the parameters of its chain, and its position on that chain.
 
-use crate::{genesis::{ChainSettings, GenesisConfig, Inflation}, inflation::slots_per_year, rules::{SlotTime, SlotTimes, gates}, stakes::Warmup, svm::Features};
+use crate::{
+    genesis::{ChainSettings, GenesisConfig, Inflation},
+    inflation::slots_per_year,
+    rules::{SlotTime, SlotTimes, gates},
+    stakes::Warmup,
+    svm::Features,
+};
 use serde::{Deserialize, Serialize};
 use solana_epoch_schedule::EpochSchedule;
 use solana_rent::Rent;

@@ -12,12 +12,8 @@ pub use crate::{
 use super::{Bank, Simulation, bundle};
 use solana_transaction::versioned::VersionedTransaction;
 
-
 /// Like [`Bank::simulate`], and retains the execution.
 #[must_use]
 pub fn simulate(bank: &Bank, transaction: VersionedTransaction) -> Simulation {
     bundle::simulate(bank, vec![transaction]).remove(0)
 }
-
-
-

@@ -10,7 +10,15 @@ use super::{
     state::BankState,
     sysvars::Sysvar as _,
 };
-use crate::{accounts::{self, RootedAccounts}, genesis::ChainSettings, lattice::{Lattice, Paged}, layers::{Layer, Seeded}, rules::activation, stakes::{StakeHistory, Stakes}, svm::Features};
+use crate::{
+    accounts::{self, RootedAccounts},
+    genesis::ChainSettings,
+    lattice::{Lattice, Paged},
+    layers::{Layer, Seeded},
+    rules::activation,
+    stakes::{StakeHistory, Stakes},
+    svm::Features,
+};
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_sdk_ids::{stake, vote};
 use std::{

@@ -1,7 +1,13 @@
 //! The accounts and stakes of a fork, which every part of a bank reads and writes.
 
 use super::parameters::{Parameters, Position};
-use crate::{accounts::{RootedAccounts, Stored}, layers::{Layer, Layers, Seeded}, rules::{SlotLimits, SlotTimes}, stakes::{EpochTerms, Stakes, Terms}, svm::{Source, Features}};
+use crate::{
+    accounts::{RootedAccounts, Stored},
+    layers::{Layer, Layers, Seeded},
+    rules::{SlotLimits, SlotTimes},
+    stakes::{EpochTerms, Stakes, Terms},
+    svm::{Features, Source},
+};
 use serde::{Serialize, de::DeserializeOwned};
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_clock::Clock;

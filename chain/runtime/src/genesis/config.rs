@@ -291,7 +291,6 @@ impl ChainSettings {
     }
 }
 
-
 /// The maximum size of an account, in bytes.
 const MAX_ACCOUNT_BYTES: usize = 10 << 20;
 /// How many epochs ahead leaders may be fixed. Nodes keep the schedules of ten epochs, past ones among them.

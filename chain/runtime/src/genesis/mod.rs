@@ -17,7 +17,6 @@ pub use config::{
 };
 pub use features::{FEATURE_GATES, FeatureGate};
 pub use programs::{code_address, deployed_in_slot_zero, is_active_gate, minimum_lamports, program_accounts};
-pub use release::{BlsKey, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, bls_key};
-pub use release::{MAINNET_RENT_DATE, MAINNET_RENT_GATE};
+pub use release::{BlsKey, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE, bls_key};
 pub use settings::ChainSettings;
 pub(crate) use settings::{BlockhashLifetime, ClockDrift};

@@ -83,7 +83,6 @@ impl ChainSettings {
     /// the account or change its data.
     pub const ADDRESS: Pubkey = Pubkey::from_str_const("SundogSettings11111111111111111111111111111");
 
-
     /// The account to put into a genesis at [`Self::ADDRESS`]. The default settings need none.
     #[must_use]
     pub fn to_account(self) -> Option<Account> {

@@ -1,13 +1,16 @@
 //! One execution's inputs, in a form that is cheap to take and to drop.
 
 use super::Setting;
-use crate::svm::{Checked, Environment, Source, TransactionView, recording::{Recording, Verdict}};
+use crate::svm::{
+    Checked, Environment, Source, TransactionView,
+    recording::{Recording, Verdict},
+};
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, AccountSharedData, ReadableAccount as _};
 use solana_message::v0::LoadedAddresses;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_cheats::program::data_address;
-use sundog_types::{Hash, Pubkey, Signature, Slot, transaction::encode_transaction, executed::StatusMeta};
+use sundog_types::{Hash, Pubkey, Signature, Slot, executed::StatusMeta, transaction::encode_transaction};
 
 /// Account data up to this size is copied. The SVM leaves 10 KiB of room behind data that it writes, which a handle would
 /// keep alive.
@@ -23,7 +26,6 @@ pub enum Kind {
     /// For a preflight, or for a client's simulation.
     Simulation,
 }
-
 
 /// A transaction as it went into the SVM.
 pub(crate) struct Subject<'a> {
@@ -89,7 +91,12 @@ impl Execution {
     }
 
     /// `before` must not have the transaction's writes yet.
-    pub(crate) fn read_inputs(&mut self, before: &impl Source, tx: &TransactionView<'_>, writes: &[(Pubkey, AccountSharedData)]) {
+    pub(crate) fn read_inputs(
+        &mut self,
+        before: &impl Source,
+        tx: &TransactionView<'_>,
+        writes: &[(Pubkey, AccountSharedData)],
+    ) {
         let read = |address: Pubkey| Some((address, before.account(&address)?));
         let mut accounts = Vec::with_capacity(2 * tx.keys().count());
         for (address, (account, slot)) in tx.keys().copied().filter_map(read) {

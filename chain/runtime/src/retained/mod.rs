@@ -6,8 +6,8 @@ mod execution;
 mod setting;
 mod sysvars;
 
-pub use execution::{Execution, Kind};
 pub(crate) use execution::Subject;
+pub use execution::{Execution, Kind};
 pub(crate) use setting::Setting;
 pub(crate) use sysvars::Keyframes;
 

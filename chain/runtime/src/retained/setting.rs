@@ -6,8 +6,6 @@ use solana_rent::Rent;
 use std::sync::Arc;
 use sundog_types::{Hash, stakes::EpochStakes};
 
-
-
 /// What the executions on one bank share.
 pub(crate) struct Setting {
     pub(crate) slot: u64,
@@ -22,4 +20,3 @@ pub(crate) struct Setting {
     pub(crate) stakes: Arc<EpochStakes>,
     pub(crate) sysvars: Vec<PackedSysvar>,
 }
-

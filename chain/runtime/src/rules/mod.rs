@@ -13,9 +13,8 @@ use crate::genesis::GenesisConfig;
 use serde::{Deserialize, Serialize};
 use solana_account::ReadableAccount;
 use solana_sdk_ids::feature;
-use std::{fmt, str::FromStr, collections::BTreeMap};
+use std::{collections::BTreeMap, fmt, str::FromStr};
 use sundog_types::Pubkey;
-
 
 /// The active gates, each with its activation slot.
 pub(crate) type Active = BTreeMap<Pubkey, u64>;

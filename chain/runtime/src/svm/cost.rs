@@ -1,6 +1,6 @@
 //! The parts of a transaction's cost that depend on feature gates (protocol/epochs.md#costs).
 
-use super::{TransactionView, fees, Features};
+use super::{Features, TransactionView, fees};
 use crate::rules::gates;
 use solana_sdk_ids::system_program;
 use solana_svm_transaction::svm_message::SVMStaticMessage as _;
@@ -16,7 +16,6 @@ const ED25519_SIGNATURE: u64 = 2_280;
 const ED25519_SIGNATURE_STRICT: u64 = 2_400;
 /// The system program reads no more than this of an instruction.
 const SYSTEM_INSTRUCTION_BYTES_MAX: usize = 1_232;
-
 
 /// The fixed cost of a simple vote, unless votes are costed like other transactions.
 pub(crate) fn of_votes(features: &Features) -> Option<Cost> {

@@ -89,7 +89,6 @@ impl Checked {
     }
 }
 
-
 /// A transaction that pays its fee, whether or not it succeeded.
 pub(crate) struct Processed {
     pub(super) status: Result<(), TransactionError>,
@@ -117,4 +116,3 @@ pub(super) struct Execution {
     pub(super) touched: Option<Box<[bool]>>,
     pub(super) programs: Vec<Program>,
 }
-

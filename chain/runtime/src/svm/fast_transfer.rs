@@ -21,7 +21,7 @@
 //! Everything else is left to the SVM, in particular every failure, so that this module never produces an error. A test
 //! compares both ways over random transactions and whole blocks.
 
-use super::{Cost, LAMPORTS_PER_SIGNATURE, Outcome, Features};
+use super::{Cost, Features, LAMPORTS_PER_SIGNATURE, Outcome};
 use crate::rules::Rules;
 use solana_account::{AccountSharedData, ReadableAccount, WritableAccount};
 use solana_message::{VersionedMessage, compiled_instruction::CompiledInstruction};

@@ -1,10 +1,14 @@
 //! The active feature gates of a bank, and the settings that depend on them.
 
+use super::Engine;
+use crate::{
+    genesis::Inflation,
+    precompiles,
+    rules::{Active, Rules, Support, gates},
+};
 use solana_account::{Account, AccountSharedData};
 use solana_precompile_error::PrecompileError;
 use solana_sdk_ids as ids;
-use super::Engine;
-use crate::{genesis::Inflation, rules::{Rules, Support, gates, Active}, precompiles};
 use std::sync::Arc;
 use sundog_types::Pubkey;
 
@@ -12,7 +16,6 @@ use sundog_types::Pubkey;
 const ACCOUNT_LOCKS_MAX: usize = 128;
 /// The same limit before the gate increase_tx_account_lock_limit.
 const ACCOUNT_LOCKS_BEFORE: usize = 64;
-
 
 /// The active feature gates, with the settings that depend on them.
 pub(crate) struct Features {
@@ -135,4 +138,3 @@ impl Features {
         natives.map(|(id, name)| (id, account(name).into())).collect()
     }
 }
-

@@ -1,14 +1,12 @@
 //! The limits and fees of a transaction, and the checks before it is executed.
 
-use super::{TransactionView, engine::Budget, Features, Checked};
+use super::{Checked, Features, TransactionView, engine::Budget};
 use crate::rules::gates;
 use solana_fee::{SignatureCounts, calculate_signature_fee};
 use solana_fee_structure::FeeDetails;
 use solana_message::VersionedMessage;
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, cost::LAMPORTS_PER_SIGNATURE, transaction::Requested};
-
-
 
 /// What a transaction requests and pays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

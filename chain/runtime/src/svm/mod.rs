@@ -4,9 +4,9 @@
 //! [`engine()`] is the only place that chooses between them.
 
 pub(crate) mod cost;
-mod features;
 mod engine;
 mod fast_transfer;
+mod features;
 mod fees;
 mod forks;
 mod loading;
@@ -29,7 +29,11 @@ pub(crate) use outcome::Outcome;
 pub(crate) use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
 pub(crate) use view::{TransactionView, is_costed_as_vote};
 
-use crate::{genesis::ChainSettings, retained::Setting, rules::{Active, Rules}};
+use crate::{
+    genesis::ChainSettings,
+    retained::Setting,
+    rules::{Active, Rules},
+};
 use engine::{Processor, Program};
 use forks::Forks;
 use solana_account::AccountSharedData;

@@ -1,7 +1,15 @@
 //! Everything that one execution of a transaction depended on, so that any process can repeat it with a trace.
 
-use super::{Checked, Environment, Source, Svm, TransactionView, loading, trace::{Invocation, Registers, Sink}, v4::tracer, Features};
-use crate::{accounts::Stored, genesis::ChainSettings, rules::{Active, Rules}};
+use super::{
+    Checked, Environment, Features, Source, Svm, TransactionView, loading,
+    trace::{Invocation, Registers, Sink},
+    v4::tracer,
+};
+use crate::{
+    accounts::Stored,
+    genesis::ChainSettings,
+    rules::{Active, Rules},
+};
 use bincode::Options as _;
 use serde::{Deserialize, Serialize};
 use solana_account::Account;

@@ -130,7 +130,6 @@ impl<'a> TransactionView<'a> {
     }
 }
 
-
 /// Whether the cost model takes a transaction for a vote. Like Agave, it accepts any instruction of the vote program,
 /// while [`sundog_types::vote::is_simple_vote`] accepts only those that vote.
 pub(crate) fn is_costed_as_vote(transaction: &VersionedTransaction) -> bool {

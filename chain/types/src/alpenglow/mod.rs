@@ -32,7 +32,6 @@ pub const CERTIFICATE_PERCENT: u8 = 60;
 /// The percentage of the stake whose notarize votes finalize a block in one round.
 pub const FAST_FINALIZE_PERCENT: u8 = 80;
 
-
 /// A validator's place among an epoch's stakes, from 0 for the largest.
 pub type Rank = u16;
 

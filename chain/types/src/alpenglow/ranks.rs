@@ -1,9 +1,8 @@
 //! The validators of an epoch in the order that certificates use, and the checks on certificates.
 
-use super::{BlsCache, Certificate, Key, Scheme, Signature, Signers, Vote, Rank};
+use super::{BlsCache, Certificate, Key, Rank, Scheme, Signature, Signers, Vote};
 use crate::{Pubkey, StakeThreshold};
 use std::{cmp::Reverse, collections::BTreeMap};
-
 
 /// A validator that may vote in an epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]

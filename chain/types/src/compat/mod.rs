@@ -5,9 +5,10 @@ pub(crate) mod shred;
 pub(crate) mod transaction;
 
 use crate::{
-    Now, Pubkey,
+    Hash, Now, Pubkey,
     rate::{Buckets, Rate},
     schedule::LeaderSchedule,
+    shred::{View, merkle},
 };
 
 #[doc(hidden)]
@@ -24,4 +25,9 @@ impl<K: Ord + Copy> Buckets<K> {
     pub fn take_many(&mut self, now: Now, key: K, (rate, uses): (Rate, u32)) -> bool {
         self.bucket(now, key).take_many(now, rate, uses)
     }
+}
+
+/// The Merkle leaf of a shred.
+pub fn leaf(shred: View<'_>) -> Hash {
+    merkle::leaves(&[shred])[0]
 }

@@ -1,12 +1,15 @@
 //! Released items of the `shred` module.
 
+#![allow(deprecated)]
+
 use crate::{
     HardForks, Hash, Pubkey, ShredIndex, Slot,
-    shred::{DropReason, Gate, Kind, View, merkle},
+    shred::{DropReason, Gate, Kind, View},
 };
 
 /// Why a shred is invalid. Parsing now returns a [`DropReason`] instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[deprecated(note = "nothing returns it; use `DropReason`")]
 pub enum ShredError {
     #[error("{0} bytes are no shred ({1}); drop them")]
     Unreadable(usize, DropReason),
@@ -51,11 +54,6 @@ impl From<ShredError> for DropReason {
 pub fn shred_version(genesis_hash: &Hash, hard_forks: &[(u64, u64)]) -> u16 {
     let forks: HardForks = hard_forks.iter().map(|(slot, count)| (Slot::new(*slot), *count)).collect();
     forks.shred_version(genesis_hash)
-}
-
-/// The Merkle leaf of a shred.
-pub fn leaf(shred: View<'_>) -> Hash {
-    merkle::leaves(&[shred])[0]
 }
 
 #[doc(hidden)]

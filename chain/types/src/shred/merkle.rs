@@ -8,7 +8,7 @@ use crate::{
 use sha2::{Digest as _, Sha256};
 
 #[doc(hidden)]
-pub use crate::compat::shred::leaf;
+pub use crate::compat::leaf;
 
 const LEAF: &[u8] = b"\x00SOLANA_MERKLE_SHREDS_LEAF";
 const NODE: &[u8] = b"\x01SOLANA_MERKLE_SHREDS_NODE";

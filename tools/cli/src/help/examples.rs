@@ -1,8 +1,8 @@
 //! Reads the examples and notes in a command's `after_help`.
 
-use sundog_terminal::text::wrapped;
 use super::pages;
 use clap::Command;
+use sundog_terminal::text::wrapped;
 
 /// A line such as `sundog tower --watch    (redraws on every vote)`.
 #[derive(Clone, Debug, PartialEq, Eq)]

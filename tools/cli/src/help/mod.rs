@@ -80,4 +80,3 @@ fn with_long_help(command: Command, path: &str, inherited: &[Example], columns: 
         with_long_help(child, &path, &inherited, columns)
     })
 }
-

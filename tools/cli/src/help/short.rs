@@ -1,8 +1,11 @@
 //! Lays out `-h`. Clap cannot group subcommands, or limit the length of a page.
 
-use sundog_terminal::text::wrapped;
-use super::{examples::{self, Example}, pages::{self, Group}};
+use super::{
+    examples::{self, Example},
+    pages::{self, Group},
+};
 use clap::{Arg, Command};
+use sundog_terminal::text::wrapped;
 
 /// The most lines of a page, at 80 columns or more.
 pub const LINES_MAX: usize = 40;

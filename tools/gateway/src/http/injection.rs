@@ -1,10 +1,17 @@
 //! Carries out the fault that one of the product's calls meets.
 
-use futures_util::future::BoxFuture;
 use super::{provider, relay::Relay};
-use crate::{Commitment, call::Call, fault::{Fault, Kind, SEND}, journal::Outcome, landing, shared::Shared};
+use crate::{
+    Commitment,
+    call::Call,
+    fault::{Fault, Kind, SEND},
+    journal::Outcome,
+    landing,
+    shared::Shared,
+};
 use axum::{http::StatusCode, response::Response};
-use serde_json::{json, Value};
+use futures_util::future::BoxFuture;
+use serde_json::{Value, json};
 use std::{sync::Arc, time::Duration};
 use sundog_faults::DiversionStep;
 
@@ -13,7 +20,6 @@ const HANG: Duration = Duration::from_secs(35);
 
 /// The longest response that is put together. A longer one becomes HTTP 502.
 const JOINED_BYTES_MAX: usize = 32 << 20;
-
 
 /// One call under the run's conditions.
 pub(super) struct Injection<'a> {
@@ -217,7 +223,6 @@ impl<'a> Injection<'a> {
     }
 }
 
-
 /// Serves a batch one member at a time, as providers do, so that a fault can hit just one of them. The future is boxed
 /// because this function and [`Injection::serve`] call each other.
 pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFuture<'_, Response> {
@@ -231,17 +236,17 @@ pub(super) fn serve_batch(relay: &mut Relay, mut fault: Option<Fault>) -> BoxFut
         }
 
         let mut replies = Vec::new();
-let mut room = JOINED_BYTES_MAX;
+        let mut room = JOINED_BYTES_MAX;
         for (number, (call, member)) in (1..).zip(calls.iter().zip(members)) {
             let mut part = relay.of_member(member.to_string().into());
             let response = Injection::serve(&mut part, call, fault.take_if(|fault| fault.member == Some(number))).await;
-            
-let whole = &mut relay.exchange;
-let part = part.exchange;
+
+            let whole = &mut relay.exchange;
+            let part = part.exchange;
             whole.member_nodes.push(part.node);
             if part.fault.is_some() {
                 whole.fault = part.fault;
-whole.fresh = part.fresh;
+                whole.fresh = part.fresh;
             } else if !response.status().is_success() && !matches!(part.outcome, Outcome::BadRequest(_)) {
                 return relay.refuse(response.status());
             }

@@ -6,7 +6,18 @@ mod relay;
 
 pub(crate) use provider::refusal;
 
-use crate::{call::{Call, REQUEST_BYTES_MAX}, dealer::Target, fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, QUICKNODE_FEES, SEND, SEND_BUNDLE}, idle, journal::Exchange, landing, origin::Origin, setup, websocket, shared::Shared};
+use crate::{
+    call::{Call, REQUEST_BYTES_MAX},
+    dealer::Target,
+    fault::{FEE_QUERIES, FOLLOWS_SLOTS, Fault, Kind, QUICKNODE_FEES, SEND, SEND_BUNDLE},
+    idle,
+    journal::Exchange,
+    landing,
+    origin::Origin,
+    setup,
+    shared::Shared,
+    websocket,
+};
 use axum::{
     Extension,
     extract::{Request, State},
@@ -81,10 +92,10 @@ pub(crate) async fn respond(
 /// Responds to the runner's preload. `wanted_ms` is the rest of the request's path.
 async fn skip_idle_time(shared: &Arc<Shared>, origin: Option<Arc<Origin>>, wanted_ms: &str) -> String {
     let wanted = wanted_ms.parse().ok().map(Duration::from_millis);
-    let skipped = shared.blocking(move |shared| idle::skip(&shared.idle, &shared.pool, origin?.test.as_deref()?, wanted?)).await;
+    let skipped =
+        shared.blocking(move |shared| idle::skip(&shared.idle, &shared.pool, origin?.test.as_deref()?, wanted?)).await;
     skipped.flatten().unwrap_or_default().as_millis().to_string()
 }
-
 
 /// A request whose calls decide how it is served.
 struct Parsed {

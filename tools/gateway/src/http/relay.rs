@@ -1,7 +1,13 @@
 //! Takes one request to a node, and keeps what the record needs to know about it.
 
 use super::{RECORDED_BYTES_MAX, provider};
-use crate::{call::Call, fault::BLOCK_ENGINE, journal::{Exchange, Outcome, Traffic}, landing, shared::Shared};
+use crate::{
+    call::Call,
+    fault::BLOCK_ENGINE,
+    journal::{Exchange, Outcome, Traffic},
+    landing,
+    shared::Shared,
+};
 use axum::{
     body::{Body, Bytes},
     http::{StatusCode, header, request::Parts},

@@ -7,20 +7,32 @@ mod reader;
 
 pub use crate::clock::Stamp;
 
-use crate::{Commitment, Transaction, Trigger, call::Call, clock::Clock, effect::Contents, fault::{FEE_QUERIES, Fault}, origin::Origin, pool::Pool, tables::Tables};
+use crate::{
+    Commitment, Transaction, Trigger,
+    call::Call,
+    clock::Clock,
+    effect::Contents,
+    fault::{FEE_QUERIES, Fault},
+    origin::Origin,
+    pool::Pool,
+    tables::Tables,
+};
 use axum::body::Bytes;
 use follower::Follower;
 use keeper::Keeper;
 use reader::Reader;
 use serde_json::Value;
-use std::{collections::{BTreeMap, BTreeSet}, sync::{Arc, mpsc::SyncSender}, time::{Duration, Instant}};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, mpsc::SyncSender},
+    time::{Duration, Instant},
+};
 use tokio::sync::{mpsc, oneshot};
 
 /// Traffic that waits to be parsed. When it is full, requests wait.
 const QUEUE_MAX: usize = 64;
 /// How often the chain is asked about open transactions. A node keeps at least 512 slots, which take longer.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
-
 
 /// What an event means for the app.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -258,7 +270,6 @@ enum Work {
     Settle(oneshot::Sender<()>),
     End(oneshot::Sender<Record>),
 }
-
 
 /// What becomes of the traffic that the gateway sees.
 pub enum Output {

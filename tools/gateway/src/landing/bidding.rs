@@ -3,7 +3,11 @@
 //! One bid fills a block. It claims thousands of precompile signatures, for which it pays and is charged compute units,
 //! and then fails at once. So the account is congested, and the machine is not.
 
-use super::{fund, latest_blockhash, submit, market::{Congestion, PRICE}};
+use super::{
+    fund, latest_blockhash,
+    market::{Congestion, PRICE},
+    submit,
+};
 use crate::{Commitment, clock::POLL_INTERVAL, fault::FEES, lock, pool::Pool, shared::Shared};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -12,7 +16,10 @@ use solana_keypair::Keypair;
 use solana_message::Message;
 use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program};
 use solana_signer::Signer as _;
-use std::{sync::{Arc, atomic::Ordering}, time::{Duration, Instant}};
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::{Duration, Instant},
+};
 use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 
 /// Bids that wait for a block. One block without a bid lets a cheap transaction in, so every leader must hold enough of
@@ -41,9 +48,6 @@ const FIXED_UNITS: u64 = 1_200;
 
 const RAISE_ACCOUNT_LIMIT: &str = "htsptAwi2yRoZH83SKaUXykeZGtZHgxkS2QwW1pssR8";
 const RAISE_BLOCK_LIMIT: &str = "P1BCUMpAC7V2GRBRiJCNUgpMyWZhoqt3LKo712ePqsz";
-
-
-
 
 /// Congests accounts for this many blocks. Returns one of them once the first bid is confirmed, or `None` if other
 /// accounts are congested already.

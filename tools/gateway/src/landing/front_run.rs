@@ -1,7 +1,7 @@
 //! A stranger gets to an account between a transaction's preflight and its execution.
 
 use super::{balance, confirm, preflight, stranger::Manner};
-use crate::{call::Call, effect::ASSOCIATED_TOKEN, tables::account_keys, shared::Shared};
+use crate::{call::Call, effect::ASSOCIATED_TOKEN, shared::Shared, tables::account_keys};
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};
 use solana_message::VersionedMessage;

@@ -57,8 +57,6 @@ impl Leaders {
         self.ledger.call_as::<Vec<String>>("getSlotLeaders", &json!([slot, 1])).ok()?.pop()
     }
 
-
-
     /// Waits until a `skip` fault has made its gap, so that a reader which times out and asks again still meets the gap.
     pub async fn await_gap(&self) {
         drop(self.gap.lock().await);
@@ -70,7 +68,3 @@ impl Leaders {
         info["absoluteSlot"].as_u64()?.checked_sub(info["blockHeight"].as_u64()?)
     }
 }
-
-
-
-

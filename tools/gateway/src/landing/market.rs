@@ -3,10 +3,11 @@
 use crate::{fault::QUICKNODE_FEES, lock};
 use serde_json::Value;
 use solana_sdk_ids::secp256k1_program;
-use std::sync::{Mutex, atomic::{AtomicUsize, Ordering}};
+use std::sync::{
+    Mutex,
+    atomic::{AtomicUsize, Ordering},
+};
 use sundog_types::Pubkey;
-
-
 
 /// What a bid pays per compute unit, in micro-lamports. Leaders rank by the whole fee, so at a lower price the base fee
 /// would decide, and paying the reported price would not be enough.
@@ -70,4 +71,3 @@ impl Market {
         lock(&self.congestion).as_ref().map_or(0, |congestion| congestion.end_height)
     }
 }
-

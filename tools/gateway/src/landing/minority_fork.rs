@@ -1,11 +1,9 @@
 //! The `fork` fault: a leader processes a transaction in a block that the cluster abandons.
 
-use super::{preflight, submit, leaders::ORDER_SLOTS};
+use super::{leaders::ORDER_SLOTS, preflight, submit};
 use crate::{call::Call, shared::Shared};
 use serde_json::Value;
 use std::sync::{Arc, atomic::Ordering};
-
-
 
 /// The consecutive slots of one leader.
 const WINDOW_SLOTS: u64 = 4;
@@ -47,7 +45,7 @@ impl Fork {
     /// Waits for the leader's window, has it process the transaction unseen, and cuts it off. Returns the slot.
     fn begin(&self, mut params: Value, signature: &str) -> Option<u64> {
         let Shared { pool, clock, control, leaders, .. } = &*self.shared;
-let node = self.node;
+        let node = self.node;
         let [withhold, partition] = self.orders();
         let leads_in = |slots| leaders.leader_in(slots).as_ref() == Some(&pool.nodes[node].identity);
         clock.wait_until(WINDOW_WAIT_BLOCKS, || leads_in(ORDER_SLOTS + WINDOW_SLOTS)).then_some(())?;
@@ -87,4 +85,3 @@ impl Drop for Fork {
         leaders.is_busy.store(false, Ordering::Relaxed);
     }
 }
-

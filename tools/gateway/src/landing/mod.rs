@@ -1,26 +1,34 @@
 //! What happens to a transaction between its acceptance and a block. Everything here blocks its thread.
 
-mod front_run;
-mod spam;
-mod market;
-mod skipped_slots;
-mod minority_fork;
-mod leaders;
 mod bidding;
+mod front_run;
+mod leaders;
+mod market;
+mod minority_fork;
 mod root_bank;
+mod skipped_slots;
+mod spam;
 mod spoiler;
 mod stranger;
 
+pub(crate) use bidding::{await_price, congest, fill_fee_history};
 pub(crate) use front_run::{creates_account, front_run};
 pub(crate) use leaders::Leaders;
-pub(crate) use minority_fork::fork;
 pub(crate) use market::Market;
-pub(crate) use bidding::{await_price, congest, fill_fee_history};
+pub(crate) use minority_fork::fork;
 pub(crate) use root_bank::{accept_unrooted, unrooted_table};
 pub(crate) use spoiler::fail_on_chain;
 pub(crate) use stranger::Stranger;
 
-use crate::{Commitment, call::Call, fault::{Kind, SEND}, pool::Pool, tables::Tables, shared::Shared, clock::Clock};
+use crate::{
+    Commitment,
+    call::Call,
+    clock::Clock,
+    fault::{Kind, SEND},
+    pool::Pool,
+    shared::Shared,
+    tables::Tables,
+};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use sundog_faults::{Diversion, DiversionStep};
@@ -29,7 +37,6 @@ use sundog_types::{Hash, Pubkey};
 
 /// The longest wait for one of the gateway's own transactions, in blocks.
 const CONFIRM_WAIT_BLOCKS: u32 = 40;
-
 
 /// Changes the chain around a call, with `skip`, `congestion` or `strangers`. Returns the leader or account involved.
 pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32) -> Option<String> {

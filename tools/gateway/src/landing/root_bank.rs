@@ -4,7 +4,7 @@
 //! leaders would take it, so the gateway keeps it from them, and plays the part of the node's retries.
 
 use super::{preflight, submit};
-use crate::{call::Call, pool::Pool, tables, shared::Shared};
+use crate::{call::Call, pool::Pool, shared::Shared, tables};
 use serde_json::json;
 use solana_message::VersionedMessage;
 use std::sync::Arc;
@@ -14,8 +14,6 @@ use sundog_types::Signature;
 const RETRY_BLOCKS: u32 = 5;
 /// A node retries until the blockhash expires.
 const RETRIES_MAX: u64 = 150 / RETRY_BLOCKS as u64;
-
-
 
 /// A table that has the entries which a message needs, but not yet at the root.
 pub(crate) fn unrooted_table(pool: &Pool, message: &VersionedMessage) -> Option<String> {

@@ -1,42 +1,39 @@
 //! The `skip` fault: leaders miss their slots, so that an app finds gaps between blocks.
 
+use super::leaders::ORDER_SLOTS;
 use crate::{Commitment, call::Call, fault::SEND, shared::Shared};
 use std::sync::atomic::Ordering;
-use super::leaders::ORDER_SLOTS;
-
-
 
 /// The longest wait for skipped slots to be finalized, in blocks.
 const FINALITY_WAIT_BLOCKS: u32 = 40;
 
-    /// Makes leaders skip slots just before and soon after the slot that a call is about to learn. Returns one of them.
-    pub(super) fn skip_around(shared: &Shared, call: &Call, slots: u32) -> Option<usize> {
-        // These calls return no slot, so they need not wait for a gap to appear.
-        if matches!(call.method.as_str(), SEND | "getBlock") {
-            return skip(shared, slots);
-        }
-        
-let leaders = &shared.leaders;
-let _gap = leaders.gap.blocking_lock();
-        let before = leaders.skipped(Commitment::Confirmed);
-        let node = skip(shared, slots)?;
-        shared.clock.wait_until(slots + ORDER_SLOTS as u32, || leaders.skipped(Commitment::Confirmed) > before);
-
-        skip(shared, slots);
-        if call.commitment() == Commitment::Finalized && !call.method.starts_with("slot") {
-            shared.clock.wait_until(FINALITY_WAIT_BLOCKS, || leaders.skipped(Commitment::Finalized) > before);
-        }
-        Some(node)
+/// Makes leaders skip slots just before and soon after the slot that a call is about to learn. Returns one of them.
+pub(super) fn skip_around(shared: &Shared, call: &Call, slots: u32) -> Option<usize> {
+    // These calls return no slot, so they need not wait for a gap to appear.
+    if matches!(call.method.as_str(), SEND | "getBlock") {
+        return skip(shared, slots);
     }
 
-    /// Makes the next leader skip its slots for a while. Returns its node.
-    fn skip(Shared { pool, control, leaders, .. }: &Shared, slots: u32) -> Option<usize> {
-        if leaders.is_busy.load(Ordering::Relaxed) {
-            return None;
-        }
-        let leader = leaders.leader_in(ORDER_SLOTS)?;
-        let node = pool.nodes.iter().position(|node| node.identity == leader && node.takes_faults)?;
-        control.order(&format!("skip {node} --for {slots}slots")).ok()?;
-        Some(node)
-    }
+    let leaders = &shared.leaders;
+    let _gap = leaders.gap.blocking_lock();
+    let before = leaders.skipped(Commitment::Confirmed);
+    let node = skip(shared, slots)?;
+    shared.clock.wait_until(slots + ORDER_SLOTS as u32, || leaders.skipped(Commitment::Confirmed) > before);
 
+    skip(shared, slots);
+    if call.commitment() == Commitment::Finalized && !call.method.starts_with("slot") {
+        shared.clock.wait_until(FINALITY_WAIT_BLOCKS, || leaders.skipped(Commitment::Finalized) > before);
+    }
+    Some(node)
+}
+
+/// Makes the next leader skip its slots for a while. Returns its node.
+fn skip(Shared { pool, control, leaders, .. }: &Shared, slots: u32) -> Option<usize> {
+    if leaders.is_busy.load(Ordering::Relaxed) {
+        return None;
+    }
+    let leader = leaders.leader_in(ORDER_SLOTS)?;
+    let node = pool.nodes.iter().position(|node| node.identity == leader && node.takes_faults)?;
+    control.order(&format!("skip {node} --for {slots}slots")).ok()?;
+    Some(node)
+}

@@ -1,14 +1,15 @@
 //! The `strangers` fault: somebody else's transactions show up in an app's blocks and account histories.
 
-use super::{confirm, stranger::{FUNDS_LAMPORTS, Manner}};
+use super::{
+    confirm,
+    stranger::{FUNDS_LAMPORTS, Manner},
+};
 use crate::{call::Call, shared::Shared};
 use solana_keypair::Keypair;
+use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
 use std::sync::Arc;
 use sundog_types::Pubkey;
-use solana_signer::Signer as _;
-
-
 
 /// More than the stranger ever has.
 const UNCOVERED_LAMPORTS: u64 = 5 * FUNDS_LAMPORTS;
@@ -40,7 +41,7 @@ pub(super) fn visit_reader(shared: &Arc<Shared>, call: &Call) -> Option<String> 
     }
 
     let shared = Arc::clone(shared);
-let unrelated = Keypair::new().pubkey();
+    let unrelated = Keypair::new().pubkey();
     let account = visit(&shared, &[unrelated.to_string()])?;
     let end_height = shared.clock.deadline(STAY_BLOCKS);
     tokio::task::spawn_blocking(move || {
@@ -51,14 +52,13 @@ let unrelated = Keypair::new().pubkey();
     Some(account)
 }
 
-    /// Sends these accounts dust in both encodings, and a transfer that fails. None of it moves a lamport.
-    fn spam(Shared { stranger, pool, clock, market, .. }: &Shared, accounts: &[Pubkey]) -> Option<Vec<String>> {
-        let address = stranger.funded(pool, clock)?;
-        let mut signatures = Vec::new();
-        for (lamports, manner) in [(0, Manner::Versioned), (UNCOVERED_LAMPORTS, Manner::Legacy), (0, Manner::Legacy)] {
-            let transfers = accounts.iter().map(|account| transfer(&address, account, lamports)).collect();
-            signatures.extend(stranger.send(pool, market, transfers, manner));
-        }
-        (!signatures.is_empty()).then_some(signatures)
+/// Sends these accounts dust in both encodings, and a transfer that fails. None of it moves a lamport.
+fn spam(Shared { stranger, pool, clock, market, .. }: &Shared, accounts: &[Pubkey]) -> Option<Vec<String>> {
+    let address = stranger.funded(pool, clock)?;
+    let mut signatures = Vec::new();
+    for (lamports, manner) in [(0, Manner::Versioned), (UNCOVERED_LAMPORTS, Manner::Legacy), (0, Manner::Legacy)] {
+        let transfers = accounts.iter().map(|account| transfer(&address, account, lamports)).collect();
+        signatures.extend(stranger.send(pool, market, transfers, manner));
     }
-
+    (!signatures.is_empty()).then_some(signatures)
+}

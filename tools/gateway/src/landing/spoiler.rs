@@ -4,7 +4,7 @@
 //! the fee, and a new transaction succeeds.
 
 use super::{CONFIRM_WAIT_BLOCKS, balance, confirm, preflight, submit};
-use crate::{Transaction, call::Call, pool::Pool, tables::Tables, shared::Shared};
+use crate::{Transaction, call::Call, pool::Pool, shared::Shared, tables::Tables};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_message::VersionedMessage;

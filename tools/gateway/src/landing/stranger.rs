@@ -1,7 +1,7 @@
 //! Somebody else on the chain, who spams and front-runs an app.
 
-use super::{balance, fund, latest_blockhash, submit, Market};
-use crate::{lock, pool::Pool, clock::Clock};
+use super::{Market, balance, fund, latest_blockhash, submit};
+use crate::{clock::Clock, lock, pool::Pool};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
 use solana_instruction::Instruction;
@@ -10,7 +10,10 @@ use solana_message::{Message, VersionedMessage, v0};
 use solana_sdk_ids::compute_budget;
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
-use std::sync::{Mutex, atomic::{AtomicU16, Ordering}};
+use std::sync::{
+    Mutex,
+    atomic::{AtomicU16, Ordering},
+};
 use sundog_types::{Pubkey, transaction::encode_transaction};
 
 /// What the stranger is given whenever it has less than half of it.
@@ -59,7 +62,13 @@ impl Stranger {
     }
 
     /// Returns the signature if the node accepted the transaction.
-    pub(super) fn send(&self, pool: &Pool, market: &Market, mut instructions: Vec<Instruction>, manner: Manner) -> Option<String> {
+    pub(super) fn send(
+        &self,
+        pool: &Pool,
+        market: &Market,
+        mut instructions: Vec<Instruction>,
+        manner: Manner,
+    ) -> Option<String> {
         let units = COMPUTE_UNITS + u32::from(self.sent.fetch_add(1, Ordering::Relaxed));
         for data in [[&[2], &units.to_le_bytes()[..]], [&[3], &market.price().to_le_bytes()[..]]] {
             instructions.push(Instruction::new_with_bytes(compute_budget::ID, &data.concat(), Vec::new()));
@@ -75,7 +84,4 @@ impl Stranger {
         let config = json!({"encoding": "base64", "skipPreflight": manner != Manner::Checked, "preflightCommitment": "processed"});
         submit(pool, pool.primary, &json!([BASE64_STANDARD.encode(signed), config]))
     }
-
 }
-
-

@@ -6,7 +6,12 @@ mod requests;
 mod rig;
 mod streams;
 
-use crate::{Fact, Transaction, call::Call, tables::{TABLES_MAX, Tables}, shared::HELD_MAX};
+use crate::{
+    Fact, Transaction,
+    call::Call,
+    shared::HELD_MAX,
+    tables::{TABLES_MAX, Tables},
+};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rig::Rig;
 use serde_json::{Value, json};

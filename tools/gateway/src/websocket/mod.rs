@@ -4,20 +4,23 @@
 //! forks, so `processed` subscriptions report the abandoned block, and the others stall until the node is back.
 
 mod lead;
-mod sockets;
 mod relay;
+mod sockets;
 mod spared;
 
 pub(crate) use sockets::Sockets;
 
-use crate::{fault::Kind, http::refusal, scope::Scope, shared::Shared, call::REQUEST_BYTES_MAX};
+use crate::{call::REQUEST_BYTES_MAX, fault::Kind, http::refusal, scope::Scope, shared::Shared};
 use axum::{body::Body, extract::Request, http::StatusCode, response::Response};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use relay::SocketRelay;
 use std::sync::Arc;
 use sundog_net::places::Seat;
-use tokio::{io::{AsyncWrite, Join, ReadHalf}, net::TcpStream};
+use tokio::{
+    io::{AsyncWrite, Join, ReadHalf},
+    net::TcpStream,
+};
 use tokio_tungstenite::{
     MaybeTlsStream, WebSocketStream,
     tungstenite::{
@@ -34,15 +37,13 @@ type NodeSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 type AppSocket = WebSocketStream<Join<ReadHalf<TokioIo<Upgraded>>, Writer>>;
 type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 
-
-
-
 pub(crate) async fn upgrade(shared: Arc<Shared>, seat: Arc<Seat>, mut request: Request) -> Response {
     let Ok(response) = create_response_with_body(&request, Body::empty) else {
         return refusal(StatusCode::BAD_REQUEST);
     };
     // Under a narrower scope, only its subscriptions tell whether the product uses it.
-    let breakage = if shared.plan.scope == Scope::Everything { Some(shared.sockets.expose(&shared.clock).await) } else { None };
+    let breakage =
+        if shared.plan.scope == Scope::Everything { Some(shared.sockets.expose(&shared.clock).await) } else { None };
     let config = WebSocketConfig::default().read_buffer_size(READ_BUFFER_BYTES).write_buffer_size(0);
     let Some((number, node)) = connect(&shared, config).await else { return refusal(StatusCode::BAD_GATEWAY) };
 

@@ -1,7 +1,20 @@
 //! Passes one WebSocket's messages on, and carries out the faults of its subscriptions.
 
-use super::{AppSocket, NodeSocket, lead::LeadLimit, spared::{Spared, is_spared}};
-use crate::{call::Call, dealer::Target, fault::{Fault, Kind}, http::RECORDED_BYTES_MAX, journal::{Exchange, Traffic}, landing, origin::Origin, shared::Shared};
+use super::{
+    AppSocket, NodeSocket,
+    lead::LeadLimit,
+    spared::{Spared, is_spared},
+};
+use crate::{
+    call::Call,
+    dealer::Target,
+    fault::{Fault, Kind},
+    http::RECORDED_BYTES_MAX,
+    journal::{Exchange, Traffic},
+    landing,
+    origin::Origin,
+    shared::Shared,
+};
 use axum::body::Bytes;
 use futures_util::{SinkExt as _, StreamExt as _};
 use serde_json::Value;

@@ -1,10 +1,8 @@
 //! Tells the open WebSockets when a fault breaks them, and keeps new ones waiting during the outage.
 
-use crate::{fault::Kind, clock::Clock};
+use crate::{clock::Clock, fault::Kind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::watch;
-
-
 
 /// The open WebSockets.
 #[derive(Default)]
@@ -37,5 +35,3 @@ impl Sockets {
         self.breakage.subscribe()
     }
 }
-
-

@@ -75,7 +75,6 @@ pub(crate) struct ClusterFile<'a> {
     pub gateway: Option<&'a GatewayInfo>,
 }
 
-
 impl Cluster {
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         let text = match std::fs::read(path) {

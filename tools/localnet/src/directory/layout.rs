@@ -30,12 +30,11 @@ impl Layout {
         self.dir.join("cluster.json")
     }
 
-/// A field of `cluster.json` that [`crate::Cluster`] lacks. An older localnet may not write it.
-pub(super) fn read_cluster_field<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
-    let file: serde_json::Value = serde_json::from_slice(&std::fs::read(self.cluster()).ok()?).ok()?;
-    T::deserialize(file.get(name)?).ok()
-}
-
+    /// A field of `cluster.json` that [`crate::Cluster`] lacks. An older localnet may not write it.
+    pub(super) fn read_cluster_field<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
+        let file: serde_json::Value = serde_json::from_slice(&std::fs::read(self.cluster()).ok()?).ok()?;
+        T::deserialize(file.get(name)?).ok()
+    }
 
     /// How the other verbs reach the process that runs the cluster.
     pub fn control(&self) -> PathBuf {

@@ -90,7 +90,6 @@ fn gate_text(text: &str) -> Result<String, String> {
     gate_address(text, Rules::default()).map(|_| text.trim().to_owned())
 }
 
-
 /// The rent of a genesis, in lamports per byte.
 pub(crate) fn rent_of(genesis: &GenesisConfig) -> u64 {
     genesis.rent.minimum_balance(1) - genesis.rent.minimum_balance(0)

@@ -11,7 +11,6 @@ use sundog_runtime::genesis::Inflation;
 /// Agave's default, which its test validator keeps.
 const TEST_VALIDATOR: Inflation = Inflation { foundation: 0.05, foundation_term: 7.0, ..Inflation::FULL };
 
-
 const fn fixed(rate: f64) -> Inflation {
     Inflation { initial: rate, terminal: rate, ..Inflation::PICO }
 }

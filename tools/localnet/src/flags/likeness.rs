@@ -40,8 +40,6 @@ impl LikenessArgs {
     }
 }
 
-
-
 pub(crate) fn alias_account(hash: Hash) -> Account {
     let data = hash.to_bytes().to_vec();
     Account { lamports: minimum_lamports(data.len()), data, owner: sysvar::ID, executable: false, rent_epoch: u64::MAX }

@@ -4,7 +4,11 @@ use super::{Flag, table::Value};
 use crate::genesis::accounts;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use std::{collections::{BTreeMap, BTreeSet}, fmt, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    path::Path,
+};
 use sundog_gateway::Profile;
 use sundog_terminal::invocation::{meant, quoted};
 
@@ -41,10 +45,7 @@ impl fmt::Debug for FlagLine {
     }
 }
 
-
-
 impl FlagLine {
-
     /// The options that it has, each once.
     pub fn flags(&self) -> impl Iterator<Item = Flag> + use<> {
         BTreeSet::from_iter(self.0.iter().filter_map(Occurrence::flag)).into_iter()
@@ -123,10 +124,6 @@ impl FlagLine {
         }
         Ok(())
     }
-
-
-
-
 }
 
 /// A short hash of an option's values, which is the same however a URL or path is spelled.

@@ -1,7 +1,6 @@
 //! The options of a start: how they are written, and the [`table`] that describes them.
 
 pub mod chain_settings;
-mod parsing;
 pub mod conceal;
 pub mod environment;
 pub mod feature_choice;
@@ -11,6 +10,7 @@ pub(crate) mod line;
 mod localnet;
 pub mod no_op;
 pub(crate) mod notation;
+mod parsing;
 mod persona;
 pub mod table;
 pub mod test_validator;

@@ -54,7 +54,6 @@ pub fn hashes_per_tick(text: &str) -> Result<u64, &'static str> {
     }
 }
 
-
 /// At this yearly rate, the default supply outgrows 64 bits of lamports in a day.
 const RATE_MAX: f64 = 1_000.0;
 

@@ -1,12 +1,10 @@
 //! Connects a [`FlagLine`] to clap: records the options as they are parsed, and parses them again to see what they mean.
 
+use super::{Flag, FlagLine, StartArgs, line::Occurrence, no_op};
 use crate::genesis::plan::Plan;
+use clap::{ArgAction, ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
 use std::{collections::BTreeMap, time::Duration};
 use sundog_terminal::invocation::parse;
-use super::{StartArgs, no_op, FlagLine, line::Occurrence, Flag};
-use clap::{ArgMatches, Args, Command, FromArgMatches, parser::ValueSource, ArgAction};
-
-
 
 /// As a field, it must come first in its struct, because clap consumes the values of each field that it parses.
 impl Args for FlagLine {
@@ -43,7 +41,6 @@ impl FromArgMatches for FlagLine {
         Ok(())
     }
 }
-
 
 impl FlagLine {
     pub fn parse(words: &[String]) -> anyhow::Result<Self> {
@@ -83,4 +80,3 @@ impl FlagLine {
         Plan::of(&parse(self.words())?, None)
     }
 }
-

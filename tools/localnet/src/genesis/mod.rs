@@ -7,7 +7,10 @@ pub mod plan;
 pub mod workspace;
 
 use self::accounts::Brought;
-use crate::flags::{chain_settings, feature_choice::{FeatureChoice, rent_of}};
+use crate::flags::{
+    chain_settings,
+    feature_choice::{FeatureChoice, rent_of},
+};
 use anyhow::{Context as _, bail};
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,17 @@
 //! Decides whether a start resumes the chain in its directory, or what the genesis of a new chain holds.
 
-use super::{plan::fit_stakes, unmet, likeness};
-use crate::{Layout, StartArgs, directory::{ChainSpec, Found, or_another_directory}, events::{self, Code, Problem}, flags::{Flag, chain_settings, environment::Environment, inflation, test_validator}, genesis::{accounts::{Brought, Console, SourceFacts, wallet}, plan::Plan, workspace::Builds}};
+use super::{likeness, plan::fit_stakes, unmet};
+use crate::{
+    Layout, StartArgs,
+    directory::{ChainSpec, Found, or_another_directory},
+    events::{self, Code, Problem},
+    flags::{Flag, chain_settings, environment::Environment, inflation, test_validator},
+    genesis::{
+        accounts::{Brought, Console, SourceFacts, wallet},
+        plan::Plan,
+        workspace::Builds,
+    },
+};
 use anyhow::{Context as _, bail, ensure};
 use solana_address::Address;
 use sundog_runtime::{Rules, genesis::ChainSettings};

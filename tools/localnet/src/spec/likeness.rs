@@ -1,9 +1,15 @@
 //! Makes a new genesis resemble the cluster that it forks or imitates.
 
-use crate::{StartArgs, flags::{Flag, Persona, feature_choice::FeatureChoice, likeness::{LikenessArgs, alias_account}}, genesis::accounts::Brought};
+use crate::{
+    StartArgs,
+    flags::{
+        Flag, Persona,
+        feature_choice::FeatureChoice,
+        likeness::{LikenessArgs, alias_account},
+    },
+    genesis::accounts::Brought,
+};
 use sundog_rpc::genesis_alias;
-
-
 
 /// Offline, Surfpool 1.7 has the rent that mainnet had when it was released.
 const SURFPOOL_LAMPORTS_PER_BYTE: u64 = 5_080;
@@ -36,4 +42,3 @@ pub fn apply(args: &StartArgs, features: &FeatureChoice, brought: &mut Brought, 
         notify(notice);
     }
 }
-

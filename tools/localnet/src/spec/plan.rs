@@ -73,7 +73,6 @@ impl Plan {
         })
     }
 
-
     /// Whether `--forget` has anything to turn off.
     pub(super) fn remembers(&self, flag: Flag) -> bool {
         self.node_setting(flag).is_some() || self.remembered.as_ref().is_some_and(|remembered| remembered.has(flag))

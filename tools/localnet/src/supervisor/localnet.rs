@@ -1,6 +1,5 @@
 //! A running localnet: its parts, and the steps that involve several of them.
 
-use sundog_net::admin::SetIdentity;
 use super::{
     damage::Damage,
     faults::Faults,
@@ -16,6 +15,7 @@ use anyhow::{bail, ensure};
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
 use sundog_faults::Fault;
+use sundog_net::admin::SetIdentity;
 use sundog_storage::{files, store::FjallStore};
 
 /// How long a node may take to bind its sockets: opening a large ledger takes seconds, and fetching one minutes.
@@ -60,7 +60,6 @@ impl Localnet {
         self.spread_addresses()?;
         Ok(report)
     }
-
 
     /// Starts nodes side by side, and waits until Sundog's have bound their ports.
     pub fn start(&mut self, nodes: impl IntoIterator<Item = usize>, boot: Boot) -> anyhow::Result<()> {

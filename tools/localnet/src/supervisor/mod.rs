@@ -11,8 +11,6 @@
 //! ```
 
 mod advisories;
-pub(crate) mod ledgers;
-mod rollback;
 pub mod agave;
 mod agave_node;
 mod airdrop_button;
@@ -29,6 +27,7 @@ mod identities;
 pub mod interrupt;
 pub(crate) mod lagging;
 pub(crate) mod launcher;
+pub(crate) mod ledgers;
 pub(crate) mod localnet;
 pub mod node_process;
 mod orders;
@@ -36,6 +35,7 @@ mod power_cut;
 mod processes;
 pub(crate) mod registry;
 mod reload;
+mod rollback;
 pub(crate) mod session;
 mod slow_stake;
 pub mod terminal;

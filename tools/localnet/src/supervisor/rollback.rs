@@ -8,13 +8,17 @@
 //! leaves the old state or the new one, on all nodes.
 
 use super::{clock_wait::ClockWait, lagging, launcher::Boot, localnet::Localnet, registry::Registry};
-use crate::{directory::{gateway, saves::{Store, stop_on, disk::Disk, manifest::Manifest}}, genesis::plan::Plan};
+use crate::{
+    directory::{
+        gateway,
+        saves::{Store, disk::Disk, manifest::Manifest, stop_on},
+    },
+    genesis::plan::Plan,
+};
 use anyhow::ensure;
 use std::time::{Duration, Instant};
 use sundog_net::{client::Client, page::fetch_numbering};
 use sundog_platform::kernel::process::{self, Signal};
-
-
 
 /// How long a restored cluster may take to confirm a new block, and how often it is asked.
 const READY_TIMEOUT: Duration = Duration::from_secs(40);
@@ -149,4 +153,3 @@ fn number_of(slot: u64, clients: &[Client]) -> u64 {
     let informed = clients.iter().find(|client| client.slot("confirmed").is_ok_and(|confirmed| confirmed >= slot));
     informed.map_or(slot, |client| fetch_numbering(client).number(slot))
 }
-

@@ -1,7 +1,31 @@
 //! The supervisor's loop: it carries out commands, checks on the nodes, and reports.
 
-use super::{advisories::Advisories, agave_node, control::{self, PendingRequest, Request}, disk_guard::DiskGuard, faucet, frontend::Frontend, hub::Hub, interrupt::Interrupt, launcher::Boot, localnet::Localnet, reload::Reloads, terminal::Terminal, watch::Watch, rollback};
-use crate::{Cluster, Ledgers, collecting::{self, Collecting}, directory::{self, urls::Urls}, embedded::conditions::Conditions, events::{self, Event}, flags::Flag, spec::{Output, RunSpec}, staking::Registrar};
+use super::{
+    advisories::Advisories,
+    agave_node,
+    control::{self, PendingRequest, Request},
+    disk_guard::DiskGuard,
+    faucet,
+    frontend::Frontend,
+    hub::Hub,
+    interrupt::Interrupt,
+    launcher::Boot,
+    localnet::Localnet,
+    reload::Reloads,
+    rollback,
+    terminal::Terminal,
+    watch::Watch,
+};
+use crate::{
+    Cluster, Ledgers,
+    collecting::{self, Collecting},
+    directory::{self, urls::Urls},
+    embedded::conditions::Conditions,
+    events::{self, Event},
+    flags::Flag,
+    spec::{Output, RunSpec},
+    staking::Registrar,
+};
 use anyhow::bail;
 use std::{
     sync::{

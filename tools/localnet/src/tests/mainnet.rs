@@ -1,7 +1,7 @@
 //! What `--like mainnet` gives a new chain, and what a stored one keeps.
 
 use super::*;
-use crate::{supervisor::registry::Registry, flags::feature_choice::rent_of};
+use crate::{flags::feature_choice::rent_of, supervisor::registry::Registry};
 use std::cell::RefCell;
 use sundog_runtime::genesis::{GenesisConfig, MAINNET_RENT_GATE};
 

@@ -3,7 +3,10 @@
 use crate::app::Ending;
 use serde_json::{Value, json};
 use sundog_debug::coverage::{Coverage, Share};
-use sundog_terminal::{table::{Column, Table}, text::counted};
+use sundog_terminal::{
+    table::{Column, Table},
+    text::counted,
+};
 
 /// The stretches of a file that its row names. The page has them all.
 const STRETCHES_SHOWN: usize = 6;
@@ -31,7 +34,7 @@ pub fn table(coverage: &Coverage) -> String {
 
 pub fn headline(coverage: &Coverage) -> String {
     let share = coverage.share();
-    let transactions = counted(coverage.transactions as usize, "transaction");
+    let transactions = counted(coverage.transactions, "transaction");
     format!("{transactions} ran {} of {} ({share})", share.covered, counted(share.lines, "line"))
 }
 

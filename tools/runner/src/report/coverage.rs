@@ -1,9 +1,9 @@
 //! Which faults each of the product's call sites met, and which it did not.
 
-use sundog_terminal::text::counted;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt};
 use sundog_gateway::journal::Event;
+use sundog_terminal::text::counted;
 
 /// A line of the product, and a method that it calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,7 +1,7 @@
 //! A report as JUnit XML: one test case for each run.
 
-use sundog_terminal::junit;
 use super::{Report, escape};
+use sundog_terminal::junit;
 
 pub(super) fn render(report: &Report) -> String {
     let mut cases = properties(report);

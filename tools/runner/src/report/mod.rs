@@ -6,7 +6,6 @@ mod html;
 mod junit;
 pub(crate) mod merge;
 
-use sundog_terminal::text::{escape_xml, counted};
 use crate::{Shard, explain::truth, trial::Trial};
 use coverage::Coverage;
 use findings::Findings;
@@ -17,6 +16,7 @@ use std::{
 };
 use sundog_gateway::journal::Record;
 use sundog_storage::files;
+use sundog_terminal::text::{counted, escape_xml};
 
 /// Rows of one timeline. The earliest are left out.
 const ROWS_MAX: usize = 500;
@@ -163,7 +163,7 @@ impl Report {
             );
         }
         let failed = self.runs.iter().filter(|run| run.failure.is_some()).count();
-        let warnings = counted(self.runs.iter().map(|run| run.warnings.len()).sum(), "warning");
+        let warnings = counted(self.runs.iter().map(|run| run.warnings.len()).sum::<usize>(), "warning");
         format!("{} passed, {failed} failed, {warnings}", self.runs.len() - failed)
     }
 
@@ -204,7 +204,6 @@ pub fn write_search_report(
     report.is_finished = true;
     report.write(directory).and(result)
 }
-
 
 /// Text as XML or HTML.
 pub(crate) fn escape(text: &str) -> String {

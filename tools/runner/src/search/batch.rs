@@ -1,8 +1,12 @@
 //! Packs several experiments into one run, so that a slow start-up is paid once.
 
-use std::{time::Duration, collections::BTreeSet};
 use super::{calls::have_same_effects, dependencies::Dependencies, experiment::Experiment, queue::Queue, suite::Suite};
-use crate::{attach::results::Status, clusters::Speed, trial::{AGING_FAULTS, Trial, Setup, Trials}};
+use crate::{
+    attach::results::Status,
+    clusters::Speed,
+    trial::{AGING_FAULTS, Setup, Trial, Trials},
+};
+use std::{collections::BTreeSet, time::Duration};
 use sundog_gateway::{fault::Kind, plan::Plan, scope::Scope};
 
 /// The most experiments in one run. The search learns nothing from any of them until the run has ended.
@@ -10,7 +14,6 @@ pub(super) const EXPERIMENTS_MAX: usize = 16;
 /// The faults that can outlast their test.
 const LASTING: [Kind; 6] =
     [Kind::Silence, Kind::Disconnect, Kind::Congestion, Kind::Fork, Kind::Skip, Kind::UnrootedTable];
-
 
 /// How much longer than in the calm run a test may take before it has hung. These exceed the longest confirmation
 /// timeouts of web3.js and solana-py.
@@ -60,7 +63,6 @@ impl Batch {
             && !adds_node
             && !self.experiments.iter().any(|member| endangers(member, next) || endangers(next, member))
     }
-
 
     /// The run that carries out these experiments.
     pub fn setup(&self, suite: &Suite<'_>, trials: &Trials<'_>) -> Setup {

@@ -21,7 +21,14 @@ mod suite;
 #[cfg(test)]
 mod tests;
 
-use crate::{TestArgs, attach::results::Status, clusters::Speed, logbook::{Logbook, show_progress}, report::coverage::Site, trial::{Selection, Setup, Trial, Trials}};
+use crate::{
+    TestArgs,
+    attach::results::Status,
+    clusters::Speed,
+    logbook::{Logbook, show_progress},
+    report::coverage::Site,
+    trial::{Selection, Setup, Trial, Trials},
+};
 use batch::Batch;
 use experiment::{Experiment, LAG_MAX};
 use leads::{Lead, Leads};

@@ -1,7 +1,11 @@
 //! Finds out, without faults, which shortcuts a suite can bear.
 
 use super::suite::Suite;
-use crate::{clusters::Speed, logbook::show_progress, trial::{Setup, Trial, Trials}};
+use crate::{
+    clusters::Speed,
+    logbook::show_progress,
+    trial::{Setup, Trial, Trials},
+};
 use std::{collections::BTreeSet, num::NonZero, time::Duration};
 use sundog_terminal::{tell, text::counted};
 

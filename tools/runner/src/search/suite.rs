@@ -86,7 +86,6 @@ impl<'a> Suite<'a> {
         Setup { plan: Plan::CALM, selection: self.select(ids), watched, deadline: self.deadline, speed }
     }
 
-
     /// Selects a test alone if it passes alone with the same effects, and otherwise with all tests before it.
     pub fn isolate(&self, experiment: &Experiment, trials: &mut Trials<'_>) -> anyhow::Result<Rerun> {
         let id = experiment.test.as_str();
@@ -117,5 +116,3 @@ impl<'a> Suite<'a> {
         format!("--test {}", quoted(if self.args.test.is_empty() { self.calm.results.short_name(id) } else { id }))
     }
 }
-
-

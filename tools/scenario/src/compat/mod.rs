@@ -5,7 +5,6 @@
 
 pub(crate) mod wording;
 
-
 use crate::{Protocol, Rule, Rules, Scenario, Settings, rule::Fact};
 
 impl Rules {
@@ -14,12 +13,12 @@ impl Rules {
         self.always.iter().filter(|rule| !matches!(rule.fact, Fact::Settings(_)))
     }
 
-    fn settings(&self) -> Settings {
+    pub(crate) fn settings(&self) -> Settings {
         let stored = |rule: &Rule| if let Fact::Settings(settings) = rule.fact { Some(settings) } else { None };
         self.always.iter().find_map(stored).unwrap_or_default()
     }
 
-    fn set_settings(&mut self, settings: Settings) {
+    pub(crate) fn set_settings(&mut self, settings: Settings) {
         self.always = self.always_rules().cloned().collect();
         if settings != Settings::default() {
             self.always.push(Rule::unchecked("settings", Fact::Settings(settings)));

@@ -2,11 +2,11 @@
 
 mod tables;
 
-use tables::{RulesTable, ScenarioFile};
 use crate::{Consensus, Deed, Rule};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
 use sundog_faults::{Order, Refusal, Span, Verb, in_words};
+use tables::{RulesTable, ScenarioFile};
 
 /// A cluster, what happens to it, and what must hold.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -1,7 +1,10 @@
 //! The lines of the live view, for a screen of any size.
 
 use super::keys::View;
-use crate::{table::{Column, Table}, text::wrapped_with_indent};
+use crate::{
+    table::{Column, Table},
+    text::wrapped_with_indent,
+};
 use ratatui::{
     style::{Color, Style, Stylize as _},
     text::Line,

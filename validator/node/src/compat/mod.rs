@@ -23,10 +23,6 @@ impl Node {
     pub const fn alpenglow(&self) -> &Votor {
         if let Consensus::Alpenglow(running) = &self.consensus { &running.votor } else { &self.inactive.votor }
     }
-
-
-
-
 }
 
 #[doc(hidden)]
@@ -60,7 +56,6 @@ impl Node {
     pub const fn replay_v4_recording(&mut self) {
         recordings::use_rules_of(self, 4);
     }
-
 }
 
 #[doc(hidden)]

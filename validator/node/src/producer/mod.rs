@@ -14,7 +14,14 @@ pub(crate) mod ports;
 #[cfg(test)]
 mod tests;
 
-use crate::{job::Job, ports::Event, replay::{progress::{Contents, Frozen}, slots::SLOTS_MAX}};
+use crate::{
+    job::Job,
+    ports::Event,
+    replay::{
+        progress::{Contents, Frozen},
+        slots::SLOTS_MAX,
+    },
+};
 use block::{ENTRY_BYTES_MAX, WorkingBlock};
 use broadcast::{Broadcast, Position};
 use early_end::EarlyEnd;

@@ -3,7 +3,13 @@
 
 pub(crate) mod schedules;
 
-use crate::{job::Job, outbox::Outbox, ports::Event, replay::{progress::Frozen, slots::Slots}, policies::RootPolicy};
+use crate::{
+    job::Job,
+    outbox::Outbox,
+    policies::RootPolicy,
+    ports::Event,
+    replay::{progress::Frozen, slots::Slots},
+};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_runtime::Bank;
 use sundog_types::{

@@ -41,7 +41,6 @@ pub(super) fn version_of(magic: &[u8; 16]) -> Option<u8> {
     versions.into_iter().find(|(known, _)| *known == magic).map(|(_, version)| version)
 }
 
-
 pub fn codec() -> impl bincode::Options {
     bincode::Options::with_limit(bincode::options(), RECORD_BYTES_MAX)
 }

@@ -1,5 +1,7 @@
 //! Released paths of what is now in the shell, networking, storage and platform crates.
 
+#![allow(deprecated)]
+
 mod adapters;
 pub mod bucket;
 pub mod metric_names;
@@ -68,6 +70,7 @@ pub mod known_peers {
 
     /// Why the file of known peers is unusable.
     #[derive(Debug, thiserror::Error)]
+    #[deprecated(note = "nothing returns it")]
     pub enum KnownPeersError {
         #[error("{path} cannot be read: {source}")]
         Read { path: PathBuf, source: io::Error },

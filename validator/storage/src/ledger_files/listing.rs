@@ -1,10 +1,8 @@
 //! Lists a directory of the ledger.
 
+use super::Problem;
 use crate::files::is_mac_metadata;
 use std::{fs, io, path::Path};
-use super::Problem;
-
-
 
 /// The names in a directory, without macOS metadata; none if it does not exist. A name that is not UTF-8 is an error.
 pub(crate) fn entries(directory: &Path) -> Result<Vec<String>, Problem> {
@@ -23,4 +21,3 @@ pub(crate) fn entries(directory: &Path) -> Result<Vec<String>, Problem> {
     }
     Ok(names)
 }
-

@@ -6,13 +6,13 @@
 //! is changed.
 
 pub mod blank;
-pub(crate) mod swap;
-mod listing;
-mod problem;
 pub mod dirty;
 pub mod journal;
+mod listing;
+mod problem;
 pub mod renew;
 pub mod seal;
+pub(crate) mod swap;
 pub mod tables;
 
 pub(crate) use listing::entries;
@@ -43,9 +43,6 @@ const JOURNAL: &str = "jnl";
 /// Bytes of tables that are read at a start at most: a second or two from a usual disk. Blocks of further tables are
 /// checked when they are read.
 const TABLE_BYTES_MAX: u64 = 1 << 30;
-
-
-
 
 /// What was found in a ledger directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -244,7 +241,6 @@ pub(crate) fn remove_journal_metadata(ledger: &Path) -> Result<(), Problem> {
     }
     Ok(())
 }
-
 
 fn read(path: &Path) -> Result<Vec<u8>, Problem> {
     fs::read(path).map_err(Problem::at(path))

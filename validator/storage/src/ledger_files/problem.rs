@@ -1,10 +1,9 @@
 //! Why a ledger directory cannot be opened.
 
-use journal::Journal;
-use std::{io, path::{Path, PathBuf}};
-use sundog_types::store::Space;
-
-
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
 
 /// What is wrong with a ledger.
 #[derive(Debug, thiserror::Error)]
@@ -58,4 +57,3 @@ impl Problem {
         }
     }
 }
-

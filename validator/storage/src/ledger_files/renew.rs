@@ -9,8 +9,14 @@
 //!
 //! A kill before the commit leaves the old ledger. After it, the next process that opens the ledger finishes the swap.
 
-use super::{LOCK_FILE, Problem, hold, look, swap::{COMMITTED, OUTGOING, aside, files, last_aside, swap}};
-use crate::{disk, store::{FjallStore, OpenError}};
+use super::{
+    LOCK_FILE, Problem, hold, look,
+    swap::{COMMITTED, OUTGOING, aside, files, last_aside, swap},
+};
+use crate::{
+    disk,
+    store::{FjallStore, OpenError},
+};
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -81,10 +87,6 @@ pub fn finish(ledger: &Path) -> Result<(), RenewError> {
     Ok(())
 }
 
-
-
-
-
 /// Copies the database's files of an intact ledger into an empty directory.
 fn copy_ledger(other: &Path, to: &Path) -> Result<(), RenewError> {
     finish(other)?;
@@ -138,7 +140,6 @@ fn held(ledger: &Path) -> Result<fs::File, RenewError> {
     let wrong = |problem| RenewError::Other { path: ledger.into(), problem };
     hold(ledger).map_err(wrong)?.ok_or_else(|| RenewError::InUse(ledger.into()))
 }
-
 
 fn copy(from: &Path, to: &Path) -> Result<(), RenewError> {
     if !from.is_dir() {

@@ -4,9 +4,10 @@
 
 use super::{JOURNAL, KEYSPACES, Problem, VERSION_FILE, entries, seal::SYNCED_FILE};
 use crate::{disk, segments};
-use std::{fs, io, path::{Path, PathBuf}};
-
-
+use std::{
+    fs, io,
+    path::{Path, PathBuf},
+};
 
 /// Holds the new files once they are complete.
 pub(super) const COMMITTED: &str = "incoming.ready";
@@ -58,4 +59,3 @@ pub(super) fn files(ledger: &Path) -> Result<Vec<String>, Problem> {
     };
     Ok(entries(ledger)?.into_iter().filter(is_ours).collect())
 }
-

@@ -30,8 +30,6 @@ use sundog_types::Pubkey;
 
 /// How the names of these methods begin.
 pub(crate) const PREFIX: &str = "surfnet_";
-/// The Surfpool release whose responses these match.
-pub(super) const SURFNET_VERSION: &str = "1.7.0";
 /// The most accounts that one `resetAccount` removes.
 const RESETS_MAX: usize = 100_000;
 /// The block height at which every node of a new cluster has voted.

@@ -2,7 +2,21 @@
 //! peer has to be believed (protocol/proofs.md#the-bank).
 
 use super::{SnapshotError, import::blocks, read_part};
-use crate::{accounts::{self, RootedAccounts}, bank::{Bank, admission, epoch_rewards::{EpochRewards, is_paying_rewards}, fields::BankFields, parameters::{Parameters, Position}, sysvars::{LastRestartSlot, RecentBlockhashes, SlotHashes, Sysvar}}, blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered}, genesis::Inflation, rules::activation, status_cache::STATUS_BLOCKS_MAX, svm::Features};
+use crate::{
+    accounts::{self, RootedAccounts},
+    bank::{
+        Bank, admission,
+        epoch_rewards::{EpochRewards, is_paying_rewards},
+        fields::BankFields,
+        parameters::{Parameters, Position},
+        sysvars::{LastRestartSlot, RecentBlockhashes, SlotHashes, Sysvar},
+    },
+    blockhash_queue::{BlockhashQueue, PROCESSING_AGE_MAX, Registered},
+    genesis::Inflation,
+    rules::activation,
+    status_cache::STATUS_BLOCKS_MAX,
+    svm::Features,
+};
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;

@@ -5,7 +5,11 @@ use super::{
     adapter::{self, Lent, take_back},
     gates,
 };
-use crate::svm::{Checked, Environment, TransactionView, engine::{Balances, Execution, Processed, Processor, Program, Source}, forks::Forks, Features};
+use crate::svm::{
+    Checked, Environment, Features, TransactionView,
+    engine::{Balances, Execution, Processed, Processor, Program, Source},
+    forks::Forks,
+};
 use solana_account::AccountSharedData;
 use solana_precompile_error::PrecompileError;
 use solana_transaction_error::TransactionError;

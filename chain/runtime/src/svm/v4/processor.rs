@@ -1,7 +1,11 @@
 //! Runs batches through SVM 4, and translates its results.
 
 use super::Release;
-use crate::svm::{Checked, Environment, TransactionView, engine::{Balances, Execution, Processed, Processor, Program, Source}, forks::Forks, Features};
+use crate::svm::{
+    Checked, Environment, Features, TransactionView,
+    engine::{Balances, Execution, Processed, Processor, Program, Source},
+    forks::Forks,
+};
 use solana_account::AccountSharedData;
 use solana_message::inner_instruction::InnerInstruction as Call;
 use solana_precompile_error::PrecompileError;

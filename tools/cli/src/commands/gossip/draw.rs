@@ -1,14 +1,12 @@
 //! `sundog gossip --graph`: asks each node of a localnet for its push peers, and draws the result.
 
-use super::{svg, graph::Graph};
-use anyhow::{bail, Context as _};
+use super::{graph::Graph, svg};
+use anyhow::{Context as _, bail};
 use std::{path::Path, time::Duration};
 use sundog_localnet::{Cluster, ClusterNode, Layout};
 use sundog_net::client::Client;
 use sundog_shell::run::pushes::PushPage;
 use sundog_terminal::{say, say_json};
-
-
 
 /// How long a node may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);

@@ -59,8 +59,6 @@ pub struct Arrow {
     pub buckets: Vec<usize>,
 }
 
-
-
 impl Graph {
     /// The picture of a localnet, from the page of each of its nodes, if there is one.
     pub fn new(nodes: &[ClusterNode], pages: &[Option<PushPage>]) -> Self {
@@ -156,5 +154,4 @@ pub mod tests {
         let graph = Graph::new(&[node(0, 1)], &[page(&peers)]);
         assert_eq!((graph.nodes.len(), graph.arrows.len(), graph.left_out), (1 + GUESTS_MAX, GUESTS_MAX, 3));
     }
-
 }

@@ -1,7 +1,7 @@
 //! `sundog gossip`: lists the nodes that gossip knows and their latest messages, or draws a localnet's push graph.
 
-mod graph;
 mod draw;
+mod graph;
 mod stakes;
 mod svg;
 mod table;

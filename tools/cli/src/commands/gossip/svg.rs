@@ -1,12 +1,12 @@
 //! The picture of who pushes to whom: nodes on a circle, arrows between them.
 
-use sundog_terminal::text::escape_xml;
 use super::graph::{Arrow, Graph, Node, NodeState};
 use std::{
     collections::BTreeMap,
     f64::consts::{FRAC_PI_2, TAU},
     fmt::Write as _,
 };
+use sundog_terminal::text::escape_xml;
 
 /// Minimum radius of the circle, and the radius per node where that gives more.
 const CIRCLE_MIN: f64 = 230.0;
@@ -59,7 +59,6 @@ fn number(value: f64) -> String {
     let text = format!("{value:.1}");
     if text == "-0.0" { "0.0".to_owned() } else { text }
 }
-
 
 /// A node and where it is drawn.
 struct Disc<'a> {

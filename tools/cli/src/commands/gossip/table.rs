@@ -6,7 +6,10 @@ use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
 use sundog_node::VERSION;
 use sundog_shell::run::spy::{Sighting, Spy};
-use sundog_terminal::{table::{Column, Table}, text::counted};
+use sundog_terminal::{
+    table::{Column, Table},
+    text::counted,
+};
 use sundog_types::peer::{Addresses, Version};
 
 /// Lamports in a SOL.

@@ -2,7 +2,10 @@
 
 use super::printable;
 use sundog_scenario::{Report, Scenario, Verdict};
-use sundog_terminal::{say, text::{counted, self}};
+use sundog_terminal::{
+    say,
+    text::{self, counted},
+};
 
 /// The width to which paragraphs are wrapped.
 const COLUMNS: usize = 100;

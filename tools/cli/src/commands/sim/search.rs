@@ -12,7 +12,11 @@ use sundog_localnet::Interrupt;
 use sundog_scenario::{Broken, Scenario, shrink};
 use sundog_sim::search::Trial;
 use sundog_storage::files;
-use sundog_terminal::{invocation::{meant, quoted}, say, say_json, tell, text::counted};
+use sundog_terminal::{
+    invocation::{meant, quoted},
+    say, say_json, tell,
+    text::counted,
+};
 
 /// Seeds in a round. The first rounds are short, so that a common failure is told soon.
 const ROUND_SEEDS: Range<u64> = 16..512;

@@ -54,6 +54,3 @@ impl Ignored {
         flags
     }
 }
-
-
-

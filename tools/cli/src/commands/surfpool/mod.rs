@@ -1,10 +1,10 @@
 //! `sundog surfpool`: stands in for Surfpool, which `anchor test` starts by default.
 
 mod ignored;
-mod unknown_flags;
 mod start;
 #[cfg(test)]
 mod tests;
+mod unknown_flags;
 
 pub use unknown_flags::set_aside_unknown_flags;
 

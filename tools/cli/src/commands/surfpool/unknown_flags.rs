@@ -1,10 +1,8 @@
 //! Lets `surfpool start` accept the flags of Surfpool releases that we have never seen.
 
 use super::start::Start;
-use clap::{Arg, Command, Args as _};
+use clap::{Arg, Args as _, Command};
 use std::ffi::OsString;
-
-
 
 /// Rewrites the arguments after `surfpool`, so that `start` accepts any flag. An unknown flag is kept only by name,
 /// since its values may be secret.
@@ -48,4 +46,3 @@ fn is_named(arg: &Arg, name: &str) -> bool {
         None => arg.get_short().is_some_and(|short| name.ends_with(short)),
     }
 }
-

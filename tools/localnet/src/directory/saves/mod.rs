@@ -22,8 +22,6 @@ pub fn name(text: &str) -> Result<String, String> {
     is_valid.then(|| text.to_owned()).ok_or_else(|| format!("use 1 to {NAME_CHARS_MAX} letters, digits, `-` or `_`"))
 }
 
-
-
 /// A fault point that ends a copy once the localnet is asked to stop. Cleaning up still works, as it writes nothing.
 pub(crate) fn stop_on(interrupt: Interrupt) -> impl Fn(Step) -> io::Result<()> {
     move |step| {
@@ -33,9 +31,3 @@ pub(crate) fn stop_on(interrupt: Interrupt) -> impl Fn(Step) -> io::Result<()> {
         Ok(())
     }
 }
-
-
-
-
-
-

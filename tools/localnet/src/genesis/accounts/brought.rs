@@ -1,12 +1,14 @@
 //! What users bring along to a genesis, from files, flags or another cluster.
 
+use super::SourceFacts;
 use solana_account::Account;
 use solana_address::Address;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_runtime::{genesis::Inflation, Rules, rules::{Support, slot_time_gates}};
-use super::SourceFacts;
-
-
+use sundog_runtime::{
+    Rules,
+    genesis::Inflation,
+    rules::{Support, slot_time_gates},
+};
 
 /// What a genesis gets beside what every localnet has.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -34,7 +36,6 @@ pub struct Brought {
     pub(crate) inflation: Option<Inflation>,
 }
 
-
 impl Brought {
     /// Follows another cluster's active gates. Returns a line that names those that are left out.
     pub(super) fn take_feature_set(&mut self, rules: Rules, active: &BTreeSet<Address>) -> Option<String> {
@@ -59,4 +60,3 @@ impl Brought {
         (!left_out.is_empty()).then(|| format!("--clone-feature-set leaves out {}", left_out.join(", ")))
     }
 }
-

@@ -33,8 +33,15 @@ use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use solana_account::Account;
 use solana_address::Address;
-use std::{collections::BTreeMap, path::{Path, PathBuf}, time::Duration};
-use sundog_runtime::{bank::missing_syscalls, genesis::{GenesisConfig, deployed_in_slot_zero, program_accounts}};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use sundog_runtime::{
+    bank::missing_syscalls,
+    genesis::{GenesisConfig, deployed_in_slot_zero, program_accounts},
+};
 use sundog_terminal::{invocation::meant, tell};
 
 /// What the mint has at the start: 500,000,000 SOL, as with `solana-test-validator`.
@@ -87,7 +94,6 @@ pub struct AccountArgs {
     #[command(flatten)]
     cloned: clone::CloneArgs,
 }
-
 
 impl AccountArgs {
     /// The accounts from files, and those that need none. Nothing is asked of another cluster.
@@ -235,7 +241,6 @@ impl Brought {
         let sentences = missing_syscalls::in_genesis(&self.accounts, &|gate| rules.activates(gate, &deactivated));
         sentences.into_iter().map(|text| events::warning(&Problem::new(Code::MissingSyscall).text(text))).collect()
     }
-
 
     fn backdate_tables(&mut self) {
         for account in self.accounts.values_mut() {

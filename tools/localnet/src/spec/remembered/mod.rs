@@ -5,7 +5,17 @@ mod fork;
 #[cfg(test)]
 mod tests;
 
-use crate::{Layout, StartArgs, directory, events::{self, Code, Problem}, flags::{Flag, line::{is_built_in, profile_name}, table::Resume}, genesis::accounts::ForkArgs, ports::RPC_PORT};
+use crate::{
+    Layout, StartArgs, directory,
+    events::{self, Code, Problem},
+    flags::{
+        Flag,
+        line::{is_built_in, profile_name},
+        table::Resume,
+    },
+    genesis::accounts::ForkArgs,
+    ports::RPC_PORT,
+};
 use fork::RememberedFork;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, path::Path};
@@ -55,7 +65,6 @@ impl Remembered {
         }
     }
 }
-
 
 /// What a start runs with: its own flags, completed by the remembered ones.
 pub struct RunSettings {

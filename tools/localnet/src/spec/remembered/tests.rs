@@ -1,5 +1,8 @@
 use super::*;
-use crate::{flags::environment::Environment, genesis::plan::tests::parsed};
+use crate::{
+    flags::environment::Environment,
+    genesis::plan::{Plan, tests::parsed},
+};
 use std::fs;
 
 /// A localnet's directory with nothing but its plan.

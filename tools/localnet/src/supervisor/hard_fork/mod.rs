@@ -2,8 +2,7 @@
 
 mod losses;
 
-
-use super::{launcher::Boot, localnet::Localnet, registry::Registry, ledgers::Ledgers};
+use super::{launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
 use anyhow::Context as _;
 use losses::Losses;
 use std::{collections::BTreeMap, time::Duration};
@@ -16,7 +15,6 @@ use sundog_types::{HardForks, Hash, Slot};
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Begins the last line of a response if too little stake is running for the cluster to continue.
 pub const WAITING: &str = "the hard fork is in place, but";
-
 
 /// The slot that a node reports as confirmed, from its metrics. RPC numbers slots differently after time travel.
 fn confirmed_slot(metrics_url: &str) -> Option<u64> {

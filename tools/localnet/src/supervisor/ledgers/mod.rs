@@ -4,11 +4,12 @@ mod compat;
 
 pub use compat::Survey;
 
-use std::{collections::BTreeMap, path::{Path, PathBuf}};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
 use sundog_faults::hard_fork::StoppedNode;
 use sundog_types::{HardForks, Hash, Pubkey, Slot};
-
-
 
 /// Reads the ledgers of stopped nodes. That takes the node's own code, which this crate does not know.
 pub trait Ledgers {
@@ -44,4 +45,3 @@ pub trait Ledgers {
         Ok(Vec::new())
     }
 }
-

@@ -1,6 +1,5 @@
 //! The tip accounts, and what recent transactions paid to them.
 
-use time::{Duration, OffsetDateTime, format_description::well_known::Rfc3339};
 use super::engine;
 use crate::{
     block_engine::BlockEngine,
@@ -13,6 +12,7 @@ use crate::{
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use sundog_types::Pubkey;
+use time::{Duration, OffsetDateTime, format_description::well_known::Rfc3339};
 
 /// The tip floor covers this many of the latest transactions that name a tip account.
 const TIPS_MAX: usize = 100;

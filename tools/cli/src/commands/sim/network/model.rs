@@ -1,9 +1,9 @@
 //! Says what a report's runs computed with real code, what they modeled, and what they left out.
 
-use sundog_terminal::text::counted;
 use super::{args::NetworkArgs, sweep::Sweep};
 use serde::{Deserialize, Serialize};
 use sundog_network::Protocol;
+use sundog_terminal::text::counted;
 
 const NETWORK: &str = "A packet waits in its sender's upload queue, takes half a round trip, and is lost independently. \
                        Shreds have no payload, and any sufficient subset recovers an FEC set.";

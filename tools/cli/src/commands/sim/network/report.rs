@@ -8,7 +8,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use sundog_network::{Outcome, Plan, RegionShare};
-use sundog_terminal::{screen::folded, table::{Column, Table}, text::counted};
+use sundog_terminal::{
+    screen::folded,
+    table::{Column, Table},
+    text::counted,
+};
 
 /// The percentages of the online stake that tables and CSV show. JSON and plots have every percentage.
 const SHARES: [usize; 6] = [33, 50, 67, 80, 95, 100];

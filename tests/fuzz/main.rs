@@ -21,9 +21,9 @@ use std::{
 };
 use sundog_turbine::{
     Timeline,
-    gather::proof,
     repair::wire::{AncestorHashes, Ask, Packet, decode_ping, split_shred_response},
     sync::Message,
+    window::duplicate_proof,
 };
 use sundog_types::{
     Epoch, Pubkey, Slot,
@@ -139,14 +139,14 @@ fn mutated_repair_responses_are_survived() {
 #[test]
 fn mutated_duplicate_proofs_are_survived() {
     survives(samples::proofs, PerByte(1), |bytes| {
-        let Ok([first, second]) = proof::decode(bytes) else {
+        let Ok([first, second]) = duplicate_proof::decode(bytes) else {
             return false;
         };
         let shreds = [first, second].map(|shred| Shred::raw(shred).parse());
         let [Ok(first), Ok(second)] = shreds else {
             return false;
         };
-        black_box(proof::conflicts(&first, &second, first.version(), |_| true).is_ok());
+        black_box(duplicate_proof::conflicts(&first, &second, first.version(), |_| true).is_ok());
         true
     });
 }

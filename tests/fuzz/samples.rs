@@ -18,10 +18,10 @@ use sundog_gossip::{
 use sundog_tests::programs::{Deployment, sbpf_v3, version_1};
 use sundog_turbine::{
     Shredder,
-    gather::proof,
-    gather::timeline::{Arrival, How, Timeline},
     ports::Sender,
     sync::{Held, Hello, Message, PROTOCOL, PeerEntry, Refusal, Role, StoredBlock},
+    window::duplicate_proof,
+    window::timeline::{Arrival, How, Timeline},
 };
 use sundog_types::{
     Hash, Pubkey, Slot,
@@ -166,7 +166,7 @@ pub fn proofs() -> Vec<Vec<u8>> {
     let cases = family["duplicate_proofs"]["cases"].as_array().expect("cases");
     let pair = |case: &Value| {
         let shred = |name: &str| STANDARD.decode(case[name].as_str().expect("a shred")).expect("base64");
-        proof::encode(&shred("shred1"), &shred("shred2")).to_vec()
+        duplicate_proof::encode(&shred("shred1"), &shred("shred2")).to_vec()
     };
     cases.iter().map(pair).collect()
 }

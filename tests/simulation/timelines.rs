@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_turbine::{
     Sender,
-    gather::timeline::{How, Timeline},
+    window::timeline::{How, Timeline},
 };
 
 fn timeline(world: &World, host: usize, slot: Slot) -> Timeline {

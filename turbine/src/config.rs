@@ -1,6 +1,6 @@
 //! The configuration of Turbine.
 
-use crate::checks::WAITING_MAX;
+use crate::sigverify::WAITING_MAX;
 use std::time::Duration;
 use sundog_types::Slot;
 use thiserror::Error;

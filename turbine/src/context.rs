@@ -1,10 +1,6 @@
 //! What every stage needs while it handles an input: the time, the tip, the counters and the outbox.
 
-use crate::{
-    metrics::{Metrics, SendKind},
-    ports::Effect,
-    spread::Receiver,
-};
+use crate::{Effect, Metrics, SendKind, cluster_nodes::Receiver};
 use sundog_types::{
     Now, Slot,
     shred::{Shred, Signed},

@@ -7,17 +7,19 @@
 //! fetches what is still missing.
 //!
 //! ```text
-//!  our entries --> Shredder ---------------------------+--> BroadcastStage --> root of the tree
-//!                                                      v
-//!  tree parent --> ShredFilter --> ShredSigVerifier --> WindowService --> ledger, replay
-//!                      ^           one check per set    |   | insert, recover
-//!                      |                                |   +--> RetransmitStage --> our children
-//!  peers <-------> RepairService <-- missing shreds ----+
-//!  peers <-------> Serve <-- ledger
+//!  our entries --> shredder ------------------+--> broadcast --> root of the tree
+//!                                             v
+//!  tree parent --> filter --> sigverify --> window --> ledger, replay
+//!                    ^                       |  |
+//!                    |                       |  +--> retransmit --> our children
+//!  peers <-------> repair <- missing shreds -+
+//!  peers <-------> serve_repair <-- ledger
+//!  peers <-------> sync <--> ledger          gossip, stakes --> cluster_nodes --> each shred's tree
 //! ```
 //!
-//! [`Turbine`] routes between these stages. Each owns its state, and none can reach the machine. Signature checks and
-//! recovery leave as [`Effect`]s for the caller's thread pool, and their results come back as [`Input`]s.
+//! Each stage is a folder that owns its state. [`Turbine`], in [`machine`], routes between all but [`shredder`] and
+//! [`sync`], which the node drives itself. Signature checks and recovery leave as [`Effect`]s for the caller's thread
+//! pool, and their results come back as [`Input`]s. [`kernel`] has the SIMD code for erasure coding.
 //!
 //! | to see how a node | read | in Agave |
 //! |---|---|---|
@@ -25,8 +27,8 @@
 //! | finds a shred's retransmit peers | [`ClusterNodes::retransmit_peers`] | `ClusterNodes::get_retransmit_addrs` |
 //! | recovers an FEC set | [`Codec::recover`] | `merkle::recover` |
 //! | requests missing shreds | [`repair`] | `RepairService` |
-//! | serves repair | [`Serve::answer`](repair::serve::Serve::answer) | `ServeRepair` |
-//! | proves a duplicate block | [`gather::proof`] | `duplicate_shred.rs` |
+//! | serves repair | [`Serve::answer`](serve_repair::Serve::answer) | `ServeRepair` |
+//! | proves a duplicate block | [`window::duplicate_proof`] | `duplicate_shred.rs` |
 //! | catches up from far behind | [`sync`] | no counterpart |
 //!
 //! **Floods.** The cheapest checks run first, and each sender gets a share of the verification queue, so forged shreds
@@ -72,60 +74,52 @@
 //! Sockets, clocks, the signature pool, the ledger's tables (it reads them through [`ShredSource`]), entries, banks,
 //! votes, and gossip (it says what proves a contradiction, not whom to tell).
 
-mod broadcast_stage;
-pub mod checks;
+// The stages.
+mod broadcast;
+pub mod cluster_nodes;
+pub mod filter;
+pub mod repair;
+mod retransmit;
+pub mod serve_repair;
+pub mod shredder;
+pub mod sigverify;
+pub mod sync;
+pub mod window;
+
+// The machine, and what its stages share.
 mod compat;
 pub mod config;
 mod context;
-pub mod gather;
 pub mod kernel;
 pub mod machine;
 pub mod metrics;
 pub mod ports;
-#[doc(hidden)]
-pub mod prehashed;
-pub mod recover;
-pub mod repair;
-mod repair_service;
-mod retransmit_stage;
 mod sender;
 mod set_id;
-mod shares;
-mod shred_filter;
-pub mod shredder;
-mod sigverify_shreds;
 mod small_map;
-pub mod spread;
-pub mod sync;
-mod waiting;
-mod window_service;
 
 /// The most memory that a [`Turbine`] holds with the default capacities, in bytes, whatever arrives: some 440 MB if
 /// nothing is rooted for hours and all FEC sets are full, some 20 MB while blocks are rooted as they come. The part for
 /// trees assumes a cluster of 5,000 nodes. Repair and its server need some 20 MB on top, and repair by id up to
 /// [`BLOCKS_MAX`](repair::by_id::BLOCKS_MAX) blocks.
-pub const HELD_BYTES_MAX: usize = gather::GATHER_BYTES_MAX
-    + checks::CHECKS_BYTES_MAX
-    + spread::relay::RELAY_BYTES_MAX
-    + gather::decoding::DECODING_BYTES_MAX
-    + gather::arrivals::ARRIVALS_BYTES_MAX
-    + spread::SPREAD_BYTES_MAX;
+pub const HELD_BYTES_MAX: usize =
+    window::BYTES_MAX + sigverify::BYTES_MAX + retransmit::BYTES_MAX + cluster_nodes::BYTES_MAX;
 
 const _: () = assert!(HELD_BYTES_MAX < 480 << 20);
 
+pub use cluster_nodes::shuffle::WeightedShuffle;
+pub use cluster_nodes::tree::{ClusterNodes, Hop, Order, TreeRng};
+pub use cluster_nodes::tree_cache::TreeCache;
 pub use config::{ConfigError, TurbineConfig, Versions};
-pub use gather::block::Status;
-pub use gather::timeline::{Arrival, How, Timeline, TimelineError};
 pub use machine::Turbine;
 pub use metrics::{DropReason, Metrics, Refusal, SendKind};
 pub use ports::{DeadReason, DuplicateReason, Effect, EpochInfo, Input, RepairKind, Route, Sender, VerifyItem};
-pub use recover::{Codec, RecoverError, RecoverJob};
 pub use repair::peers::RepairPeer;
-pub use repair::serve::{ServedKind, ShredSource};
+pub use serve_repair::{ServedKind, ShredSource};
+pub use shredder::recover::{Codec, RecoverError, RecoverJob};
 pub use shredder::{FecSet, Shredder, ShredderError};
-pub use spread::shuffle::WeightedShuffle;
-pub use spread::tree::{ClusterNodes, Hop, Order, TreeRng};
-pub use spread::tree_cache::TreeCache;
+pub use window::block::Status;
+pub use window::timeline::{Arrival, How, Timeline, TimelineError};
 
 #[doc(hidden)]
 pub use compat::{Place, paths::*, ping};

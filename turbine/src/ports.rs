@@ -1,12 +1,6 @@
 //! Turbine's inputs and effects.
 
-use crate::{
-    gather::timeline::Timeline,
-    metrics::SendKind,
-    recover::{RecoverError, RecoverJob},
-    repair::serve::ServedKind,
-    shredder::FecSet,
-};
+use crate::{FecSet, RecoverError, RecoverJob, SendKind, ServedKind, Timeline};
 use bytes::Bytes;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_types::{
@@ -274,7 +268,7 @@ pub enum Effect {
         first: Bytes,
         second: Bytes,
         why: DuplicateReason,
-        /// The proof that gossip spreads to convince others ([`crate::gather::proof`]), at most once for each slot.
+        /// The proof that gossip spreads to convince others ([`crate::window::duplicate_proof`]), at most once for each slot.
         /// `None`: the pair proves nothing to others, or the slot already had a proof.
         proof: Option<Bytes>,
     },

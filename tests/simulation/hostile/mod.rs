@@ -18,7 +18,7 @@ use std::{
 };
 use sundog_turbine::{
     DuplicateReason, FecSet, Input, Shredder,
-    gather::proof::{ProofKind, conflicts, decode},
+    window::duplicate_proof::{ProofKind, conflicts, decode},
 };
 use sundog_types::{
     Hash, Now, Slot,

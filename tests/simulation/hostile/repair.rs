@@ -4,8 +4,8 @@ use super::*;
 use std::sync::{Arc, Mutex};
 use sundog_turbine::{
     DropReason,
-    repair::serve::SERVED_BYTES_EACH,
     repair::wire::{Ask, Packet, Request, decode_ping, encode_pong, encode_shred_response},
+    serve_repair::SERVED_BYTES_EACH,
 };
 use sundog_types::{ping::Pong, sign::Sign as _};
 use sundog_validator::sim::Port;

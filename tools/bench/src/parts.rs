@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use sundog_poh::Chain;
 use sundog_turbine::{
     Codec, FecSet, Shredder,
-    spread::tree::{ClusterNodes, FANOUT, TreeRng},
+    cluster_nodes::tree::{ClusterNodes, FANOUT, TreeRng},
 };
 use sundog_types::{
     Hash, Pubkey, ShredIndex, Slot,

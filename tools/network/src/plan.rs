@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
-use sundog_turbine::spread::tree::FANOUT;
+use sundog_turbine::cluster_nodes::tree::FANOUT;
 
 /// Up to this many validators, every Tower can afford to track every other validator's votes.
 const UNPOOLED_NODES_MAX: usize = 200;

@@ -1,5 +1,7 @@
 //! Released paths of modules that have moved.
 
+pub use crate::{filter::prehashed, shredder::recover};
+
 pub mod ancestry {
     pub use crate::repair::ancestry::{ANSWERED_WITHIN, QUERIES_MAX, SAMPLE};
 }
@@ -14,21 +16,31 @@ pub mod announced {
 }
 
 pub mod arrivals {
-    pub use crate::gather::arrivals::ARRIVALS_BYTES_MAX;
+    pub use crate::window::arrivals::ARRIVALS_BYTES_MAX;
 }
 
 pub mod block {
     pub use crate::Status;
 }
 
+pub mod checks {
+    pub use crate::sigverify::{CHECKS_MAX, VERIFIED_MAX, WAITING_MAX};
+}
+
 pub mod decoding {
-    pub use crate::gather::decoding::DECODING_MAX;
+    pub use crate::window::recovery::DECODING_MAX;
 }
 
 pub mod effect {
     pub use crate::{
         DeadReason, DuplicateReason, Effect, EpochInfo, Input, RepairKind, Route, SendKind, Sender, VerifyItem,
     };
+}
+
+pub mod gather {
+    pub use super::{decoding, proof};
+    pub use crate::config::{MARKS_MAX, SETS_MAX, SLOTS_MAX};
+    pub use crate::window::{arrivals, block, choice, timeline};
 }
 
 pub mod pace {
@@ -43,11 +55,13 @@ pub mod peers {
 }
 
 pub mod pin {
-    pub use crate::gather::choice::CHOICES_MAX as PINS_MAX;
+    pub use crate::window::choice::CHOICES_MAX as PINS_MAX;
 }
 
 pub mod proof {
-    pub use crate::gather::proof::{NoProof, PROOF_BYTES_MAX, ProofError, ProofKind, conflicts, decode, encode};
+    pub use crate::window::duplicate_proof::{
+        NoProof, PROOF_BYTES_MAX, ProofError, ProofKind, conflicts, decode, encode,
+    };
 }
 
 pub mod quota {
@@ -56,7 +70,7 @@ pub mod quota {
 }
 
 pub mod relay {
-    pub use crate::spread::relay::{RELAY_WAITING_MAX, RELAYS_MAX};
+    pub use crate::sigverify::{RELAY_WAITING_MAX, RELAYS_MAX};
 }
 
 pub mod repair_wire {
@@ -69,8 +83,8 @@ pub mod repair_wire {
 }
 
 pub mod serve {
-    use crate::repair::serve;
-    pub use crate::repair::serve::{READS_MAX, STAKED_MAX, Serve, ServedKind, ShredSource};
+    use crate::serve_repair as serve;
+    pub use crate::serve_repair::{READS_MAX, STAKED_MAX, Serve, ServedKind, ShredSource};
 
     /// [`serve::CHECKS_EACH`] as a `u64`.
     pub const CHECKS_EACH: u64 = serve::CHECKS_EACH as u64;
@@ -86,15 +100,22 @@ pub mod serve {
     pub const STRANGERS_PER_SECOND: u64 = serve::STRANGERS_PER_SECOND as u64;
 }
 
+pub mod spread {
+    pub use super::relay;
+    pub use crate::cluster_nodes::{EPOCHS_MAX, shuffle, tree, tree_cache};
+}
+
 pub mod timeline {
-    pub use crate::gather::timeline::{ARRIVALS_MAX, Arrival, How, Timeline, TimelineError};
+    pub use crate::window::timeline::{ARRIVALS_MAX, Arrival, How, Timeline, TimelineError};
 }
 
 pub mod tree {
+    pub use crate::cluster_nodes::tree::{
+        ClusterNodes, FANOUT, Hop, MAX_UNSTAKED_NODES, Node, Order, TreeRng, fanout, seed,
+    };
     pub use crate::compat::Place;
-    pub use crate::spread::tree::{ClusterNodes, FANOUT, Hop, MAX_UNSTAKED_NODES, Node, Order, TreeRng, fanout, seed};
 }
 
 pub mod tree_cache {
-    pub use crate::spread::tree_cache::{LISTS_MAX, ORDERS_MAX, SOURCES_MAX, TreeCache};
+    pub use crate::cluster_nodes::tree_cache::{LISTS_MAX, ORDERS_MAX, SOURCES_MAX, TreeCache};
 }

@@ -6,6 +6,12 @@ use crate::{
 };
 use sundog_types::{Pubkey, Signature, sign::verify};
 
+pub mod quota {}
+
+pub mod serve {
+    pub use crate::serve_repair::*;
+}
+
 /// The most pings whose signatures are verified in a second.
 pub const PING_CHECKS_PER_SECOND: u64 = 500;
 

@@ -1,4 +1,4 @@
-//! A shred's path through the stages: filter, verify, insert, retransmit, store, recover.
+//! A shred's path through the stages: filter, verify, insert, retransmit, recover.
 //!
 //! Anyone can send us shreds, so the checks run from cheapest to most expensive:
 //!
@@ -12,16 +12,9 @@
 //! Only a shred that passes all six can evict another.
 
 use super::Turbine;
-use crate::{
-    gather::timeline::How,
-    metrics::{DropReason, Refusal, SendKind},
-    recover::RecoverError,
-    retransmit_stage::should_retransmit_rejected,
-    set_id::SetId,
-    shredder::FecSet,
-    sigverify_shreds::Signer,
-    waiting::Candidate,
-};
+use crate::sigverify::{Signer, queue::Unverified};
+use crate::{DropReason, FecSet, How, RecoverError, Refusal, SendKind};
+use crate::{retransmit::should_retransmit_rejected, set_id::SetId};
 use bytes::Bytes;
 use sundog_types::shred::{DropReason as ShredDrop, Shred, Signed, View, hash_roots};
 
@@ -29,12 +22,13 @@ impl Turbine {
     /// Handles an unverified shred from the tree or from repair.
     pub(super) fn receive_shred(&mut self, bytes: Bytes, source: How) -> Result<(), Refusal> {
         let view = View::read(&bytes)?;
-        let (set, slot) = (SetId::of(view), view.slot());
+        let set = SetId::of(view);
+        let slot = set.slot;
         let leader = self.filter.check(&self.cx, view, self.window.root(), &self.nodes)?;
 
         // A leader is not part of its own trees, but it may have to repair its own block after a restart.
         let is_from_tree = matches!(source, How::Turbine { .. });
-        if is_from_tree && leader == self.nodes.me {
+        if is_from_tree && leader == self.nodes.identity() {
             return Err(DropReason::OwnSlot.into());
         }
 
@@ -43,11 +37,11 @@ impl Turbine {
         if !needs_retransmit && self.window.block(slot).is_some_and(|block| block.has_seen(view)) {
             return Err(DropReason::Seen.into());
         }
-        self.window.assembler.has_place(set)?;
+        self.window.check_room(set)?;
 
-        let shred = self.filter.prehashed.parse(bytes)?;
-        let candidate = Candidate { set, id: shred.id(), shred, how: source, share: self.nodes.share(slot, source) };
-        if let Some(shred) = self.sigverify.verify_leader(&mut self.cx, candidate, leader) {
+        let shred = self.filter.parse(bytes)?;
+        let unverified = Unverified { set, id: shred.id(), shred, source, share: self.nodes.share(slot, source) };
+        if let Some(shred) = self.sigverify.verify_leader(&mut self.cx, unverified, leader) {
             self.verify_retransmitter(shred, source);
         }
         Ok(())
@@ -85,18 +79,23 @@ impl Turbine {
 
     /// Inserts a verified shred into the window, and sends it down its tree.
     fn insert(&mut self, mut shred: Shred<Signed>, source: How) {
-        let Self { cx, nodes, window, retransmit, broadcast, .. } = self;
+        let Self { cx, nodes, window, retransmit, broadcast, repair, .. } = self;
         let uses_tree = !broadcast.is_direct(nodes);
         if uses_tree && !matches!(source, How::Own | How::Stored) {
             shred = retransmit.resign(shred);
         }
 
-        let inserted = window.assembler.insert(cx.now, &shred, source, &mut cx.effects);
+        let set = SetId::of(shred.view());
+        if window.block(set.slot).is_none() {
+            repair.on_new_block(set.slot);
+        }
+
+        let inserted = window.insert(cx, &shred, source);
         if let Err(why) = inserted {
             cx.metrics.refuse(why);
             // This peer holds the wrong block of a duplicate slot, so repair should ask someone else.
             if let (DropReason::NotChosen, How::Repair { from }) = (why, source) {
-                self.repair.shreds.has_other_version(cx.now, from, &shred);
+                repair.on_wrong_block(cx.now, from, shred.id());
             }
             if !should_retransmit_rejected(why) {
                 return;
@@ -115,10 +114,11 @@ impl Turbine {
             }
         }
 
-        let Ok(should_store) = inserted else { return };
-        let set = SetId::of(shred.view());
+        if inserted.is_err() {
+            return;
+        }
+        repair.on_shred_inserted(cx.now, set.slot, window);
         window.record_arrival(cx, &shred, source.in_layer(layer), nodes.leader(set.slot).unwrap_or_default());
-        window.store((should_store && source != How::Stored).then_some(shred));
         if source != How::Recovered {
             window.try_recover(cx, set);
         }

@@ -4,25 +4,11 @@
 
 mod ingest;
 
-use crate::{
-    broadcast_stage::BroadcastStage,
-    config::{TurbineConfig, Versions},
-    context::Context,
-    gather::{block::Status, timeline::How},
-    metrics::{Metrics, Refusal},
-    ports::{Effect, Input, RepairKind},
-    prehashed::Prehashed,
-    repair::{
-        peers::RepairPeer,
-        serve::{Serve, ServedKind, ShredSource},
-    },
-    repair_service::RepairService,
-    retransmit_stage::RetransmitStage,
-    shred_filter::ShredFilter,
-    sigverify_shreds::ShredSigVerifier,
-    spread::{ClusterNodesCache, tree_cache::TreeCache},
-    window_service::WindowService,
-};
+use crate::cluster_nodes::{ClusterNodesCache, tree_cache::TreeCache};
+use crate::serve_repair::{Serve, ServedKind, ShredSource};
+use crate::{Effect, How, Input, Metrics, Refusal, RepairKind, RepairPeer, Status, TurbineConfig, Versions};
+use crate::{broadcast::BroadcastStage, context::Context, filter::ShredFilter, repair::RepairService};
+use crate::{retransmit::RetransmitStage, sigverify::ShredSigVerifier, window::WindowService};
 use bytes::Bytes;
 use rand::{RngCore as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -64,8 +50,8 @@ impl Turbine {
             sigverify: ShredSigVerifier::new(config.waiting_max),
             window: WindowService::new(config),
             retransmit: RetransmitStage::new(Arc::clone(&signer)),
-            broadcast: BroadcastStage::default(),
-            repair: RepairService::new(&signer, config, [shreds_seed, ancestors_seed, blocks_seed]),
+            broadcast: BroadcastStage::new(false),
+            repair: RepairService::new(Arc::clone(&signer), config, [shreds_seed, ancestors_seed, blocks_seed]),
             serve_repair: Serve::new(signer, source, ping_secret),
         }
     }
@@ -74,32 +60,32 @@ impl Turbine {
     /// Receivers must rebuild that padding, so all nodes of a cluster need the same setting.
     #[doc(hidden)]
     pub const fn set_direct_broadcast(&mut self, is_allowed: bool) {
-        self.broadcast.allows_direct = is_allowed;
-        self.window.restores_padding = is_allowed;
+        self.broadcast = BroadcastStage::new(is_allowed);
+        self.window.set_restores_padding(is_allowed);
     }
 
     /// Shares the trees of a node that is about to start with others that see the same cluster.
     pub fn share_trees(&mut self, trees: Arc<TreeCache>) {
-        self.nodes = ClusterNodesCache::new(self.nodes.me, self.config, trees);
+        self.nodes = ClusterNodesCache::new(self.nodes.identity(), self.config, trees);
         self.retransmit.reset();
     }
 
     /// Sets the shred versions, so that shreds of blocks from before a restart of the cluster are accepted, too.
     pub fn set_versions(&mut self, versions: Versions) {
-        self.filter.versions = versions;
+        self.filter.set_versions(versions);
     }
 
-    /// Takes what [`crate::prehashed::prehash`] made of the next [`Input::Shred`]s. It changes no effect.
+    /// Takes what [`crate::filter::prehashed::prehash`] made of the next [`Input::Shred`]s. It changes no effect.
     #[doc(hidden)]
     pub fn expect(&mut self, shreds: Vec<Shred<Parsed>>) {
-        self.filter.prehashed = Prehashed(shreds.into());
+        self.filter.expect(shreds);
     }
 
     /// Like [`Machine::poll_timeout`], without the ticks at which repair would only find that a block is still arriving.
     #[doc(hidden)]
     #[must_use]
     pub fn poll_wakeup(&self) -> Option<Now> {
-        self.repair.next_useful_tick(&self.cx, &self.window.assembler)
+        self.repair.next_useful_tick(&self.cx, &self.window)
     }
 
     /// The counters since the start, and what is held and under way now.
@@ -118,57 +104,57 @@ impl Turbine {
     /// Whether one version of a slot was chosen, or one is known to have lost.
     #[must_use]
     pub fn is_chosen(&self, slot: Slot) -> bool {
-        self.window.assembler.choices.contains_key(&slot)
+        self.window.is_chosen(slot)
     }
 
     /// Incomplete slots from this one on whose shreds contradict each other, the lowest first. What is here may belong
     /// to a version of which nobody has the rest, and what others have may not fit it. Slots of which a version was
     /// chosen are left out.
     pub fn mixed_from(&self, slot: Slot) -> impl Iterator<Item = Slot> + '_ {
-        self.window.assembler.open_from(slot).filter(|slot| self.window.assembler.is_mixed(*slot))
+        self.window.incomplete_from(slot).filter(|slot| self.window.is_mixed(*slot))
     }
 
     /// Whether a slot is incomplete and its shreds contradict each other, as in [`Self::mixed_from`].
     #[must_use]
     pub fn is_mixed(&self, slot: Slot) -> bool {
-        self.window.assembler.is_mixed(slot)
+        self.window.is_mixed(slot)
     }
 
     /// The parent of a slot, as its shreds name it. Known while the slot is above the root.
     #[must_use]
     pub fn parent(&self, slot: Slot) -> Option<Slot> {
-        self.window.block(slot)?.parent
+        self.window.block(slot)?.bounds().parent()
     }
 
     /// How many data shreds a slot has. Known once its last one is here, while the slot is above the root.
     #[must_use]
     pub fn length(&self, slot: Slot) -> Option<u32> {
-        self.window.block(slot)?.claims.length()
+        self.window.block(slot)?.bounds().num_data_shreds()
     }
 
     /// The block id of a slot's parent, as its first FEC set names it. Known while the slot is above the root.
     #[must_use]
     pub fn parent_id(&self, slot: Slot) -> Option<Hash> {
-        self.window.block(slot)?.chained()
+        Some(self.window.block(slot)?.fec_set(FecSetIndex::ZERO)?.chained_root())
     }
 
     /// The Merkle roots of a complete block's FEC sets. `None` if some were forgotten for lack of room.
     #[must_use]
     pub fn set_roots(&self, slot: Slot) -> Option<Vec<Hash>> {
         let block = self.window.block(slot)?;
-        let firsts = (0..block.claims.length()?).step_by(SHREDS_PER_KIND);
-        firsts.map(|first| Some(block.set(FecSetIndex::new(first))?.root())).collect()
+        let firsts = (0..block.bounds().num_data_shreds()?).step_by(SHREDS_PER_KIND);
+        firsts.map(|first| Some(block.fec_set(FecSetIndex::new(first))?.merkle_root())).collect()
     }
 
     /// The state of a slot. `None` if nothing of it is here, or it is not above the root.
     #[must_use]
     pub fn slot_status(&self, slot: Slot) -> Option<Status> {
-        self.window.block(slot).map(|block| block.status)
+        self.window.block(slot).map(|block| block.status())
     }
 
     /// The peers that repair may ask, and how they have answered.
     pub fn repair_peers(&self) -> impl Iterator<Item = &RepairPeer> {
-        self.repair.shreds.peers.iter()
+        self.repair.peers()
     }
 
     /// Approximate bytes of memory that the machine holds: shreds and what is remembered of them. Never more than
@@ -200,9 +186,9 @@ impl Turbine {
                     self.receive_shred(shred, How::Repair { from: peer })?;
                 }
             }
-            Input::RepairFrom(slot) => repair.shreds.from = slot,
-            Input::Announced { from, slots } => repair.shreds.peers.announce(from, &slots),
-            Input::Wanted(slots) => repair.shreds.set_wanted(slots),
+            Input::RepairFrom(slot) => repair.set_first_slot(slot),
+            Input::Announced { from, slots } => repair.on_announced(from, &slots),
+            Input::Wanted(slots) => repair.set_wanted(slots),
             Input::AskAncestors(slot) if slot <= window.root() => {}
             Input::AskAncestors(slot) => repair.request_ancestor_hashes(cx, slot),
             Input::Fetch(block) if block.slot <= window.root() => {}
@@ -214,21 +200,22 @@ impl Turbine {
 
             Input::Forget(slot) => {
                 self.sigverify.purge_slot(slot);
-                window.purge_slot(cx.now, slot);
+                window.purge_slot(slot);
+                window.add_orphan(cx.now, slot);
             }
             Input::Choose { slot, block_id, lost, fetch } => {
                 cx.metrics.chosen += 1;
                 self.sigverify.purge_slot(slot);
                 window.choose_block(slot, block_id, lost);
                 if fetch {
-                    window.assembler.renew(cx.now, slot);
+                    window.add_orphan(cx.now, slot);
                 }
             }
 
             Input::Epoch(info) => nodes.set_epoch(info),
             Input::Peers(peers) => {
                 nodes.set_peers(&peers);
-                repair.shreds.peers.set(&peers, nodes.me, self.config.shred_version);
+                repair.set_peers(&peers, nodes.identity());
                 self.serve_repair.set_peers(&peers);
             }
             Input::Tip(tip) => cx.tip = cx.tip.max(tip),
@@ -265,7 +252,7 @@ impl Turbine {
 
         work(self);
         self.window.flush(&mut self.cx, first_effect);
-        self.repair.update_timer(now, &self.window.assembler);
+        self.repair.update_timer(now, &self.window);
 
         std::mem::swap(&mut self.cx.effects, out);
         count_effects(&mut self.cx.metrics, &out[first_effect..]);
@@ -302,7 +289,7 @@ impl Machine for Turbine {
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
         if self.repair.next_tick().is_some_and(|due| now.reached(due)) {
-            self.step(now, out, |turbine| turbine.repair.tick(&mut turbine.cx, &mut turbine.window.assembler));
+            self.step(now, out, |turbine| turbine.repair.tick(&mut turbine.cx, &turbine.window));
         }
     }
 
@@ -314,12 +301,12 @@ impl Machine for Turbine {
         self.sigverify.check_invariants();
         self.window.check_invariants();
         assert!(self.cx.tip >= self.window.root(), "turbine: the tip must not trail the root");
-        self.repair.check_invariants(&self.window.assembler);
+        self.repair.check_invariants(&self.window);
     }
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::Shredder;
     use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -341,30 +328,18 @@ mod tests {
         }
     }
 
-    /// Corrupts a machine that has the first shred of slot 5.
+    /// Corrupts the window of a machine that has the first shred of slot 5.
     #[track_caller]
-    fn assert_caught(invariant: &str, corrupt: fn(&mut Turbine)) {
+    pub(crate) fn assert_caught(invariant: &str, corrupt: fn(&mut WindowService)) {
         let signer = Arc::new(Identity::new(solana_keypair::Keypair::new_from_array([7; 32])));
         let mut shredder = Shredder::new(Slot::new(5), Slot::new(4), 1, Hash::default()).unwrap();
         let shreds = shredder.shred(&[1; 5_000], 0, false, &*signer).unwrap()[0].data[..1].to_vec();
         let mut turbine = Turbine::new(TurbineConfig::new(1), signer, Arc::new(EmptyLedger), [0; 32]);
         turbine.handle(Now::default(), Input::Synced { from: Pubkey::default(), shreds }, &mut Vec::new());
         turbine.check_invariants();
-        corrupt(&mut turbine);
+        corrupt(&mut turbine.window);
         let panic = catch_unwind(AssertUnwindSafe(|| turbine.check_invariants())).expect_err(invariant);
         let message = panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied());
         assert!(message.unwrap().contains(invariant), "{message:?}");
-    }
-
-    #[test]
-    fn corrupt_state_violates_an_invariant() {
-        assert_caught("the tip must not trail the root", |turbine| turbine.window.assembler.root = Slot::new(1));
-        assert_caught("must have a block", |turbine| turbine.window.assembler.blocks.clear());
-        assert_caught("a missing parent must be above the root", |turbine| {
-            turbine.window.assembler.root = Slot::new(4)
-        });
-        assert_caught("repaired exactly while incomplete", |turbine| {
-            turbine.window.assembler.blocks.get_mut(&Slot::new(5)).unwrap().end(Status::Complete(None));
-        });
     }
 }

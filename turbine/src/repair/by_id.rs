@@ -209,10 +209,7 @@ impl ById {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        Shredder,
-        repair::{serve::prove, wire::Packet},
-    };
+    use crate::{Shredder, repair::wire::Packet, serve_repair::prove};
     use sundog_types::{
         peer::{Addresses, Peer},
         sign::Identity,

@@ -1,138 +1,106 @@
-//! Requests the shreds that Turbine did not bring from other nodes (protocol/repair.md#when).
+//! Requests what Turbine did not deliver. Agave: `RepairService` and `AncestorHashesService`.
 //!
-//! A response is matched to its request by the nonce: 32 random bits that only the asked peer has seen. Agave
-//! accepts it from any address; here it must also come from the host that was asked, so that an attacker who guesses
-//! nonces also has to know that peer's address and forge it. The port is not compared: address translation may change
-//! it. Nothing else in a response is read before both checks pass.
+//! `missing.rs` decides which shreds to request, and `requests.rs` sends those requests and matches their responses.
+//! [`ancestry`] asks for bank hashes, and [`by_id`] for Alpenglow's blocks. All of them share one socket, one list of
+//! [`peers`] and one timer. The timer runs only while there is work, so an idle node sleeps.
 
 pub mod ancestry;
 pub mod announced;
 pub mod by_id;
+mod missing;
 pub mod pace;
 pub mod peers;
-pub mod quota;
-pub mod serve;
+mod requests;
 pub mod wire;
 
 pub use crate::config::REPAIR_BUDGET as BUDGET;
-use crate::{
-    config::TurbineConfig,
-    gather::Assembler,
-    gather::block::{Block, Due, Status},
-    metrics::{DropReason, Metrics},
-    ports::{Effect, RepairKind},
-    repair::pace::{pause, rest},
-    repair::peers::{RepairPeers, same_host},
-    repair::wire::{Ask, Request, encode_pong},
-};
+use crate::{DropReason, Effect, Metrics, Refusal, RepairKind, TurbineConfig, context::Context, window::WindowService};
+use ancestry::Ancestry;
+use by_id::ById;
 use bytes::Bytes;
-use rand::{Rng as _, SeedableRng as _};
-use rand_chacha::ChaCha8Rng;
-use std::{net::SocketAddr, sync::Arc, time::Duration};
-use sundog_types::{
-    Now, Pubkey, Slot,
-    bounded::{BoundedMap, Evict, Recent, before},
-    machine::earliest,
-    ping::{Ping, Pong},
-    rate::{Bucket, Rate},
-    shred::{Shred, Signed},
-    sign::Sign,
-};
+use missing::Backoff;
+use peers::{RepairPeer, RepairPeers};
+use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng as _};
+use requests::{Attempt, Outstanding};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use sundog_types::bounded::{BoundedMap, Evict, Recent};
+use sundog_types::{Now, Pubkey, Slot, alpenglow::BlockRef, peer::Peer, rate::Bucket, sign::Sign};
+use wire::{Ask, PING_RESPONSE_BYTES, decode_ping, split_shred_response};
 
 #[doc(hidden)]
-pub use crate::compat::repair::PING_CHECKS_PER_SECOND;
+pub use crate::compat::repair::{PING_CHECKS_PER_SECOND, quota, serve};
 
 /// How often repair looks for missing shreds while there is work.
 pub const TICK: Duration = Duration::from_millis(10);
-/// Requests that may be open. Full: the oldest is given up, and answers to it are refused.
+/// The most outstanding requests. When full, the oldest is abandoned, and its response will be dropped.
 pub const OPEN_MAX: usize = 16_384;
-/// Requests that are remembered so that they are not repeated too soon. Full: the oldest is forgotten.
+/// The most attempts that we remember in order not to repeat them too soon. When full, the oldest is evicted.
 pub const RECENT_MAX: usize = 32_768;
-/// Slots that the node may name as most important. Any beyond that are ignored.
+/// The most slots that the node can prioritize. Any more are ignored.
 pub const WANTED_MAX: usize = 64;
-/// Signatures of pings that are checked. Pings beyond that are dropped; their servers send others.
-const PING_CHECKS: Rate = Rate::new(500, 50);
-/// Slots for which requests are made in one tick. Others wait until these have what they lack.
-const WINDOW: usize = 64;
-/// Slots examined in one tick.
-const LOOKED_AT: usize = 512;
-/// Missing shreds listed for one slot in one tick.
-const LISTED: usize = 2_048;
-/// Searches for unknown ancestors started in one tick.
-const SEARCHES: usize = 8;
-/// How long an answer is accepted. Agave accepts it for a minute; by then the shred was requested elsewhere.
-const OPEN_LIFE: Duration = Duration::from_secs(10);
-/// How long it is remembered that a request was made.
-const RECENT_LIFE: Duration = Duration::from_secs(5);
-/// When a slot is examined again if nothing could be requested for it, or if more of it will become due.
-const GLANCE: Duration = Duration::from_millis(50);
 
-#[derive(Debug)]
-struct Open {
-    ask: Ask,
-    answers_left: u8,
-    server: Pubkey,
-    address: SocketAddr,
-}
-
-impl Open {
-    fn unanswered(&self) -> bool {
-        self.answers_left == self.ask.answers()
-    }
-}
-
-/// The last time that a request was made.
-#[derive(Debug)]
-struct Attempt {
-    /// The request is not repeated before this time.
-    until: Now,
-    /// How many attempts came before.
-    earlier: u32,
-    server: Pubkey,
-}
-
-pub(crate) struct Repair {
-    signer: Arc<dyn Sign>,
+pub(crate) struct RepairService {
     config: TurbineConfig,
     rng: ChaCha8Rng,
-    /// The peers to ask, and how they have answered.
-    pub(crate) peers: RepairPeers,
-    ping_checks: Bucket,
-    /// Requests by nonce.
-    open: Recent<u32, Open>,
-    /// When open requests should have been answered.
-    deadlines: BoundedMap<(Now, u32), ()>,
-    recent: Recent<Ask, Attempt>,
+    peers: RepairPeers,
+    next_tick: Option<Now>,
+    metrics: Metrics,
+
+    /// Slots below this one are left to bulk sync.
+    first_slot: Slot,
+    /// The slots that the node needs most, in order.
     wanted: Vec<Slot>,
-    /// Slots below this one are not repaired, since others fetch them.
-    pub(crate) from: Slot,
-    /// The slot that the clock says is current.
-    tip: Slot,
-    pub(crate) metrics: Metrics,
+    /// Each tick prunes this to the window's incomplete slots, so it has the window's capacity.
+    backoffs: BTreeMap<Slot, Backoff>,
+
+    /// Requests for shreds, by nonce.
+    outstanding: Recent<u32, Outstanding>,
+    /// When the response to each nonce is due.
+    deadlines: BoundedMap<(Now, u32), ()>,
+    attempts: Recent<Ask, Attempt>,
+    ping_checks: Bucket,
+
+    ancestor_hashes: Ancestry,
+    blocks: ById,
+    signer: Arc<dyn Sign>,
 }
 
-impl Repair {
-    pub(crate) fn new(signer: Arc<dyn Sign>, config: TurbineConfig, seed: [u8; 32]) -> Self {
+impl RepairService {
+    pub(crate) fn new(signer: Arc<dyn Sign>, config: TurbineConfig, seeds: [[u8; 32]; 3]) -> Self {
         Self {
-            signer,
             config,
-            rng: ChaCha8Rng::from_seed(seed),
+            rng: ChaCha8Rng::from_seed(seeds[0]),
             peers: RepairPeers::new(),
-            ping_checks: Bucket::new(),
-            open: Recent::new(OPEN_MAX),
-            deadlines: BoundedMap::new(OPEN_MAX, Evict::Lowest),
-            recent: Recent::new(RECENT_MAX),
-            wanted: Vec::new(),
-            from: Slot::ZERO,
-            tip: Slot::ZERO,
+            next_tick: None,
             metrics: Metrics::default(),
+            first_slot: Slot::ZERO,
+            wanted: Vec::new(),
+            backoffs: BTreeMap::new(),
+            outstanding: Recent::new(OPEN_MAX),
+            deadlines: BoundedMap::new(OPEN_MAX, Evict::Lowest),
+            attempts: Recent::new(RECENT_MAX),
+            ping_checks: Bucket::new(),
+            ancestor_hashes: Ancestry::new(Arc::clone(&signer), seeds[1]),
+            blocks: ById::new(Arc::clone(&signer), seeds[2]),
+            signer,
         }
     }
 
-    /// Notes that a peer did not answer a request in time.
-    pub(crate) fn note_silent(&mut self, peer: &Pubkey) {
-        self.peers.unanswered(peer);
-        self.metrics.repair_unanswered += 1;
+    pub(crate) fn peers(&self) -> impl Iterator<Item = &RepairPeer> {
+        self.peers.iter()
+    }
+
+    pub(crate) fn set_peers(&mut self, peers: &[Peer], me: Pubkey) {
+        self.peers.set(peers, me, self.config.shred_version);
+    }
+
+    /// A peer has these slots in full, so we ask it first.
+    pub(crate) fn on_announced(&mut self, peer: Pubkey, slots: &[Slot]) {
+        self.peers.announce(peer, slots);
+    }
+
+    pub(crate) const fn set_first_slot(&mut self, slot: Slot) {
+        self.first_slot = slot;
     }
 
     pub(crate) fn set_wanted(&mut self, slots: Vec<Slot>) {
@@ -140,409 +108,131 @@ impl Repair {
         self.wanted.truncate(WANTED_MAX);
     }
 
+    /// Handles a datagram from the repair socket. If it is a shred that we requested, returns it with the peer that
+    /// served it. The shred is not verified yet.
+    pub(crate) fn handle_response(
+        &mut self,
+        cx: &mut Context,
+        from: SocketAddr,
+        bytes: &Bytes,
+    ) -> Result<Option<(Bytes, Pubkey)>, Refusal> {
+        // A ping is recognized by its length alone. A Merkle proof can have the same length, so try its nonce first.
+        let mut response = split_shred_response(bytes);
+        if let Some(response) = response.take_if(|(_, nonce)| self.blocks.is_awaited(*nonce)) {
+            self.blocks.answered(cx.now, from, response, &mut self.peers)?;
+            self.blocks.advance(cx.now, &mut self.peers, &mut cx.effects);
+            return Ok(None);
+        }
+
+        if bytes.len() == PING_RESPONSE_BYTES {
+            let ping = decode_ping(bytes).ok_or(DropReason::BadPing)?;
+            let pong = self.pong(cx.now, from, &ping)?;
+            cx.metrics.pongs_sent += 1;
+            cx.effects.push(Effect::SendRepair { to: from, bytes: pong, kind: RepairKind::Pong });
+            self.ancestor_hashes.ponged(cx.now, &ping.from);
+            return Ok(None);
+        }
+
+        let (shred, nonce) = response.ok_or(DropReason::ResponseTooShort)?;
+        if self.ancestor_hashes.is_awaited(nonce) {
+            cx.effects.extend(self.ancestor_hashes.answered(from, bytes)?);
+            return Ok(None);
+        }
+
+        let peer = self.register_response(cx.now, from, nonce, &shred)?;
+        Ok(Some((shred, peer)))
+    }
+
+    pub(crate) fn request_ancestor_hashes(&mut self, cx: &mut Context, slot: Slot) {
+        let peers = self.peers.iter().copied().collect();
+        for peer in self.ancestor_hashes.ask(cx.now, slot, peers, &mut cx.effects) {
+            self.peers.note_asked(cx.now, &peer);
+        }
+    }
+
+    pub(crate) fn request_block(&mut self, cx: &mut Context, block: BlockRef, leader: Pubkey) {
+        self.blocks.want(cx.now, block, leader);
+        self.blocks.advance(cx.now, &mut self.peers, &mut cx.effects);
+    }
+
+    /// Sends the requests and retries that are due.
+    pub(crate) fn tick(&mut self, cx: &mut Context, window: &WindowService) {
+        self.expire(cx.now);
+        self.request_missing(cx, window);
+        self.ancestor_hashes.ask_again(cx.now, &mut cx.effects);
+        self.blocks.advance(cx.now, &mut self.peers, &mut cx.effects);
+
+        for peer in self.ancestor_hashes.expire(cx.now) {
+            self.on_timeout(peer);
+        }
+        self.next_tick = None;
+    }
+
+    /// Starts or stops the timer. A running timer is left alone, or a stream of inputs would postpone repair forever.
+    pub(crate) fn update_timer(&mut self, now: Now, window: &WindowService) {
+        if self.is_idle(window) {
+            self.next_tick = None;
+        } else if self.next_tick.is_none() {
+            self.next_tick = Some(now.after(TICK));
+        }
+    }
+
+    pub(crate) const fn next_tick(&self) -> Option<Now> {
+        self.next_tick
+    }
+
+    /// The next tick that could send a request.
+    pub(crate) fn next_useful_tick(&self, cx: &Context, window: &WindowService) -> Option<Now> {
+        let tick = self.next_tick?;
+        if !self.ancestor_hashes.is_idle() || !self.blocks.is_idle() {
+            return Some(tick);
+        }
+        Some(self.quiet_until(cx.tip, window).map_or(tick, |due| due.max(tick)))
+    }
+
     pub(crate) fn set_root(&mut self, root: Slot) {
         self.wanted.retain(|slot| *slot > root);
         self.peers.set_root(root);
+        self.ancestor_hashes.set_root(root);
+        self.blocks.set_root(root);
     }
 
-    /// Whether a tick could find anything to request.
-    pub(crate) fn has_work(&self, assembler: &Assembler) -> bool {
-        let unknown = |slot: &Slot| *slot >= self.from && !assembler.blocks.contains_key(slot);
-        !self.peers.is_empty() && (assembler.lacks_something_from(self.from) || self.wanted.iter().any(unknown))
+    pub(crate) fn add_metrics(&self, metrics: Metrics) -> Metrics {
+        metrics.with(&self.metrics).with(&self.ancestor_hashes.metrics)
     }
 
-    /// When a block is next examined, if all that repair does is watch recent blocks arrive.
-    pub(crate) fn next_glance(&self, tip: Slot, assembler: &Assembler) -> Option<Now> {
-        let is_searching =
-            !assembler.orphans.is_empty() || self.wanted.iter().any(|slot| !assembler.blocks.contains_key(slot));
-        if is_searching || !self.deadlines.is_empty() {
-            return None;
-        }
-
-        let mut next = None;
-        for slot in assembler.open_from(self.from).take(LOOKED_AT) {
-            if slot.saturating_add(self.config.late_slots()) <= tip {
-                return None;
-            }
-            next = earliest(next, Some(assembler.blocks.get(&slot)?.retry_at));
-        }
-        next
+    pub(crate) fn check_invariants(&self, window: &WindowService) {
+        let is_scheduled = self.next_tick.is_some();
+        assert!(is_scheduled || self.is_idle(window), "turbine: the timer must run while repair has work");
     }
 
-    /// Makes the requests that are due. `tip` is the slot that the clock says is current.
-    pub(crate) fn tick(&mut self, now: Now, tip: Slot, assembler: &mut Assembler, out: &mut Vec<Effect>) {
-        self.tip = tip;
-        self.expire(now);
-        let searches = self.searches(now, assembler);
-        let mut room = self.config.repair_budget.saturating_sub(searches.len());
-        for ask in searches {
-            self.send(now, ask, out);
-        }
-        let mut slots: Vec<Slot> = self.wanted.iter().copied().filter(|slot| *slot >= self.from).collect();
-        slots.extend(assembler.open_from(self.from).take(LOOKED_AT));
-        for share in [self.config.share(), self.config.repair_budget] {
-            let mut window = 0;
-            for slot in &slots {
-                let asks = self.lacks_of(now, *slot, assembler, room.min(share));
-                window += usize::from(!asks.is_empty());
-                room -= asks.len();
-                for ask in asks {
-                    self.send(now, ask, out);
-                }
-                if room == 0 || window >= WINDOW {
-                    break;
-                }
-            }
-        }
-        self.metrics.repair_over_budget += u64::from(room == 0);
-    }
+    fn is_idle(&self, window: &WindowService) -> bool {
+        let lacks_shreds = window.incomplete_from(self.first_slot).next().is_some()
+            || window.orphans().range(self.first_slot..).next().is_some()
+            || self.wanted.iter().any(|slot| *slot >= self.first_slot && window.block(*slot).is_none());
 
-    /// Searches for unknown ancestors, and for wanted slots of which nothing is here.
-    fn searches(&mut self, now: Now, assembler: &Assembler) -> Vec<Ask> {
-        let late = self.config.late_slots();
-        let due = |(slot, since): &(&Slot, &Now)| {
-            slot.saturating_add(late) <= self.tip || now.since(**since) >= self.config.patience
-        };
-        let orphans = assembler.orphans.range(self.from..).filter(due).map(|(slot, _)| *slot);
-        let lowest = self.from.max(assembler.root.next());
-        let unknown = |slot: &Slot| *slot >= lowest && !assembler.blocks.contains_key(slot);
-        let wanted = self.wanted.iter().copied().filter(unknown);
-        let mut asks = Vec::new();
-        for slot in wanted.chain(orphans.take(LOOKED_AT)) {
-            let ask = Ask::Orphan { slot };
-            if !self.may_ask(now, &ask) || asks.contains(&ask) {
-                continue;
-            }
-            if asks.len() >= SEARCHES.min(self.config.repair_budget) {
-                self.metrics.repair_searches_over_budget += 1;
-                break;
-            }
-            asks.push(ask);
-        }
-        asks
-    }
-
-    /// The requests that may be made for what a slot lacks, at most `room`.
-    fn lacks_of(&self, now: Now, slot: Slot, assembler: &mut Assembler, room: usize) -> Vec<Ask> {
-        let late = slot.saturating_add(self.config.late_slots()) <= self.tip;
-        let open = |block: &&mut Block| {
-            block.status == Status::Gathering && (now.reached(block.retry_at) || late && block.idle == 0)
-        };
-        let Some(block) = assembler.blocks.get_mut(&slot).filter(open) else { return Vec::new() };
-        let due = if late { Some(Due::All) } else { self.config.due(now.since(block.started)) };
-        let (indexes, tail) = due.map(|due| block.missing(due, LISTED)).unwrap_or_default();
-        let window = indexes.iter().map(|index| Ask::Window { slot, index: index.get().into() });
-        let tail = tail.map(|index| Ask::Highest { slot, index: index.get().into() });
-        let mut askable = tail.into_iter().chain(window).filter(|ask| self.may_ask(now, ask));
-        let asks: Vec<Ask> = askable.by_ref().take(room).collect();
-        let left_over = askable.next().is_some();
-        block.turn = block.turn.wrapping_add(u32::from(!asks.is_empty()));
-        block.retry_at = if left_over {
-            now
-        } else if asks.is_empty() || !matches!(due, Some(Due::All)) {
-            now.after(GLANCE)
-        } else {
-            block.idle += 1;
-            now.after(pause(block.idle - 1))
-        };
-        asks
-    }
-
-    fn may_ask(&self, now: Now, ask: &Ask) -> bool {
-        self.recent.get(ask).is_none_or(|(_, last)| now.reached(last.until))
-    }
-
-    fn send(&mut self, now: Now, ask: Ask, out: &mut Vec<Effect>) {
-        let last = self.recent.get(&ask).map(|(_, last)| (last.server, last.earlier + 1));
-        let Some(peer) = self.peers.pick(now, &mut self.rng, ask.slot(), last.map(|(server, _)| server)) else {
-            return;
-        };
-        let (server, address) = (peer.identity, peer.address);
-        let mut nonces = std::iter::repeat_with(|| self.rng.r#gen());
-        let nonce = nonces.find(|nonce| self.open.get(nonce).is_none()).expect("there are always more");
-        let timeout = self.peers.timeout(&server);
-        let given_up = self.open.note(now, nonce, Open { ask, answers_left: ask.answers(), server, address });
-        self.metrics.repair_given_up += u64::from(given_up.is_some());
-        self.deadlines.insert((now.after(timeout), nonce), ());
-        let earlier = last.map_or(0, |(_, earlier)| earlier);
-        self.recent.note(now, ask, Attempt { until: now.after(rest(earlier, timeout)), earlier, server });
-        let sender = self.signer.identity();
-        let request = Request { sender, recipient: server, timestamp_ms: now.unix_ms, nonce, ask };
-        let kind = match ask {
-            Ask::Window { .. } => RepairKind::Window,
-            Ask::Highest { .. } => RepairKind::Highest,
-            Ask::Orphan { .. } => RepairKind::Orphan,
-            Ask::AncestorHashes { .. } => RepairKind::Ancestors,
-            Ask::Parent { .. } | Ask::SetRoot { .. } | Ask::WindowById { .. } => RepairKind::ById,
-        };
-        out.push(Effect::SendRepair { to: address, bytes: request.sign(&*self.signer), kind });
-    }
-
-    /// Whether a response answers an open request. If so, it counts against that request. Returns the peer that was
-    /// asked.
-    ///
-    /// # Errors
-    /// Why it is refused. Nothing of the shred is read before nonce and host are checked.
-    pub(crate) fn answered(
-        &mut self,
-        now: Now,
-        from: SocketAddr,
-        nonce: u32,
-        shred: &[u8],
-    ) -> Result<Pubkey, DropReason> {
-        let (sent, open) = self.open.get_mut(&nonce).ok_or(DropReason::UnknownNonce)?;
-        if !same_host(open.address, from) {
-            return Err(DropReason::OtherAddress);
-        }
-        let server = open.server;
-        if !open.ask.answered_by(shred) {
-            self.peers.answered_wrongly(&server);
-            return Err(DropReason::WrongAnswer);
-        }
-        if open.unanswered() {
-            self.peers.answered(&server, now.since(sent));
-        }
-        open.answers_left -= 1;
-        if open.answers_left == 0 {
-            self.open.remove(&nonce);
-        }
-        Ok(server)
-    }
-
-    /// Notes that a server answered with a shred of another version of the slot than the chosen one. It is not asked
-    /// for this slot for a while, and what it was asked for may be requested from others at once.
-    pub(crate) fn has_other_version(&mut self, now: Now, server: Pubkey, shred: &Shred<Signed>) {
-        let slot = shred.slot();
-        self.peers.has_other_version(now, server, slot);
-        let window = Ask::Window { slot, index: shred.index().get().into() };
-        let highest = Ask::Highest { slot, index: 0 }..=Ask::Highest { slot, index: u64::MAX };
-        let highest: Vec<Ask> = self.recent.range(highest).map(|(ask, _)| *ask).collect();
-        for ask in highest.into_iter().chain([window, Ask::Orphan { slot }]) {
-            if let Some((_, last)) = self.recent.get_mut(&ask).filter(|(_, last)| last.server == server) {
-                last.until = now;
-            }
-        }
-    }
-
-    /// Answers a server's ping, and lets what that server was asked for be requested again at once.
-    pub(crate) fn pong(&mut self, now: Now, from: SocketAddr, ping: &Ping) -> Result<Bytes, DropReason> {
-        if !self.peers.may_ping(now, &ping.from, from) {
-            return Err(DropReason::UnaskedPing);
-        }
-        if !self.ping_checks.take(now, PING_CHECKS) {
-            return Err(DropReason::PingBudget);
-        }
-        if !self.signer.signed(&ping.from, &ping.token, &ping.signature) {
-            return Err(DropReason::BadPing);
-        }
-        self.peers.ponged(now, &ping.from);
-        let recent = &mut self.recent;
-        self.open.retain(|_, open| {
-            let unserved = open.server == ping.from && open.unanswered();
-            if unserved && recent.get(&open.ask).is_some_and(|(_, last)| last.server == ping.from) {
-                recent.remove(&open.ask);
-            }
-            !unserved
-        });
-        Ok(encode_pong(&Pong::answer(&ping.token, &*self.signer)))
-    }
-
-    fn expire(&mut self, now: Now) {
-        while self.deadlines.first_key_value().is_some_and(|((due, _), ())| now.reached(*due))
-            && let Some(((_, nonce), ())) = self.deadlines.pop_first()
-        {
-            if let Some((_, open)) = self.open.get(&nonce).filter(|(_, open)| open.unanswered()) {
-                let server = open.server;
-                self.note_silent(&server);
-            }
-        }
-        self.open.forget_before(before(now, OPEN_LIFE));
-        self.recent.forget_before(before(now, RECENT_LIFE));
+        (self.peers.is_empty() || !lacks_shreds) && self.ancestor_hashes.is_idle() && self.blocks.is_idle()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use solana_keypair::Keypair;
-    use sundog_types::{
-        peer::{Addresses, Peer, Version},
-        sign::Identity,
-    };
-
-    const NOW: Now = Now { mono_us: 1_000_000, unix_ms: 1_000_000 };
-
-    fn address(host: u8) -> SocketAddr {
-        SocketAddr::from(([127, 0, 0, host], 1_000))
-    }
-
-    fn peer(number: u8, stake: u64) -> Peer {
-        Peer {
-            identity: Pubkey::from([number; 32]),
-            addresses: Addresses { serve_repair: Some(address(number)), ..Addresses::default() },
-            stake,
-            last_seen: NOW,
-            shred_version: 7,
-            version: Version::default(),
-            outset_us: 0,
-            lowest_slot: Slot::ZERO,
-        }
-    }
-
-    fn repair(peers: &[Peer]) -> Repair {
-        let signer = Arc::new(Identity::new(Keypair::new_from_array([1; 32])));
-        let mut repair = Repair::new(signer, TurbineConfig::new(7), [1; 32]);
-        repair.peers.set(peers, repair.signer.identity(), 7);
-        repair
-    }
-
-    fn window(index: u64) -> Ask {
-        Ask::Window { slot: Slot::new(1), index }
-    }
-
-    fn ms(ms: u64) -> Duration {
-        Duration::from_millis(ms)
-    }
-
-    fn send_all(repair: &mut Repair, now: Now, ask: Ask) -> Option<(SocketAddr, u32)> {
-        let mut out = Vec::new();
-        repair.send(now, ask, &mut out);
-        match out.pop() {
-            Some(Effect::SendRepair { to, bytes, .. }) => {
-                Some((to, u32::from_le_bytes(bytes[140..144].try_into().unwrap())))
-            }
-            _ => None,
-        }
-    }
-
-    fn send(repair: &mut Repair, now: Now, ask: Ask) -> Option<SocketAddr> {
-        send_all(repair, now, ask).map(|(to, _)| to)
-    }
-
-    /// The part of a shred by which an answer is recognised: slot 1 and this index.
-    fn shred(index: u32) -> [u8; 88] {
-        let mut bytes = [0; 88];
-        bytes[65] = 1;
-        bytes[73..77].copy_from_slice(&index.to_le_bytes());
-        bytes
-    }
+    use crate::cluster_nodes::tests::{key, signer};
 
     #[test]
-    fn full_tables_give_up_their_oldest_requests() {
-        let mut repair = repair(&[peer(1, 1)]);
-        for index in 0..(RECENT_MAX + 100) as u64 {
-            assert!(send(&mut repair, NOW, window(index)).is_some());
-        }
-        assert_eq!(repair.open.len(), OPEN_MAX);
-        assert_eq!(repair.deadlines.len(), OPEN_MAX);
-        assert_eq!(repair.metrics.repair_given_up, (RECENT_MAX + 100 - OPEN_MAX) as u64);
-        repair.expire(NOW);
-        assert_eq!(repair.recent.len(), RECENT_MAX);
-        assert!(repair.may_ask(NOW, &window(0)), "forgotten");
-        assert!(!repair.may_ask(NOW, &window(RECENT_MAX as u64)));
-        repair.expire(NOW.after(OPEN_LIFE + ms(1)));
-        assert!(repair.open.is_empty() && repair.recent.is_empty());
-        repair.set_wanted((0..1_000).map(Slot::new).collect());
-        assert_eq!(repair.wanted.len(), WANTED_MAX);
-    }
+    fn the_timer_runs_only_while_there_is_work_and_is_never_postponed() {
+        let config = TurbineConfig::new(7);
+        let (mut cx, window) = (Context::default(), WindowService::new(config));
+        let mut repair = RepairService::new(signer(), config, [[0; 32]; 3]);
 
-    #[test]
-    fn a_request_is_repeated_after_a_while_and_elsewhere() {
-        let mut repair = repair(&[peer(1, 1_000), peer(2, 1)]);
-        let first = send(&mut repair, NOW, window(1));
-        assert!(!repair.may_ask(NOW.after(ms(249)), &window(1)), "nothing is known of the peer's answer time");
-        let later = NOW.after(ms(250));
-        assert!(repair.may_ask(later, &window(1)));
-        assert_ne!(send(&mut repair, later, window(1)), first);
-        assert!(!repair.may_ask(later.after(ms(499)), &window(1)));
-    }
+        repair.request_block(&mut cx, BlockRef { slot: Slot::new(5), id: Default::default() }, key(1));
+        repair.update_timer(cx.now, &window);
+        repair.update_timer(cx.now.after(TICK / 2), &window);
+        assert_eq!(repair.next_tick(), Some(cx.now.after(TICK)));
 
-    #[test]
-    fn the_pause_is_150_ms_at_a_fast_peer_and_longer_at_a_slow_one() {
-        let mut repair = repair(&[peer(1, 1)]);
-        let answer_after = |repair: &mut Repair, index: u32, took| {
-            let (to, nonce) = send_all(repair, NOW, window(index.into())).unwrap();
-            assert!(repair.answered(NOW.after(took), to, nonce, &shred(index)).is_ok());
-        };
-        answer_after(&mut repair, 1, ms(10));
-        send(&mut repair, NOW, window(2));
-        assert!(!repair.may_ask(NOW.after(ms(149)), &window(2)) && repair.may_ask(NOW.after(ms(150)), &window(2)));
-        for index in 3..40 {
-            answer_after(&mut repair, index, ms(300));
-        }
-        send(&mut repair, NOW, window(50));
-        assert!(!repair.may_ask(NOW.after(ms(600)), &window(50)) && repair.may_ask(NOW.after(ms(650)), &window(50)));
-    }
-
-    #[test]
-    fn an_answer_is_believed_for_its_nonce_and_host_before_it_is_read() {
-        let mut repair = repair(&[peer(1, 1)]);
-        let (to, nonce) = send_all(&mut repair, NOW, window(3)).unwrap();
-        let now = NOW.after(ms(30));
-        for garbage in [&[][..], &[1], &shred(3)] {
-            assert_eq!(repair.answered(now, to, nonce.wrapping_add(1), garbage), Err(DropReason::UnknownNonce));
-            assert_eq!(repair.answered(now, address(2), nonce, garbage), Err(DropReason::OtherAddress));
-        }
-        assert_eq!(repair.answered(now, to, nonce, &shred(4)), Err(DropReason::WrongAnswer));
-        let moved = SocketAddr::from(([127, 0, 0, 1], 9));
-        assert_eq!(repair.answered(now, moved, nonce, &shred(3)), Ok(peer(1, 1).identity), "ports may change");
-        assert_eq!(repair.answered(now, to, nonce, &shred(3)), Err(DropReason::UnknownNonce), "answered once");
-        let seen = *repair.peers.iter().next().unwrap();
-        assert_eq!((seen.asked, seen.answered, seen.wrong), (1, 1, 1));
-        assert_eq!(seen.answer_time, Some(ms(30)));
-    }
-
-    #[test]
-    fn an_orphan_request_takes_eleven_answers() {
-        let mut repair = repair(&[peer(1, 1)]);
-        let (to, nonce) = send_all(&mut repair, NOW, Ask::Orphan { slot: Slot::new(5) }).unwrap();
-        for index in 0..11 {
-            assert!(repair.answered(NOW.after(ms(10 + 40 * u64::from(index))), to, nonce, &shred(index)).is_ok());
-        }
-        assert_eq!(repair.answered(NOW, to, nonce, &shred(11)), Err(DropReason::UnknownNonce));
-        let seen = *repair.peers.iter().next().unwrap();
-        assert_eq!((seen.answered, seen.answer_time), (1, Some(ms(10))), "the first answer is the measure");
-    }
-
-    #[test]
-    fn a_peer_that_does_not_answer_in_time_is_asked_rarely() {
-        let mut repair = repair(&[peer(1, 1_000_000), peer(2, 1)]);
-        let mut now = NOW;
-        let mut asked = [0; 3];
-        for index in 0..400 {
-            repair.expire(now);
-            let (to, nonce) = send_all(&mut repair, now, window(index)).unwrap();
-            let host = to.ip().to_string().ends_with('2');
-            asked[1 + usize::from(host)] += 1;
-            if host {
-                repair.answered(now.after(ms(5)), to, nonce, &shred(index as u32)).unwrap();
-            }
-            now = now.after(ms(20));
-        }
-        assert!(asked[1] < 60 && asked[2] > 340, "{asked:?}");
-        assert!(repair.metrics.repair_unanswered > 20);
-    }
-
-    #[test]
-    fn a_ping_is_answered_only_for_a_peer_and_makes_its_requests_askable() {
-        let server = Identity::new(Keypair::new_from_array([9; 32]));
-        let known = Peer { identity: server.identity(), ..peer(1, 1) };
-        let mut repair = repair(&[known]);
-        let ask = window(1);
-        assert!(send(&mut repair, NOW, ask).is_some());
-        let ping = Ping::new([3; 32], &server);
-        assert_eq!(repair.pong(NOW, address(2), &ping), Err(DropReason::UnaskedPing));
-        let forged = Ping { token: [4; 32], ..ping };
-        assert_eq!(repair.pong(NOW, address(1), &forged), Err(DropReason::BadPing));
-        assert!(!repair.may_ask(NOW, &ask));
-        while repair.pong(NOW, address(1), &forged) != Err(DropReason::PingBudget) {}
-        let now = NOW.after(ms(2));
-        assert!(repair.pong(now, address(1), &forged) == Err(DropReason::BadPing), "the budget fills");
-        let now = NOW.after(ms(4));
-        assert!(repair.pong(now, address(1), &ping).is_ok());
-        assert!(repair.may_ask(now, &ask));
-        assert_eq!(repair.pong(now, address(1), &ping), Err(DropReason::UnaskedPing), "too soon");
-        let long_after = NOW.after(Duration::from_secs(10));
-        assert_eq!(repair.pong(long_after, address(1), &ping), Err(DropReason::UnaskedPing), "asked nothing since");
+        repair.set_root(Slot::new(5));
+        repair.update_timer(cx.now, &window);
+        assert_eq!(repair.next_tick(), None);
     }
 }

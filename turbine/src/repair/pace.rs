@@ -1,8 +1,9 @@
 //! When repair makes requests: first when the ticks say that a shred is overdue, and again when the answer is overdue
 //! (protocol/repair.md#when).
 
-use crate::{config::TurbineConfig, gather::block::Due};
+use crate::config::TurbineConfig;
 use std::time::Duration;
+use sundog_types::Slot;
 
 /// Minimum time before the same request is repeated. Doubles with each attempt, at most three times.
 pub const PAUSE: Duration = Duration::from_millis(150);
@@ -10,7 +11,20 @@ const PAUSE_DOUBLED_MAX: u32 = 3;
 /// Maximum time before an unanswered request is repeated.
 pub const PAUSE_MAX: Duration = Duration::from_millis(1_500);
 
+/// How much of a slot should have arrived by now.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+pub(crate) enum Due {
+    /// What the leader sent within this many ticks of the slot's start.
+    Ticks(u64),
+    All,
+}
+
 impl TurbineConfig {
+    /// Whether all of a slot is overdue, no matter when its first shred arrived.
+    pub(crate) fn is_late(&self, slot: Slot, tip: Slot) -> bool {
+        slot.saturating_add(self.late_slots()) <= tip
+    }
+
     /// How many slots behind the clock a slot must be for all of it to be overdue.
     pub(crate) fn late_slots(&self) -> u64 {
         let slot_us = (self.tick.as_micros() as u64).saturating_mul(self.ticks_per_slot).max(1);

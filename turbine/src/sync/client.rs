@@ -40,7 +40,6 @@ pub(super) struct Client {
     phase: Phase,
     probes: Probes,
     catchup: Catchup,
-    pub(super) downloader: Downloader,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -78,8 +77,7 @@ struct Catchup {
 
 impl Client {
     pub(super) fn new(config: SyncConfig) -> Self {
-        let downloader = Downloader::new(config);
-        Self { config, phase: Phase::Idle, probes: Probes::default(), catchup: Catchup::default(), downloader }
+        Self { config, phase: Phase::Idle, probes: Probes::default(), catchup: Catchup::default() }
     }
 
     pub(super) fn is_syncing(&self) -> bool {
@@ -87,61 +85,48 @@ impl Client {
     }
 
     /// Does whatever is possible now, which may span several phases.
-    pub(super) fn advance(&mut self, cx: &mut Context, net: &mut Connections) {
+    pub(super) fn advance(&mut self, cx: &mut Context, net: &mut Connections, downloader: &mut Downloader) {
         let may_probe = self.phase == Phase::Idle && self.probes.not_before.is_none_or(|time| cx.now.reached(time));
         if may_probe && self.should_probe(&cx.chain) && net.can_dial(cx.now) {
             self.phase = Phase::Probing;
         }
         if self.phase == Phase::Probing {
             self.dial(cx, net, self.config.probe_peers);
-            self.probe(cx, net);
+            self.probe(cx, net, downloader);
         }
         if self.phase == Phase::Syncing {
             self.dial(cx, net, self.config.peers_max);
-            self.sync(cx, net);
+            self.sync(cx, net, downloader);
         }
 
-        if !self.downloader.wanted.is_empty() {
+        if !downloader.wanted().is_empty() {
             self.dial(cx, net, self.config.probe_peers);
             let may_rotate = !self.is_syncing();
-            self.downloader.request_wanted(cx, net, may_rotate);
+            downloader.request_wanted(cx, net, may_rotate);
         }
-        if self.phase == Phase::Idle && self.downloader.wanted.is_empty() {
-            self.downloader.close_outbound_links(cx, net);
+        if self.phase == Phase::Idle && downloader.wanted().is_empty() {
+            downloader.close_outbound_links(cx, net);
         }
     }
 
     /// When [`Self::advance`] has work even if no input arrives.
-    pub(super) fn deadline(&self, cx: &Context, net: &Connections) -> Option<Now> {
-        let next_unban = net.peers.next_free(cx.now);
+    pub(super) fn deadline(&self, cx: &Context, net: &Connections, downloader: &Downloader) -> Option<Now> {
+        let next_unban = net.peers().next_free(cx.now);
         match self.phase {
             Phase::Idle if !self.should_probe(&cx.chain) => None,
             Phase::Idle => self.probes.not_before.filter(|time| !cx.now.reached(*time)).or(next_unban),
             Phase::Probing => next_unban,
             Phase::Syncing => {
-                let (report, stall) = (self.catchup.meter.due(), self.stall_deadline(&cx.chain));
+                let (report, stall) = (self.catchup.meter.due(), self.stall_deadline(&cx.chain, downloader));
                 [Some(report), Some(stall), self.catchup.next_release, next_unban].into_iter().flatten().min()
             }
         }
     }
 
-    pub(super) fn handle_chain_update(&mut self, cx: &Context, net: &mut Connections, old: &ChainState) {
+    pub(super) fn handle_chain_update(&mut self, cx: &Context, old: &ChainState) {
         self.probes.knows_own_chain = true;
-        if !self.is_syncing() {
-            return;
-        }
-
-        if cx.chain.applied > old.applied {
+        if self.is_syncing() && cx.chain.applied > old.applied {
             self.catchup.last_progress = cx.now;
-        }
-        // Turbine and repair have overtaken the download.
-        if cx.chain.applied > self.downloader.ranges.next {
-            self.downloader.restart(cx);
-        }
-
-        // A rooted block is the only proof that its server was honest.
-        for peer in self.downloader.ranges.root(cx.chain.root) {
-            net.peers.forgive(&peer);
         }
     }
 
@@ -163,15 +148,15 @@ impl Client {
     }
 
     /// One peer that is far ahead starts a sync, but it takes several to call it off.
-    fn probe(&mut self, cx: &mut Context, net: &mut Connections) {
-        let servers = net.links.sources().count();
+    fn probe(&mut self, cx: &mut Context, net: &mut Connections, downloader: &mut Downloader) {
+        let servers = net.links().sources().count();
         let target = net.highest_root();
         if servers > 0 && self.is_far_ahead(target, &cx.chain) {
-            self.start(cx, target);
+            self.start(cx, target, downloader);
             return self.dial(cx, net, self.config.peers_max);
         }
 
-        let is_waiting = net.is_connecting() || net.links.dialed().any(|(_, link)| link.asked_peers);
+        let is_waiting = net.is_connecting() || net.links().dialed().any(|(_, link)| link.asked_peers);
         let has_asked_enough = servers >= self.config.probe_peers || !net.can_dial(cx.now);
         if is_waiting || !has_asked_enough {
             return;
@@ -187,11 +172,11 @@ impl Client {
         }
     }
 
-    fn start(&mut self, cx: &mut Context, target: Slot) {
+    fn start(&mut self, cx: &mut Context, target: Slot, downloader: &mut Downloader) {
         self.phase = Phase::Syncing;
         self.probes.has_seen_a_root = true;
         self.probes.retries_left = 0;
-        self.downloader.restart(cx);
+        downloader.restart(cx);
 
         let meter = Meter::new(cx.now, cx.chain.applied);
         let repair_from = self.repair_from(target, &cx.chain);
@@ -200,36 +185,36 @@ impl Client {
         cx.effects.push(Effect::RepairFrom(repair_from));
     }
 
-    fn sync(&mut self, cx: &mut Context, net: &mut Connections) {
+    fn sync(&mut self, cx: &mut Context, net: &mut Connections, downloader: &mut Downloader) {
         if net.outbound() == 0 && !net.can_dial(cx.now) {
             self.probes.retries_left = RESUME_PROBES;
-            return self.stop(cx, None);
+            return self.stop(cx, None, downloader);
         }
 
         // The target means nothing until a handshake completes.
         let target = net.highest_root();
-        let lowest_served = net.links.sources().map(|source| source.held.lowest).min();
+        let lowest_served = net.links().sources().map(|source| source.held.lowest).min();
         if let Some(lowest) = lowest_served {
             if cx.chain.applied.saturating_add(self.config.near_slots) >= target {
-                return self.stop_near_target(cx);
+                return self.stop_near_target(cx, downloader);
             }
-            if lowest > self.downloader.ranges.front() && !net.is_connecting() && !net.can_dial(cx.now) {
-                return self.stop_stranded(cx, lowest);
+            if lowest > downloader.ranges().front() && !net.is_connecting() && !net.can_dial(cx.now) {
+                return self.stop_stranded(cx, lowest, downloader);
             }
-            self.downloader.ranges.cut(target);
+            downloader.cut_ranges(target);
         }
 
-        self.downloader.request_ranges(cx, net, target);
-        let released = self.downloader.release(cx, net);
+        downloader.request_ranges(cx, net, target);
+        let released = downloader.release(cx, net);
         self.catchup.next_release = released.may_have_more.then(|| cx.now.after(RELEASE_INTERVAL));
         if released.made_progress {
             self.catchup.last_progress = cx.now;
         }
         self.report_progress(cx, target);
 
-        if cx.now.reached(self.stall_deadline(&cx.chain)) {
+        if cx.now.reached(self.stall_deadline(&cx.chain, downloader)) {
             self.catchup.last_progress = cx.now;
-            self.downloader.recover_from_stall(cx, net, target);
+            downloader.recover_from_stall(cx, net, target);
         }
     }
 
@@ -253,15 +238,15 @@ impl Client {
         }
     }
 
-    fn stall_deadline(&self, chain: &ChainState) -> Now {
-        let ranges = &self.downloader.ranges;
+    fn stall_deadline(&self, chain: &ChainState, downloader: &Downloader) -> Now {
+        let ranges = downloader.ranges();
         let is_drained = ranges.is_empty() && chain.applied >= ranges.tip.slot;
         let timeout = if is_drained { DRAINED_TIMEOUT.min(self.config.stall) } else { self.config.stall };
         self.catchup.last_progress.after(timeout)
     }
 
     /// The peers that are still connected may be behind themselves. If there is any sign of that, we probe again.
-    fn stop_near_target(&mut self, cx: &mut Context) {
+    fn stop_near_target(&mut self, cx: &mut Context, downloader: &mut Downloader) {
         let lag_max = self.config.behind_slots.saturating_mul(TIP_LAG_FACTOR);
         let is_caught_up = cx.chain.tip <= cx.chain.applied.saturating_add(lag_max);
         if is_caught_up {
@@ -271,25 +256,25 @@ impl Client {
         if !is_caught_up || self.is_far_ahead(self.catchup.highest_target, &cx.chain) {
             self.probes.retries_left = RESUME_PROBES;
         }
-        self.stop(cx, Some(PROBE_INTERVAL));
+        self.stop(cx, Some(PROBE_INTERVAL), downloader);
     }
 
     /// Every peer has purged the next slot that we need.
-    fn stop_stranded(&mut self, cx: &mut Context, lowest: Slot) {
+    fn stop_stranded(&mut self, cx: &mut Context, lowest: Slot, downloader: &mut Downloader) {
         let applied = cx.chain.applied;
         if self.probes.stranded_at.replace(applied) != Some(applied) {
             cx.effects.push(Effect::Stranded { lowest, applied });
         }
 
         self.probes.retries_left = RESUME_PROBES;
-        self.stop(cx, Some(STRANDED_PROBE_INTERVAL));
+        self.stop(cx, Some(STRANDED_PROBE_INTERVAL), downloader);
     }
 
     /// Discards unreleased blocks, and gives every slot back to repair.
-    fn stop(&mut self, cx: &mut Context, pause: Option<Duration>) {
+    fn stop(&mut self, cx: &mut Context, pause: Option<Duration>, downloader: &mut Downloader) {
         self.phase = Phase::Idle;
         self.probes.not_before = pause.map(|pause| cx.now.after(pause));
-        self.downloader.restart(cx);
+        downloader.restart(cx);
         cx.effects.push(Effect::RepairFrom(Slot::ZERO));
     }
 }
@@ -306,7 +291,7 @@ mod tests {
         {
             let (mut cx, mut net) = connected(&[0, root]);
             let mut client = Client { phase: Phase::Probing, ..Client::new(CONFIG) };
-            client.advance(&mut cx, &mut net);
+            client.advance(&mut cx, &mut net, &mut Downloader::new(CONFIG));
             assert_eq!((client.phase, net.outbound()), (phase, links));
         }
     }

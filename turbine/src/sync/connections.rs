@@ -6,15 +6,15 @@
 use super::{
     config::SyncConfig,
     context::Context,
-    links::{Link, Links},
+    links::{Due, Link, Links},
     peers::{Offense, SyncPeers},
     ports::{Effect, LinkId},
     refusal::Refusal,
     wire::{Held, Hello, Message, PROTOCOL, PeerEntry},
 };
 use bytes::Bytes;
-use std::net::SocketAddr;
-use sundog_types::{Now, Pubkey, Slot};
+use std::{net::SocketAddr, sync::Arc};
+use sundog_types::{Now, Pubkey, Slot, peer::Peer};
 
 /// Dials in flight. A few in parallel keep one dead address from holding up the search.
 const DIALING_MAX: usize = 4;
@@ -22,13 +22,47 @@ const DIALING_MAX: usize = 4;
 #[derive(Debug)]
 pub(super) struct Connections {
     config: SyncConfig,
-    pub(super) links: Links,
-    pub(super) peers: SyncPeers,
+    links: Links,
+    peers: SyncPeers,
 }
 
 impl Connections {
     pub(super) fn new(config: SyncConfig, me: Pubkey, seed: [u8; 32]) -> Self {
         Self { config, links: Links::new(config), peers: SyncPeers::new(me, config.shred_version, config.ban, seed) }
+    }
+
+    pub(super) const fn links(&self) -> &Links {
+        &self.links
+    }
+
+    pub(super) const fn peers(&self) -> &SyncPeers {
+        &self.peers
+    }
+
+    pub(super) fn set_gossip_peers(&mut self, peers: Arc<Vec<Peer>>) {
+        self.peers.set_registry(peers);
+    }
+
+    /// Adds the peers that a server has recommended.
+    pub(super) fn learn_peers(&mut self, peers: Vec<PeerEntry>) {
+        self.peers.learn(peers);
+    }
+
+    pub(super) fn penalize(&mut self, now: Now, peer: Pubkey, offense: Offense) {
+        self.peers.mark(now, peer, offense);
+    }
+
+    pub(super) fn forgive(&mut self, peer: &Pubkey) {
+        self.peers.forgive(peer);
+    }
+
+    pub(super) fn remove_link(&mut self, id: LinkId) -> Option<Link> {
+        self.links.open.remove(&id)
+    }
+
+    /// The links that need a keepalive, or have been silent for too long.
+    pub(super) fn poll_links(&mut self, now: Now) -> Vec<(LinkId, Due)> {
+        self.links.due(now)
     }
 
     /// Dials until `wanted` outbound links are open or pending. Returns the number of new dials.

@@ -24,6 +24,7 @@ use super::{
     wanted::WantedBlocks,
     wire::Message,
 };
+use crate::{EpochInfo, Versions};
 use sundog_types::{Pubkey, Slot};
 
 /// Blocks released in one step. The node's thread assembles them at once, and has other work to do.
@@ -32,10 +33,10 @@ const RELEASE_BATCH: usize = 16;
 #[derive(Debug)]
 pub(super) struct Downloader {
     config: SyncConfig,
-    pub(super) ranges: Ranges,
-    pub(super) wanted: WantedBlocks,
-    pub(super) requests: Requests,
-    pub(super) verifier: BlockVerifier,
+    ranges: Ranges,
+    wanted: WantedBlocks,
+    requests: Requests,
+    verifier: BlockVerifier,
     /// A block that does not build on the last one released. No range is released until we know which is wrong.
     dispute: Option<Mismatch>,
 }
@@ -58,6 +59,44 @@ impl Downloader {
         }
     }
 
+    pub(super) const fn ranges(&self) -> &Ranges {
+        &self.ranges
+    }
+
+    pub(super) const fn wanted(&self) -> &WantedBlocks {
+        &self.wanted
+    }
+
+    pub(super) const fn requests(&self) -> &Requests {
+        &self.requests
+    }
+
+    pub(super) fn set_versions(&mut self, versions: Versions) {
+        self.verifier.set_versions(versions);
+    }
+
+    pub(super) fn set_epoch(&mut self, epoch: EpochInfo) {
+        self.verifier.set_epoch(epoch);
+    }
+
+    /// Follows replay and the root during a sync.
+    pub(super) fn handle_chain_update(&mut self, cx: &Context, net: &mut Connections) {
+        // Turbine and repair have overtaken the download.
+        if cx.chain.applied > self.ranges.next {
+            self.restart(cx);
+        }
+
+        // A rooted block is the only proof that its server was honest.
+        for peer in self.ranges.root(cx.chain.root) {
+            net.forgive(&peer);
+        }
+    }
+
+    /// Stops planning beyond a target that has fallen.
+    pub(super) fn cut_ranges(&mut self, target: Slot) {
+        self.ranges.cut(target);
+    }
+
     /// Discards every range, and continues after the last replayed block.
     pub(super) fn restart(&mut self, cx: &Context) {
         self.ranges.restart(cx.chain.applied, cx.chain.applied_id);
@@ -70,14 +109,14 @@ impl Downloader {
 
         for (from, end) in self.ranges.wanted() {
             // The first range is exempt from the memory limit, because nothing can be released without it.
-            let verifying: usize = self.verifier.pending.values().map(|request| request.bytes).sum();
+            let verifying: usize = self.verifier.pending().values().map(|request| request.bytes).sum();
             let held = self.requests.bytes() + self.ranges.bytes().max(verifying);
             if from != self.ranges.front() && held + self.config.answer_bytes > self.config.bytes_max {
                 return;
             }
 
             let last = end.saturating_sub(1);
-            let holders = net.links.sources().filter(|source| source.held.lowest <= from && source.held.root >= last);
+            let holders = net.links().sources().filter(|source| source.held.lowest <= from && source.held.root >= last);
             let loads = holders.map(|source| (self.requests.on(source.link), source));
             let available = loads.filter(|(load, _)| *load < self.config.requests_per_peer);
             let Some((_, source)) = available.min_by_key(|(load, source)| (*load, source.link)) else { continue };
@@ -101,7 +140,7 @@ impl Downloader {
 
         for block in self.wanted.idle() {
             let untried: Vec<_> =
-                net.links.sources().filter(|peer| self.wanted.is_worth_asking(&block, peer)).collect();
+                net.links().sources().filter(|peer| self.wanted.is_worth_asking(&block, peer)).collect();
             let available = untried.iter().find(|source| self.requests.on(source.link) < self.config.requests_per_peer);
 
             if self.wanted.is_exhausted(&block) || (untried.is_empty() && !has_more_peers) {
@@ -136,7 +175,7 @@ impl Downloader {
                 if !std::mem::take(&mut net.link_mut(link)?.asked_peers) {
                     return Err(Refusal::Unexpected);
                 }
-                net.peers.learn(peers);
+                net.learn_peers(peers);
             }
 
             // Ids are easy to guess, so a peer may answer only the requests that went to it.
@@ -205,7 +244,7 @@ impl Downloader {
 
     pub(super) fn handle_verified(&mut self, cx: &mut Context, net: &mut Connections, checked: RangeChecked) {
         let RangeChecked { id, result } = checked;
-        let Some(Request { peer, purpose, .. }) = self.verifier.pending.remove(&id) else { return };
+        let Some(Request { peer, purpose, .. }) = self.verifier.finish(id) else { return };
 
         let blocks = match result {
             Ok(blocks) => blocks,
@@ -276,8 +315,8 @@ impl Downloader {
     pub(super) fn check_invariants(&self, net: &Connections) {
         self.wanted.check_invariants();
         for (id, request) in self.requests.open.iter() {
-            let is_verifying = self.verifier.pending.contains_key(id);
-            assert!(net.links.open.contains_key(&request.link), "sync: request {id} must be on an open link");
+            let is_verifying = self.verifier.pending().contains_key(id);
+            assert!(net.links().open.contains_key(&request.link), "sync: request {id} must be on an open link");
             assert!(!is_verifying, "sync: request {id} must end before its response is verified");
         }
     }
@@ -305,7 +344,7 @@ impl Downloader {
             return self.reject_released_blocks(cx, net);
         }
 
-        for source in net.links.sources().filter(|source| source.held.lowest <= parent.slot) {
+        for source in net.links().sources().filter(|source| source.held.lowest <= parent.slot) {
             self.requests.send(cx, source, Purpose::Dispute(parent));
         }
         self.resolve_if_unanswered(cx, net);
@@ -314,7 +353,7 @@ impl Downloader {
     /// Rejects the disputed block once no peer is left that could show its parent.
     fn resolve_if_unanswered(&mut self, cx: &mut Context, net: &mut Connections) {
         let is_for_dispute = |request: &Request| matches!(request.purpose, Purpose::Dispute(..));
-        if !self.requests.open.values().chain(self.verifier.pending.values()).any(is_for_dispute) {
+        if !self.requests.open.values().chain(self.verifier.pending().values()).any(is_for_dispute) {
             self.reject_disputed_block(cx, net);
         }
     }
@@ -367,7 +406,7 @@ impl Downloader {
             self.refuse(cx, net, link, Refusal::Silent);
         } else {
             // The peers with the highest root cannot back it up. Without them, the target falls.
-            let claimants: Vec<_> = net.links.sources().filter(|source| source.held.root == target).collect();
+            let claimants: Vec<_> = net.links().sources().filter(|source| source.held.root == target).collect();
             for source in claimants {
                 self.refuse(cx, net, source.link, Refusal::WrongBlock);
             }
@@ -380,7 +419,7 @@ impl Downloader {
 impl Downloader {
     /// Removes a link, and requeues the requests that were in flight on it.
     pub(super) fn disconnect(&mut self, cx: &mut Context, net: &mut Connections, id: LinkId) -> Option<Link> {
-        let link = net.links.open.remove(&id)?;
+        let link = net.remove_link(id)?;
         for (request_id, request) in self.requests.gone(id) {
             self.requeue(cx, request_id, request.purpose);
         }
@@ -398,26 +437,26 @@ impl Downloader {
 
     /// Bans a peer that served a wrong block. Hanging up before we notice does not save it.
     fn drop_peer(&mut self, cx: &mut Context, net: &mut Connections, peer: Pubkey) {
-        let link = net.links.dialed().find(|(_, link)| link.peer == peer).map(|(id, _)| id);
+        let link = net.links().dialed().find(|(_, link)| link.peer == peer).map(|(id, _)| id);
         if let Some(link) = link {
             self.refuse(cx, net, link, Refusal::WrongBlock);
         } else {
             cx.metrics.refused[Refusal::WrongBlock] += 1;
-            net.peers.mark(cx.now, peer, Offense::Bad);
+            net.penalize(cx.now, peer, Offense::Bad);
         }
     }
 
     fn close_idle_link(&mut self, cx: &mut Context, net: &mut Connections) {
-        let idle = net.links.dialed().find(|(id, _)| self.requests.on(*id) == 0);
+        let idle = net.links().dialed().find(|(id, _)| self.requests.on(*id) == 0);
         let Some((id, peer)) = idle.map(|(id, link)| (id, link.peer)) else { return };
 
         self.disconnect(cx, net, id);
-        net.peers.mark(cx.now, peer, Offense::Unhelpful);
+        net.penalize(cx.now, peer, Offense::Unhelpful);
         cx.effects.push(Effect::Close { link: id });
     }
 
     pub(super) fn close_outbound_links(&mut self, cx: &mut Context, net: &mut Connections) {
-        let links: Vec<LinkId> = net.links.dialed().map(|(id, _)| id).collect();
+        let links: Vec<LinkId> = net.links().dialed().map(|(id, _)| id).collect();
         for link in links {
             self.disconnect(cx, net, link);
             cx.effects.push(Effect::Close { link });

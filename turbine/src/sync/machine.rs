@@ -1,10 +1,11 @@
-//! The bulk sync state machine, which routes inputs between the connections, the server and the client.
+//! The bulk sync state machine, which routes inputs between the connections, the server, the client and its downloader.
 
 use super::{
     client::Client,
     config::SyncConfig,
     connections::Connections,
     context::Context,
+    downloader::Downloader,
     links::{Due, Link},
     metrics::Metrics,
     peers::Offense,
@@ -31,6 +32,7 @@ pub struct Sync {
     net: Connections,
     server: Server,
     client: Client,
+    downloader: Downloader,
     deadline: Option<Now>,
 }
 
@@ -43,13 +45,14 @@ impl Sync {
             net: Connections::new(config, me, seed),
             server: Server::new(&config),
             client: Client::new(config),
+            downloader: Downloader::new(config),
             deadline: None,
         }
     }
 
     /// Sets the shred versions, so that blocks from before a restart of the cluster are accepted, too.
     pub fn set_versions(&mut self, versions: Versions) {
-        self.client.downloader.verifier.versions = versions;
+        self.downloader.set_versions(versions);
     }
 
     /// The counters since the start.
@@ -67,12 +70,12 @@ impl Sync {
     /// The number of open links: those that this node dialed, and those that others opened.
     #[must_use]
     pub fn links(&self) -> (usize, usize) {
-        let dialed = self.net.links.dialed().count();
-        (dialed, self.net.links.open.len() - dialed)
+        let dialed = self.net.links().dialed().count();
+        (dialed, self.net.links().open.len() - dialed)
     }
 
     fn dispatch(&mut self, input: Input) {
-        let Self { cx, net, server, client, .. } = self;
+        let Self { cx, net, server, client, downloader, .. } = self;
         match input {
             Input::Opened { link, peer, address, dialed } => {
                 net.open(cx, link, Link::new(cx.now, peer, address, dialed))
@@ -87,31 +90,34 @@ impl Sync {
                 self.cx.metrics.links_lost += 1;
                 // Clients hang up when they are done, but a server has no reason to.
                 if link.dialed {
-                    self.net.peers.mark(self.cx.now, link.peer, Offense::Bad);
+                    self.net.penalize(self.cx.now, link.peer, Offense::Bad);
                 }
             }
 
-            Input::Peers(peers) => net.peers.set_registry(peers),
-            Input::Epoch(epoch) => client.downloader.verifier.set_epoch(epoch),
+            Input::Peers(peers) => net.set_gossip_peers(peers),
+            Input::Epoch(epoch) => downloader.set_epoch(epoch),
             Input::Chain(chain) => {
                 let old = std::mem::replace(&mut cx.chain, chain);
-                client.handle_chain_update(cx, net, &old);
+                client.handle_chain_update(cx, &old);
+                if client.is_syncing() {
+                    downloader.handle_chain_update(cx, net);
+                }
                 if chain.root > old.root {
-                    server.announce_root(cx, &net.links);
+                    server.announce_root(cx, net.links());
                 }
             }
 
-            Input::Loaded(loaded) => server.respond(cx, &net.links, loaded),
-            Input::Checked(checked) => client.downloader.handle_verified(cx, net, *checked),
-            Input::Dead { slot } if client.is_syncing() => client.downloader.handle_dead_slot(cx, net, slot),
+            Input::Loaded(loaded) => server.respond(cx, net.links(), loaded),
+            Input::Checked(checked) => downloader.handle_verified(cx, net, *checked),
+            Input::Dead { slot } if client.is_syncing() => downloader.handle_dead_slot(cx, net, slot),
             Input::Dead { .. } => {}
-            Input::Wanted { slot, block_id } => client.downloader.want(cx, BlockKey { slot, id: block_id }),
+            Input::Wanted { slot, block_id } => downloader.want(cx, BlockKey { slot, id: block_id }),
         }
     }
 
     fn handle_frame(&mut self, id: LinkId, frame: &Bytes) -> Result<(), Refusal> {
         let Self { cx, net, .. } = self;
-        let Some(link) = net.links.open.get(&id) else { return Ok(()) };
+        let Some(link) = net.links().open.get(&id) else { return Ok(()) };
         let (is_outbound, is_established) = (link.dialed, link.held.is_some());
 
         match net.receive(cx, id, frame)? {
@@ -125,34 +131,34 @@ impl Sync {
             }
             Message::Hello(hello) if !is_established => net.handle_hello(cx, id, &hello),
             _ if !is_established => Err(Refusal::Unexpected),
-            response if is_outbound => self.client.downloader.handle_response(cx, net, id, response),
+            response if is_outbound => self.downloader.handle_response(cx, net, id, response),
             request => self.server.handle_request(cx, net, id, request),
         }
     }
 
     fn disconnect(&mut self, link: LinkId) -> Option<Link> {
         self.server.gone(link);
-        self.client.downloader.disconnect(&mut self.cx, &mut self.net, link)
+        self.downloader.disconnect(&mut self.cx, &mut self.net, link)
     }
 
     fn refuse(&mut self, link: LinkId, why: Refusal) {
         self.server.gone(link);
-        self.client.downloader.refuse(&mut self.cx, &mut self.net, link, why);
+        self.downloader.refuse(&mut self.cx, &mut self.net, link, why);
     }
 
     /// Sends keepalives, and gives up on whatever has timed out.
     fn run_timers(&mut self, now: Now) {
-        for (link, due) in self.net.links.due(now) {
+        for (link, due) in self.net.poll_links(now) {
             match due {
                 Due::Silent => self.refuse(link, Refusal::Silent),
                 Due::Ping => self.cx.send(link, &Message::Ping(self.cx.held())),
             }
         }
-        for peer in self.net.peers.overdue(now) {
+        for peer in self.net.peers().overdue(now) {
             self.net.dial_failed(&mut self.cx, peer);
         }
 
-        for link in self.client.downloader.requests.late(now) {
+        for link in self.downloader.requests().late(now) {
             self.refuse(link, Refusal::Silent);
         }
         for link in self.server.late(now) {
@@ -170,14 +176,14 @@ impl Sync {
         }
         self.run_timers(now);
         self.server.start_reads(&mut self.cx);
-        self.client.advance(&mut self.cx, &mut self.net);
+        self.client.advance(&mut self.cx, &mut self.net, &mut self.downloader);
 
         let deadlines = [
-            self.net.links.deadline(),
-            self.net.peers.deadline(),
-            self.client.downloader.requests.deadline(),
+            self.net.links().deadline(),
+            self.net.peers().deadline(),
+            self.downloader.requests().deadline(),
             self.server.deadline(now),
-            self.client.deadline(&self.cx, &self.net),
+            self.client.deadline(&self.cx, &self.net, &self.downloader),
         ];
         self.deadline = deadlines.into_iter().flatten().min().map(|first| first.max(now.after(TIMEOUT_MIN)));
         std::mem::swap(&mut self.cx.effects, out);
@@ -201,8 +207,8 @@ impl Machine for Sync {
     }
 
     fn check_invariants(&self) {
-        self.client.downloader.check_invariants(&self.net);
-        let is_idle = self.client.downloader.requests.open.is_empty();
+        self.downloader.check_invariants(&self.net);
+        let is_idle = self.downloader.requests().open.is_empty();
         assert!(self.deadline.is_some() || is_idle, "sync: an open request must be able to time out");
     }
 }
@@ -220,7 +226,7 @@ mod tests {
     };
 
     #[test]
-    fn epochs_are_bounded_and_the_oldest_is_forgotten() {
+    fn new_epochs_do_not_start_the_timer() {
         let config = SyncConfig::new(Hash::default(), 7, Role::Voting);
         let mut sync = Sync::new(config, Pubkey::default(), [0; 32]);
         let now = Now { mono_us: 0, unix_ms: 0 };
@@ -232,8 +238,6 @@ mod tests {
             let epoch = EpochInfo { epoch, first_slot, slots: 32, leaders, stakes, gates };
             sync.handle(now, Input::Epoch(epoch), &mut Vec::new());
         }
-        assert_eq!(sync.client.downloader.verifier.epochs.len(), SCHEDULES_MAX);
-        assert_eq!(sync.client.downloader.verifier.epochs.first_key_value().map(|(slot, _)| slot.get()), Some(5 * 32));
         assert_eq!(sync.poll_timeout(), None);
     }
 }

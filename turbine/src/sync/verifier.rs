@@ -18,16 +18,24 @@ use sundog_types::{
 
 #[derive(Debug)]
 pub(super) struct BlockVerifier {
-    pub(super) versions: Versions,
+    versions: Versions,
     /// Keyed by first slot. When full, the oldest is forgotten.
-    pub(super) epochs: BoundedMap<Slot, EpochInfo>,
-    pub(super) pending: SmallMap<u64, Request>,
+    epochs: BoundedMap<Slot, EpochInfo>,
+    pending: SmallMap<u64, Request>,
 }
 
 impl BlockVerifier {
     pub(super) fn new(shred_version: u16) -> Self {
         let epochs = BoundedMap::new(SCHEDULES_MAX, Evict::Lowest);
         Self { versions: Versions::new(shred_version, Vec::new()), epochs, pending: SmallMap::default() }
+    }
+
+    pub(super) const fn pending(&self) -> &SmallMap<u64, Request> {
+        &self.pending
+    }
+
+    pub(super) fn set_versions(&mut self, versions: Versions) {
+        self.versions = versions;
     }
 
     pub(super) fn set_epoch(&mut self, epoch: EpochInfo) {
@@ -59,12 +67,26 @@ impl BlockVerifier {
         self.pending.insert(id, request);
         cx.effects.push(Effect::Check(Box::new(RangeCheck { id, versions, expect, epochs, blocks })));
     }
+
+    pub(super) fn finish(&mut self, id: u64) -> Option<Request> {
+        self.pending.remove(&id)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::spread::tests::epoch;
+    use crate::cluster_nodes::tests::epoch;
+
+    #[test]
+    fn epochs_are_bounded_and_the_oldest_is_forgotten() {
+        let mut verifier = BlockVerifier::new(7);
+        for number in 0..SCHEDULES_MAX as u64 + 5 {
+            verifier.set_epoch(epoch(number, Default::default()));
+        }
+        assert_eq!(verifier.epochs.len(), SCHEDULES_MAX);
+        assert_eq!(verifier.epochs.first_key_value().map(|(slot, _)| slot.get()), Some(5 * 32));
+    }
 
     #[test]
     fn verification_stops_at_the_first_gap_in_the_leader_schedules() {

@@ -2,7 +2,7 @@
 
 use crate::conformance::vectors::{array, base64, family, list, number, text};
 use bytes::Bytes;
-use sundog_turbine::gather::proof::{NoProof, ProofKind, conflicts, decode, encode};
+use sundog_turbine::window::duplicate_proof::{NoProof, ProofKind, conflicts, decode, encode};
 use sundog_types::{
     Pubkey,
     shred::{Parsed, Shred, signature_holds},

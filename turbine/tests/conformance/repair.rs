@@ -8,11 +8,11 @@ use solana_keypair::Keypair;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_turbine::{
     DropReason, ServedKind, ShredSource,
-    repair::serve::Serve,
     repair::wire::{
         AncestorHashes, Ask, Packet, Request, decode_ping, encode_ping, encode_pong, encode_shred_response,
         split_shred_response,
     },
+    serve_repair::Serve,
 };
 use sundog_types::{
     Hash, Now, Pubkey, ShredIndex, Signature, Slot,

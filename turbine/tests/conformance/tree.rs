@@ -4,7 +4,7 @@ use crate::conformance::vectors::{array, family, indexes, list, number, text};
 use rand_chacha::{ChaCha8Rng, ChaCha20Rng, rand_core::SeedableRng as _};
 use serde_json::Value;
 use std::collections::BTreeMap;
-use sundog_turbine::{ClusterNodes, Route, TreeRng, WeightedShuffle, spread::tree::seed};
+use sundog_turbine::{ClusterNodes, Route, TreeRng, WeightedShuffle, cluster_nodes::tree::seed};
 use sundog_types::{
     Pubkey, ShredIndex, Slot,
     shred::{Kind, ShredId},

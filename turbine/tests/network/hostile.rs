@@ -5,7 +5,7 @@ use bytes::{Bytes, BytesMut};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_turbine::{
     DeadReason, DropReason, DuplicateReason, Effect, FecSet, HELD_BYTES_MAX, How, Input, Sender, Shredder, Status,
-    gather::proof::{ProofKind, conflicts, decode},
+    window::duplicate_proof::{ProofKind, conflicts, decode},
 };
 use sundog_types::{
     Hash, Machine as _, Slot,

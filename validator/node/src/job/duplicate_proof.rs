@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use sundog_gossip::wire::duplicate::DuplicateProof;
-use sundog_turbine::gather::proof;
+use sundog_turbine::window::duplicate_proof;
 use sundog_types::{
     Pubkey, Slot,
     shred::{Parsed, Shred, signature_holds},
@@ -28,7 +28,8 @@ impl ProofCheck {
         let parse = |bytes: &[u8]| Shred::raw(Bytes::copy_from_slice(bytes)).parse().ok();
         let (first, second) = (parse(&self.shreds.first)?, parse(&self.shreds.second)?);
         let signed = |shred: &Shred<Parsed>| shred.clone().verify(&self.leader, signature_holds).is_ok();
-        let proves = first.slot() == self.slot && proof::conflicts(&first, &second, self.shred_version, signed).is_ok();
-        proves.then(|| proof::encode(&self.shreds.first, &self.shreds.second))
+        let proves = first.slot() == self.slot
+            && duplicate_proof::conflicts(&first, &second, self.shred_version, signed).is_ok();
+        proves.then(|| duplicate_proof::encode(&self.shreds.first, &self.shreds.second))
     }
 }

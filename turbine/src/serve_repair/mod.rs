@@ -1,0 +1,512 @@
+//! Serves other nodes' repair requests from our ledger (protocol/repair.md#requests). Agave: `ServeRepair`.
+//!
+//! A request passes four steps, from cheapest to most expensive: its header, its signature, the ping check of its
+//! address, and the ledger read. Signature checks and response bytes are rate limited. Addresses that have not answered
+//! a ping may be spoofed, so they have a separate, small quota. Unstaked peers together get at most half of the others.
+
+mod quota;
+
+use crate::metrics::DropReason;
+use crate::repair::wire::{
+    ANCESTORS_MAX, AncestorHashes, Ask, ORPHAN_ANSWERS, Packet, Proven, Request, encode_ping, encode_shred_response,
+};
+use bytes::Bytes;
+use quota::Quota;
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
+use sundog_types::{
+    Hash, Now, Pubkey, ShredIndex, Slot,
+    alpenglow::{BlockRef, Outline, prefix},
+    peer::Peer,
+    ping::{AddressProofs, AddressStatus, Ping, PingPause, Place},
+    rate::Rate,
+    shred::{SHREDS_PER_KIND, variant::DATA_SHRED_SIZE},
+    sign::Sign,
+};
+
+/// Bytes served in a second, as in Agave: about 10,000 shreds. Requests beyond that are dropped.
+pub const SERVED_BYTES_PER_SECOND: u32 = 12_000_000;
+/// Bytes served to one peer in a second.
+pub const SERVED_BYTES_EACH: u32 = SERVED_BYTES_PER_SECOND / 4;
+/// Signature checks in a second for requests of peers that have answered a ping: a fifth of a core. Requests beyond
+/// that are dropped unread.
+pub const CHECKS_PER_SECOND: u32 = 4_000;
+/// Signature checks in a second for requests of one such peer.
+pub const CHECKS_EACH: u32 = CHECKS_PER_SECOND / 2;
+/// Signature checks in a second for requests from addresses that have not answered a ping. These get at most a ping.
+pub const STRANGERS_PER_SECOND: u32 = 500;
+/// Signature checks in a second for one such address.
+pub const STRANGERS_EACH: u32 = 20;
+/// The most peers that count as staked. When full, those with the least stake are treated as unstaked.
+pub const STAKED_MAX: usize = crate::repair::peers::PEERS_MAX;
+/// The most ledger reads for one request: each ancestor's metadata, and whether it is rooted.
+pub const READS_MAX: usize = 2 * (ANCESTORS_MAX + 2);
+const _: () = assert!(READS_MAX >= 2 * ORPHAN_ANSWERS as usize, "a shred and a parent for each slot of an ancestry");
+
+/// The most verified addresses: about four times the largest cluster. When full, the oldest is evicted.
+const PROVEN_MAX: usize = 16_384;
+/// Time between two pings to the same identity and address.
+const PING_PAUSE: PingPause = PingPause { first: Duration::from_secs(2), longest: Duration::from_secs(2) };
+/// A data shred and its nonce.
+const SHRED_ANSWER_BYTES: u32 = DATA_SHRED_SIZE as u32 + 4;
+
+/// Reads shreds from the ledger. Calls must be quick: they are made on the protocol's thread, up to [`READS_MAX`] for a
+/// request, within the allowances above.
+pub trait ShredSource: Send + Sync {
+    /// The data shred at an index, if held.
+    fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes>;
+    /// The data shred with the highest index that is held of a slot.
+    fn highest_data_shred(&self, slot: Slot) -> Option<Bytes>;
+    /// The slot's parent, if known.
+    fn parent(&self, slot: Slot) -> Option<Slot>;
+    /// Bank hashes of the slot and its ancestors, the slot first, up to [`ANCESTORS_MAX`], if the cluster has confirmed
+    /// that version of the slot. `None` if it has not, which is also the default; the answer is then an empty list.
+    fn ancestor_hashes(&self, slot: Slot) -> Option<Vec<(Slot, Hash)>> {
+        let _ = slot;
+        None
+    }
+    /// The outline of the block with this id, if all of it is held. Only Alpenglow's blocks have one.
+    fn outline(&self, _block: BlockRef) -> Option<Outline> {
+        None
+    }
+    /// A data shred of that block.
+    fn shred_by_id(&self, _block: BlockRef, _index: ShredIndex) -> Option<Bytes> {
+        None
+    }
+}
+
+/// What the server sends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServedKind {
+    /// A shred and the request's nonce.
+    Shred,
+    /// Bank hashes of ancestors, or an empty list.
+    Ancestors,
+    /// A ping, which the requester must answer before it is served.
+    Ping,
+    /// A part of a block id, with its Merkle proof.
+    Proof,
+}
+
+type Answers = Vec<(Bytes, ServedKind)>;
+
+/// A limit with a burst of a tenth of a second's worth.
+const fn rate(per_second: u32) -> Rate {
+    Rate::new(per_second, per_second / 10)
+}
+
+/// The repair server.
+#[doc(alias = "ServeRepair")]
+pub struct Serve {
+    signer: Arc<dyn Sign>,
+    source: Arc<dyn ShredSource>,
+    ping_cache: AddressProofs,
+    staked: BTreeSet<Pubkey>,
+    /// Response bytes, by identity and address.
+    byte_quota: Quota<Place>,
+    /// Signature checks for peers that have answered a ping.
+    verified_quota: Quota<Place>,
+    /// Signature checks for everyone else.
+    unverified_quota: Quota<SocketAddr>,
+}
+
+impl Serve {
+    /// A server that reads from `source` and derives its ping tokens from `secret`.
+    #[must_use]
+    pub fn new(signer: Arc<dyn Sign>, source: Arc<dyn ShredSource>, secret: [u8; 32]) -> Self {
+        Self {
+            signer,
+            source,
+            ping_cache: AddressProofs::new(secret, PING_PAUSE, PROVEN_MAX),
+            staked: BTreeSet::new(),
+            byte_quota: Quota::new([SERVED_BYTES_PER_SECOND, SERVED_BYTES_PER_SECOND / 2, SERVED_BYTES_EACH].map(rate)),
+            verified_quota: Quota::new([CHECKS_PER_SECOND, CHECKS_PER_SECOND / 2, CHECKS_EACH].map(rate)),
+            unverified_quota: Quota::new([STRANGERS_PER_SECOND, STRANGERS_PER_SECOND, STRANGERS_EACH].map(rate)),
+        }
+    }
+
+    /// Updates which peers are staked.
+    pub fn set_peers(&mut self, peers: &[Peer]) {
+        let mut staked: Vec<_> = peers.iter().filter(|peer| peer.stake > 0).collect();
+        if staked.len() > STAKED_MAX {
+            staked.sort_by_key(|peer| (std::cmp::Reverse(peer.stake), peer.identity));
+            staked.truncate(STAKED_MAX);
+        }
+        self.staked = staked.into_iter().map(|peer| peer.identity).collect();
+    }
+
+    /// Takes a datagram and returns what to send back to its sender: nothing for a valid pong.
+    ///
+    /// # Errors
+    /// Why there is no answer. An address that has not answered a ping gets at most a ping, which is shorter than its
+    /// request.
+    pub fn answer(&mut self, now: Now, from: SocketAddr, bytes: &[u8]) -> Result<Answers, DropReason> {
+        let packet = Packet::decode(bytes)?;
+        packet.check_header(&self.signer.identity(), now.unix_ms)?;
+
+        let peer = (packet.sender(), from);
+        let is_verified = match &packet {
+            Packet::Pong(pong) if !self.ping_cache.expects(now, &peer, &pong.hash) => {
+                return Err(DropReason::UnaskedPong);
+            }
+            // Whoever knows the token receives packets at that address, whether the signature is valid or not.
+            Packet::Pong(_) => true,
+            Packet::Request(..) => self.ping_cache.status(now, &peer).proven,
+        };
+
+        let staked = self.staked.contains(&peer.0);
+        let may_check = if is_verified {
+            self.verified_quota.take(now, peer, staked, 1)
+        } else {
+            self.unverified_quota.take(now, from, false, 1)
+        };
+        if !may_check {
+            return Err(DropReason::RequestBudget);
+        }
+
+        packet.check_signature(bytes, &*self.signer)?;
+        match packet {
+            Packet::Pong(_) => {
+                self.ping_cache.prove(now, peer);
+                Ok(Vec::new())
+            }
+            Packet::Request(request, _) => self.serve(now, peer, staked, &request),
+        }
+    }
+
+    fn serve(&mut self, now: Now, peer: Place, staked: bool, request: &Request) -> Result<Answers, DropReason> {
+        let AddressStatus { proven, due } = self.ping_cache.status(now, &peer);
+        let responses = if proven { self.respond(now, peer, staked, request) } else { Err(DropReason::Unproven) };
+        if !due {
+            return responses;
+        }
+
+        // Verified peers are pinged too, before their pong expires, so that their service is not interrupted.
+        let ping = Ping::new(self.ping_cache.ping(now, peer), &*self.signer);
+        let mut responses = responses.unwrap_or_default();
+        responses.push((encode_ping(&ping, request.ask), ServedKind::Ping));
+        Ok(responses)
+    }
+
+    /// Serves a verified peer. We charge for the largest possible response before reading, and refund the difference.
+    /// Even a miss costs one shred, to pay for the lookup.
+    fn respond(&mut self, now: Now, peer: Place, staked: bool, request: &Request) -> Result<Answers, DropReason> {
+        let charged = u32::from(request.ask.answers()) * SHRED_ANSWER_BYTES;
+        if !self.byte_quota.take(now, peer, staked, charged) {
+            return Err(DropReason::AnswerBudget);
+        }
+
+        let responses = self.read(request);
+        let size: usize = responses.iter().map(|(bytes, _)| bytes.len()).sum();
+        let used = (size as u32).max(SHRED_ANSWER_BYTES);
+        self.byte_quota.give_back(now, peer, staked, charged.saturating_sub(used));
+        if responses.is_empty() { Err(DropReason::NotHeld) } else { Ok(responses) }
+    }
+
+    fn read(&self, request: &Request) -> Answers {
+        let shreds: Vec<Bytes> = match request.ask {
+            Ask::Window { slot, index } => {
+                let index = u32::try_from(index).ok().map(ShredIndex::new);
+                index.and_then(|index| self.source.data_shred(slot, index)).into_iter().collect()
+            }
+            Ask::Highest { slot, .. } => {
+                let highest = self.source.highest_data_shred(slot);
+                highest.filter(|shred| request.ask.answered_by(shred)).into_iter().collect()
+            }
+            Ask::Orphan { slot } => self.ancestry(slot),
+            Ask::WindowById { block, index } => Vec::from_iter(self.source.shred_by_id(block, ShredIndex::new(index))),
+            Ask::Parent { block } | Ask::SetRoot { block, .. } => {
+                let proven = self.source.outline(block).and_then(|outline| prove(&outline, request.ask));
+                return Vec::from_iter(proven.map(|proven| (proven.encode(request.nonce), ServedKind::Proof)));
+            }
+            Ask::AncestorHashes { slot } => {
+                let mut hashes = self.source.ancestor_hashes(slot).unwrap_or_default();
+                hashes.truncate(ANCESTORS_MAX);
+                let answer = AncestorHashes { hashes, nonce: request.nonce };
+                return vec![(answer.encode(), ServedKind::Ancestors)];
+            }
+        };
+        shreds.iter().map(|shred| (encode_shred_response(shred, request.nonce), ServedKind::Shred)).collect()
+    }
+
+    /// The response to an orphan request: the highest shred of a slot and of each ancestor, until one is missing.
+    fn ancestry(&self, slot: Slot) -> Vec<Bytes> {
+        let mut shreds = Vec::new();
+        let mut next = Some(slot);
+        while let Some(slot) = next
+            && shreds.len() < usize::from(ORPHAN_ANSWERS)
+            && let Some(shred) = self.source.highest_data_shred(slot)
+        {
+            shreds.push(shred);
+            next = self.source.parent(slot).filter(|parent| *parent < slot);
+        }
+        shreds
+    }
+}
+
+/// The Merkle proof that ties a parent or an FEC set to an Alpenglow block id.
+pub(crate) fn prove(outline: &Outline, ask: Ask) -> Option<Proven> {
+    let Ask::SetRoot { index, .. } = ask else {
+        let sets = outline.roots.len();
+        return Some(Proven::Parent { sets: sets as u32, parent: outline.parent, proof: outline.proof(sets) });
+    };
+    let set = index as usize / SHREDS_PER_KIND;
+    let root = outline.roots.get(set).filter(|_| (index as usize).is_multiple_of(SHREDS_PER_KIND))?;
+    Some(Proven::SetRoot { root: prefix(root), proof: outline.proof(set) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::repair::wire::{decode_ping, encode_pong};
+    use solana_keypair::Keypair;
+    use sundog_types::{ping::Pong, sign::Identity};
+
+    /// Slots 1 to 20, each the parent of the next, with shreds 0 to 9. A shred holds only its slot and index.
+    struct Shelf;
+
+    fn shred(slot: Slot, index: u32) -> Bytes {
+        let mut bytes = vec![0; 1_203];
+        bytes[65..73].copy_from_slice(&slot.get().to_le_bytes());
+        bytes[73..77].copy_from_slice(&index.to_le_bytes());
+        bytes.into()
+    }
+
+    impl ShredSource for Shelf {
+        fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
+            (slot.get() <= 20 && index.get() < 10).then(|| shred(slot, index.get()))
+        }
+        fn highest_data_shred(&self, slot: Slot) -> Option<Bytes> {
+            (1..=20).contains(&slot.get()).then(|| shred(slot, 9))
+        }
+        fn parent(&self, slot: Slot) -> Option<Slot> {
+            slot.previous()
+        }
+        fn ancestor_hashes(&self, slot: Slot) -> Option<Vec<(Slot, Hash)>> {
+            (slot.get() == 3).then(|| vec![(slot, Hash::default()); 40])
+        }
+    }
+
+    struct Pair {
+        server: Serve,
+        me: Arc<Identity>,
+        asker: Identity,
+        from: SocketAddr,
+        now: Now,
+    }
+
+    impl Pair {
+        fn new() -> Self {
+            let me = Arc::new(Identity::new(Keypair::new_from_array([1; 32])));
+            Self {
+                server: Serve::new(Arc::clone(&me) as Arc<dyn Sign>, Arc::new(Shelf), [3; 32]),
+                me,
+                asker: Identity::new(Keypair::new_from_array([2; 32])),
+                from: SocketAddr::from(([127, 0, 0, 1], 7)),
+                now: Now { mono_us: 5_000_000, unix_ms: 1_000_000 },
+            }
+        }
+
+        fn request(&self, ask: Ask) -> Bytes {
+            let (sender, recipient) = (self.asker.identity(), self.me.identity());
+            Request { sender, recipient, timestamp_ms: self.now.unix_ms, nonce: 77, ask }.sign(&self.asker)
+        }
+
+        fn ask(&mut self, ask: Ask) -> Result<Vec<(Bytes, ServedKind)>, DropReason> {
+            let bytes = self.request(ask);
+            self.server.answer(self.now, self.from, &bytes)
+        }
+
+        fn prove(&mut self) {
+            let answer = self.ask(Ask::Orphan { slot: Slot::new(1) }).unwrap();
+            let ping = decode_ping(&answer[0].0).unwrap();
+            let pong = encode_pong(&Pong::answer(&ping.token, &self.asker));
+            assert_eq!(self.server.answer(self.now, self.from, &pong), Ok(Vec::new()));
+        }
+
+        fn indexes(&mut self, ask: Ask) -> Vec<(u64, u32)> {
+            let answers = self.ask(ask).unwrap_or_default();
+            let place = |(bytes, _): &(Bytes, ServedKind)| {
+                assert_eq!(bytes[bytes.len() - 4..], 77_u32.to_le_bytes());
+                let slot = u64::from_le_bytes(bytes[65..73].try_into().unwrap());
+                (slot, u32::from_le_bytes(bytes[73..77].try_into().unwrap()))
+            };
+            answers.iter().map(place).collect()
+        }
+    }
+
+    #[test]
+    fn a_stranger_gets_a_ping_shorter_than_its_request_and_nothing_else() {
+        let slot = Slot::new(5);
+        for ask in [
+            Ask::Window { slot, index: 1 },
+            Ask::Highest { slot, index: 0 },
+            Ask::Orphan { slot },
+            Ask::AncestorHashes { slot },
+        ] {
+            let mut pair = Pair::new();
+            let answer = pair.ask(ask).unwrap();
+            let [(bytes, ServedKind::Ping)] = &answer[..] else { panic!("one ping, not {answer:?}") };
+            assert!(bytes.len() < pair.request(ask).len());
+            assert_eq!(pair.ask(ask), Err(DropReason::Unproven), "not pinged again at once");
+        }
+    }
+
+    #[test]
+    fn whoever_ponged_is_served() {
+        let mut pair = Pair::new();
+        pair.prove();
+        let slot = Slot::new(5);
+        assert_eq!(pair.indexes(Ask::Window { slot, index: 3 }), [(5, 3)]);
+        assert_eq!(pair.ask(Ask::Window { slot, index: 10 }), Err(DropReason::NotHeld));
+        assert_eq!(pair.ask(Ask::Window { slot, index: u64::MAX }), Err(DropReason::NotHeld));
+        assert_eq!(pair.indexes(Ask::Highest { slot, index: 9 }), [(5, 9)]);
+        assert_eq!(pair.ask(Ask::Highest { slot, index: 10 }), Err(DropReason::NotHeld));
+        assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(2) }), [(2, 9), (1, 9)]);
+        assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(20) }).len(), 11);
+        for (slot, count) in [(5, 0), (3, ANCESTORS_MAX)] {
+            let answers = pair.ask(Ask::AncestorHashes { slot: Slot::new(slot) }).unwrap();
+            let [(bytes, ServedKind::Ancestors)] = &answers[..] else { panic!("one list, not {answers:?}") };
+            let list = AncestorHashes::decode(bytes).unwrap();
+            assert_eq!((list.hashes.len(), list.nonce), (count, 77));
+        }
+    }
+
+    #[test]
+    fn pings_are_two_seconds_apart_and_old_proofs_are_renewed_and_expire() {
+        let mut pair = Pair::new();
+        let start = pair.now;
+        let kinds_at = |pair: &mut Pair, ms| {
+            pair.now = start.after(Duration::from_millis(ms));
+            let answers = pair.ask(Ask::Window { slot: Slot::new(5), index: 3 }).unwrap_or_default();
+            answers.into_iter().map(|(_, kind)| kind).collect::<Vec<_>>()
+        };
+        assert_eq!(kinds_at(&mut pair, 0), [ServedKind::Ping]);
+        assert_eq!(kinds_at(&mut pair, 1_999), []);
+        assert_eq!(kinds_at(&mut pair, 2_000), [ServedKind::Ping]);
+        pair.now = start.after(Duration::from_secs(5));
+        pair.prove();
+        assert_eq!(kinds_at(&mut pair, 165_000), [ServedKind::Shred]);
+        assert_eq!(kinds_at(&mut pair, 166_000), [ServedKind::Shred, ServedKind::Ping]);
+        assert_eq!(kinds_at(&mut pair, 1_285_000), [ServedKind::Ping]);
+    }
+
+    #[test]
+    fn a_pong_counts_only_from_the_address_that_was_pinged() {
+        let mut pair = Pair::new();
+        let ask = Ask::Window { slot: Slot::new(5), index: 0 };
+        let answer = pair.ask(ask).unwrap();
+        let pong = encode_pong(&Pong::answer(&decode_ping(&answer[0].0).unwrap().token, &pair.asker));
+        let elsewhere = SocketAddr::from(([127, 0, 0, 1], 8));
+        assert_eq!(pair.server.answer(pair.now, elsewhere, &pong), Err(DropReason::UnaskedPong));
+        assert_eq!(pair.ask(ask), Err(DropReason::Unproven));
+    }
+
+    /// Lets another node ask the same server until it is refused. Returns how many bytes it got, and the reason.
+    fn drain(pair: &mut Pair, number: u8) -> (u32, DropReason) {
+        pair.asker = Identity::new(Keypair::new_from_array([number; 32]));
+        pair.from = SocketAddr::from(([10, 0, 0, number], 7));
+        pair.prove();
+        let mut served = 0;
+        loop {
+            match pair.ask(Ask::Orphan { slot: Slot::new(20) }) {
+                Ok(answers) => served += answers.iter().map(|(bytes, _)| bytes.len() as u32).sum::<u32>(),
+                Err(why) => return (served, why),
+            }
+        }
+    }
+
+    fn stake(number: u8) -> Peer {
+        let identity = Identity::new(Keypair::new_from_array([number; 32])).identity();
+        let (addresses, version) = Default::default();
+        let last_seen = Now { mono_us: 0, unix_ms: 0 };
+        Peer {
+            identity,
+            addresses,
+            stake: 1,
+            last_seen,
+            shred_version: 7,
+            version,
+            outset_us: 0,
+            lowest_slot: Slot::ZERO,
+        }
+    }
+
+    #[test]
+    fn output_stops_at_the_budget_and_goes_on_later() {
+        let mut pair = Pair::new();
+        pair.server.set_peers(&(10..20).map(stake).collect::<Vec<_>>());
+        let drained: Vec<_> = (10..16).map(|number| drain(&mut pair, number)).collect();
+        let total: u32 = drained.iter().map(|(served, _)| served).sum();
+        assert!(drained.iter().all(|(_, why)| *why == DropReason::AnswerBudget), "{drained:?}");
+        assert!(total <= SERVED_BYTES_PER_SECOND / 10 && total > SERVED_BYTES_PER_SECOND / 11, "{total}");
+        assert!(drained.iter().all(|(served, _)| *served <= SERVED_BYTES_EACH / 10));
+        pair.now = pair.now.after(std::time::Duration::from_millis(100));
+        assert!(pair.ask(Ask::Orphan { slot: Slot::new(20) }).is_ok());
+    }
+
+    #[test]
+    fn a_greedy_peer_and_any_number_without_stake_leave_enough_for_others() {
+        let mut pair = Pair::new();
+        pair.server.set_peers(&[stake(40)]);
+        let greedy: u32 = (10..30).map(|number| drain(&mut pair, number).0).sum();
+        assert!(greedy <= SERVED_BYTES_PER_SECOND / 20, "half of a tenth of a second: {greedy}");
+        let (staked, _) = drain(&mut pair, 40);
+        assert!(staked > SERVED_BYTES_EACH / 11, "its whole share: {staked}");
+    }
+
+    #[test]
+    fn what_is_not_held_costs_the_asker_a_shred() {
+        let mut pair = Pair::new();
+        pair.prove();
+        let mut asked = 0;
+        while pair.ask(Ask::Window { slot: Slot::new(90), index: 0 }) == Err(DropReason::NotHeld) {
+            asked += 1;
+        }
+        assert_eq!(asked, CHECKS_EACH / 10 - 1, "the signature checks run out first");
+        pair.now = pair.now.after(std::time::Duration::from_millis(100));
+        assert!(!pair.indexes(Ask::Orphan { slot: Slot::new(2) }).is_empty());
+    }
+
+    #[test]
+    fn a_flood_of_strangers_is_not_read_and_keeps_nobody_out_who_has_ponged() {
+        let mut pair = Pair::new();
+        pair.prove();
+        let request = pair.request(Ask::Orphan { slot: Slot::new(2) });
+        let mut checked = 0;
+        let mut refused = 0;
+        for port in 0..5_000_u16 {
+            let elsewhere = SocketAddr::from(([10, 1, (port >> 8) as u8, port as u8], 9));
+            match pair.server.answer(pair.now, elsewhere, &request) {
+                Ok(_) => checked += 1,
+                Err(why) => refused += u32::from(why == DropReason::RequestBudget),
+            }
+        }
+        assert_eq!((checked, refused), (STRANGERS_PER_SECOND / 10 - 1, 5_001 - STRANGERS_PER_SECOND / 10));
+        assert_eq!(pair.indexes(Ask::Orphan { slot: Slot::new(2) }), [(2, 9), (1, 9)]);
+    }
+
+    #[test]
+    fn one_stranger_has_few_signatures_checked() {
+        let mut pair = Pair::new();
+        let ask = Ask::Orphan { slot: Slot::new(2) };
+        assert!(pair.ask(ask).is_ok());
+        assert_eq!(pair.ask(ask), Err(DropReason::Unproven));
+        assert_eq!(pair.ask(ask), Err(DropReason::RequestBudget));
+        pair.now = pair.now.after(std::time::Duration::from_millis(50));
+        assert_eq!(pair.ask(ask), Err(DropReason::Unproven));
+    }
+
+    #[test]
+    fn proof_holds_for_one_identity_at_one_address() {
+        let mut pair = Pair::new();
+        pair.prove();
+        let ask = Ask::Orphan { slot: Slot::new(2) };
+        let answer = |pair: &mut Pair| pair.ask(ask).map(|answers| answers.iter().map(|(_, kind)| *kind).collect());
+        let ping: Result<Vec<_>, _> = Ok(vec![ServedKind::Ping]);
+        pair.from = SocketAddr::from(([127, 0, 0, 1], 8));
+        assert_eq!(answer(&mut pair), ping, "the same identity elsewhere");
+        pair.from = SocketAddr::from(([127, 0, 0, 1], 7));
+        pair.asker = Identity::new(Keypair::new_from_array([3; 32]));
+        assert_eq!(answer(&mut pair), ping, "another identity there");
+    }
+}

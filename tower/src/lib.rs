@@ -68,10 +68,9 @@ pub mod saved;
 pub mod switch;
 pub mod threshold;
 pub mod tower;
-pub mod versions;
 pub mod vote_history;
 
-pub use consensus::{Checks, Consensus, ConsensusConfig};
+pub use consensus::{Checks, Consensus, ConsensusConfig, duplicate_repair::DuplicateRepair};
 pub use decision::{Decision, Reset, Verdict};
 pub use fork_choice::ForkChoice;
 pub use lockouts::{Lockout, Lockouts};
@@ -80,8 +79,7 @@ pub use ports::{Block, Divergence, Effect, Input, VoterState};
 pub use root_fork::RootFork;
 pub use saved::{SavedError, SavedTower};
 pub use tower::{Abstain, Tower};
-pub use versions::Versions;
 pub use vote_history::Start;
 
 #[doc(hidden)]
-pub use compat::{RootBlock, block, forks, promises, propagation, standing};
+pub use compat::{RootBlock, block, forks, promises, propagation, standing, versions, versions::Versions};

@@ -5,6 +5,7 @@ pub mod forks;
 pub mod propagation;
 mod recordings;
 pub mod standing;
+pub mod versions;
 
 use crate::{Abstain, DropReason, Lockouts, Reset, RootFork, commitment::Commitment};
 use counted::Counted;
@@ -94,7 +95,7 @@ impl Reset {
     }
 }
 
-impl crate::Versions {
+impl crate::DuplicateRepair {
     /// Decides like the releases that wrote recordings up to version 5. A live node must never call this.
     #[doc(hidden)]
     pub const fn replay_v5_recording(&mut self) {

@@ -9,6 +9,7 @@
 //! | [`commitment`](crate::commitment) | the stake that voted for each block | `VoteTracker` |
 //! | `gossip_votes.rs` | each validator's latest gossip vote | `LatestValidatorVotesForFrozenBanks` |
 //! | `duplicate_slots.rs` | dead, duplicate and purged slots | `DuplicateSlotsTracker` |
+//! | [`duplicate_repair`] | which block to dump and repair; the node drives it | `AncestorHashesService` |
 //! | `hash_mismatch.rs` | bank hashes that the cluster disputes | `dump_then_repair_correct_slots` |
 //! | `voting.rs` | our tower, and the vote that is being saved | `Tower`, `VotingService` |
 //! | `vote_refresh.rs` | when to resend our last vote | `LastVoteRefreshTime` |
@@ -18,6 +19,7 @@
 
 mod commitment_cache;
 mod config;
+pub mod duplicate_repair;
 mod duplicate_slots;
 mod fork_stats;
 mod gossip_votes;

@@ -1,20 +1,8 @@
 //! The bulk sync state machine, which routes inputs between the connections, the server, the client and its downloader.
 
-use super::{
-    client::Client,
-    config::SyncConfig,
-    connections::Connections,
-    context::Context,
-    downloader::Downloader,
-    links::{Due, Link},
-    metrics::Metrics,
-    peers::Offense,
-    ports::{Effect, Input, LinkId},
-    refusal::Refusal,
-    requests::BlockKey,
-    server::Server,
-    wire::Message,
-};
+use super::links::{Due, Link};
+use super::{Effect, Input, LinkId, Message, Metrics, Refusal, SyncConfig, peers::Offense, requests::BlockKey};
+use super::{client::Client, connections::Connections, context::Context, downloader::Downloader, server::Server};
 use crate::config::Versions;
 use bytes::Bytes;
 use std::time::Duration;
@@ -118,7 +106,8 @@ impl Sync {
     fn handle_frame(&mut self, id: LinkId, frame: &Bytes) -> Result<(), Refusal> {
         let Self { cx, net, .. } = self;
         let Some(link) = net.links().open.get(&id) else { return Ok(()) };
-        let (is_outbound, is_established) = (link.dialed, link.held.is_some());
+        let is_outbound = link.dialed;
+        let is_established = link.held.is_some();
 
         match net.receive(cx, id, frame)? {
             Message::Refuse { why, detail } => {

@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_tower::{Consensus, SavedTower, Versions};
+use sundog_tower::{Consensus, DuplicateRepair, SavedTower};
 use sundog_types::{
     Pubkey, Signature, Slot,
     sign::{Identity, Sign, SignRole},
@@ -45,7 +45,7 @@ pub(super) struct Host {
     /// The executed version of each slot, from the root up.
     pub(super) executed: BTreeMap<Slot, BlockId>,
     /// What it decides about slots of which the cluster chose another version.
-    pub(super) versions: Versions,
+    pub(super) versions: DuplicateRepair,
     /// What it fetches in place of versions that it threw away.
     pub(super) fetches: BTreeMap<Slot, Fetch>,
     /// Slots that are proven to have two versions.
@@ -77,7 +77,7 @@ impl Host {
             have: BTreeSet::from([0]),
             partial: BTreeSet::new(),
             executed: BTreeMap::new(),
-            versions: Versions::default(),
+            versions: DuplicateRepair::default(),
             fetches: BTreeMap::new(),
             proven: BTreeSet::new(),
             dead: BTreeSet::new(),

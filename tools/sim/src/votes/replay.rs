@@ -10,8 +10,8 @@ use rand::Rng as _;
 use solana_signer::Signer as _;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_tower::{
-    Block, Consensus, Input, Versions,
-    versions::{Facts, Here, Order, Replace},
+    Block, Consensus, DuplicateRepair, Input,
+    consensus::duplicate_repair::{OurBlock, RepairAction, SlotStates},
 };
 use sundog_types::{Hash, Now, Slot};
 
@@ -176,52 +176,51 @@ struct Known<'a> {
     machine: &'a Consensus,
 }
 
-impl Facts for Known<'_> {
+impl SlotStates for Known<'_> {
     fn root(&self) -> Slot {
         self.machine.root()
     }
 
-    fn chosen(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
+    fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
         self.machine.chosen_version(slot)
     }
 
-    fn is_confirmed(&self, slot: Slot, hash: Hash) -> bool {
+    fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {
         self.machine.fork_choice().is_confirmed(&(slot, hash))
     }
 
-    fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
+    fn latest_confirmed_descendant(&self, slot: Slot) -> Option<Slot> {
         self.machine.newest_chosen_on(slot)
     }
 
-    fn here(&self, slot: Slot) -> Here {
-        let executed = self.host.executed.get(&slot).map(|block| self.chain[*block].hash);
-        let Some(stored) = self.host.stored(self.chain, slot) else { return Here { executed, ..Here::default() } };
+    fn our_block(&self, slot: Slot) -> OurBlock {
+        let mut block = OurBlock::default();
+        block.bank_hash = self.host.executed.get(&slot).map(|block| self.chain[*block].hash);
+        let Some(stored) = self.host.stored(self.chain, slot) else { return block };
+
         let (parent, parent_hash) = self.chain.key(self.chain[stored].parent);
-        Here {
-            executed,
-            block_id: Some(content(self.chain[stored].hash)),
-            parent: Some((parent, content(parent_hash))),
-            dead: self.host.dead.contains(&slot),
-            mixed: false,
-        }
+        block.block_id = Some(content(self.chain[stored].hash));
+        block.parent = Some((parent, content(parent_hash)));
+        block.is_dead = self.host.dead.contains(&slot);
+        block
     }
 }
 
 /// Blocks of which the cluster chose another version: hosts decide as nodes do.
 impl VotesWorld {
-    fn decide<T: Default>(&mut self, host: usize, decision: impl FnOnce(&mut Versions, Now, &Known<'_>) -> T) -> T {
+    fn decide<T: Default>(&mut self, host: usize, rule: impl FnOnce(&mut DuplicateRepair, Now, &Known<'_>) -> T) -> T {
         let mut versions = std::mem::take(&mut self.hosts[host].versions);
         let this = &self.hosts[host];
         let known = this.machine.as_ref().map(|machine| Known { chain: &self.chain, host: this, machine });
-        let decided = known.map(|known| decision(&mut versions, self.engine.now(), &known)).unwrap_or_default();
+        let decided = known.map(|known| rule(&mut versions, self.engine.now(), &known)).unwrap_or_default();
         self.hosts[host].versions = versions;
         decided
     }
 
     /// The votes chose another version of a slot than the one that a host has.
     pub(super) fn other_version(&mut self, host: usize, slot: Slot, hash: Hash) {
-        let order = self.decide(host, |versions, now, known| versions.other_version(now, slot, hash, known));
-        self.obey(host, order);
+        let action = self.decide(host, |repair, now, known| repair.on_duplicate_confirmed(now, slot, hash, known));
+        self.obey(host, action);
     }
 
     /// Looks whether blocks that were voted for are held up by another version of one of their ancestors, and asks the
@@ -233,18 +232,18 @@ impl VotesWorld {
         let chosen = this.machine.as_ref().and_then(Consensus::newest_chosen);
         let voted: BTreeSet<Slot> = newest.chain(chosen).filter(lacking).collect();
         for slot in voted {
-            let order = self.decide(host, |versions, now, known| versions.trace(now, slot, known));
-            self.obey(host, order);
+            let action = self.decide(host, |repair, now, known| repair.trace_ancestors(now, slot, known));
+            self.obey(host, action);
         }
-        for slot in self.decide(host, |versions, now, known| versions.give_up(now, known)) {
+        for slot in self.decide(host, |repair, now, known| repair.expire_repairs(now, known)) {
             self.fetch_any(host, slot, None);
             self.repair_voted(host);
         }
         let dead = self.hosts[host].dead.clone();
-        if let Some(slot) = self.decide(host, |versions, now, _| versions.ask(now, dead)) {
+        if let Some(slot) = self.decide(host, |repair, now, _| repair.next_ancestor_request(now, dead)) {
             let hashes = self.settled_below(host, slot);
-            let order = self.decide(host, |versions, now, known| versions.ancestors(now, &hashes, known));
-            self.obey(host, order);
+            let action = self.decide(host, |repair, now, known| repair.on_ancestor_hashes(now, &hashes, known));
+            self.obey(host, action);
         }
     }
 
@@ -255,10 +254,10 @@ impl VotesWorld {
         this.wanted.extend(voted.filter(|block| !this.have.contains(block)));
     }
 
-    fn obey(&mut self, host: usize, order: Option<Order>) {
-        order.as_ref().inspect(|order| tracing::trace!(host, slot = self.slot(), ?order, "throws a block away"));
-        let (slot, proven) = match order {
-            Some(Order::Replace(Replace { slot, block_id, proven })) => {
+    fn obey(&mut self, host: usize, action: Option<RepairAction>) {
+        action.as_ref().inspect(|action| tracing::trace!(host, slot = self.slot(), ?action, "throws a block away"));
+        let (slot, proven) = match action {
+            Some(RepairAction::Replace { slot, block_id, is_proven: proven }) => {
                 self.outcome.replaced += 1;
                 let is_chosen = |version: &BlockId| Some(content(self.chain[*version].hash)) == block_id;
                 let chosen = self.chain.versions(slot).find(is_chosen);
@@ -272,11 +271,12 @@ impl VotesWorld {
                 }
                 (slot, proven)
             }
-            Some(Order::FetchAgain(slot)) => {
+            Some(RepairAction::Refetch(slot)) => {
                 self.throw_away(host, slot);
                 self.fetch_any(host, slot, None);
                 (slot, false)
             }
+            Some(action) => unreachable!("unhandled {action:?}"),
             None => return,
         };
         self.input(host, Input::Forgotten { slot, proven });

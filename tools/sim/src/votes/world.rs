@@ -26,7 +26,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_scenario::Scenario;
-use sundog_tower::{Checks, Consensus, ConsensusConfig, Effect, Input, RootFork, Versions};
+use sundog_tower::{Checks, Consensus, ConsensusConfig, DuplicateRepair, Effect, Input, RootFork};
 use sundog_types::{
     Now, Pubkey, Slot,
     stakes::{EpochStakes, VoteStake},
@@ -233,7 +233,7 @@ impl VotesWorld {
         this.wanted.clear();
         this.dead.clear();
         this.fetches.clear();
-        this.versions = Versions::default();
+        this.versions = DuplicateRepair::default();
         this.received.iter_mut().for_each(Vec::clear);
         self.outcome.crashes += 1;
         if self.pace.ends_blocks_early {

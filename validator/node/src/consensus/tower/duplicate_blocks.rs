@@ -1,4 +1,4 @@
-//! Duplicate blocks: dumps and repairs what [`sundog_tower::versions`] decides to replace.
+//! Duplicate blocks: dumps and repairs what [`DuplicateRepair`] decides to replace.
 
 use super::step::TowerStep;
 use crate::{
@@ -16,8 +16,8 @@ use crate::{
 };
 use std::collections::BTreeSet;
 use sundog_tower::{
-    Consensus, Versions,
-    versions::{Facts, Here, Order, Replace, Synced},
+    Consensus, DuplicateRepair,
+    consensus::duplicate_repair::{OurBlock, RepairAction, SlotStates, SyncVerdict},
 };
 use sundog_turbine::Input as Turbine;
 use sundog_types::{
@@ -31,33 +31,32 @@ pub(super) struct Known<'a> {
     pub(super) chain: &'a ChainView<'a>,
 }
 
-impl Facts for Known<'_> {
+impl SlotStates for Known<'_> {
     fn root(&self) -> Slot {
         self.tower.root()
     }
 
-    fn chosen(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
+    fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
         self.tower.chosen_version(slot)
     }
 
-    fn is_confirmed(&self, slot: Slot, hash: Hash) -> bool {
+    fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {
         self.tower.fork_choice().is_confirmed(&(slot, hash))
     }
 
-    fn newest_chosen_on(&self, slot: Slot) -> Option<Slot> {
+    fn latest_confirmed_descendant(&self, slot: Slot) -> Option<Slot> {
         self.tower.newest_chosen_on(slot)
     }
 
-    fn here(&self, slot: Slot) -> Here {
+    fn our_block(&self, slot: Slot) -> OurBlock {
         let ChainView { forks, turbine, .. } = self.chain;
-        let block_id = self.chain.last_merkle_root(slot);
-        Here {
-            executed: forks.get(slot).map(|frozen| frozen.bank.hash()),
-            block_id,
-            parent: block_id.and_then(|_| turbine.parent(slot)).zip(turbine.parent_id(slot)),
-            dead: forks.is_dead(slot),
-            mixed: turbine.is_mixed(slot),
-        }
+        let mut block = OurBlock::default();
+        block.bank_hash = forks.get(slot).map(|frozen| frozen.bank.hash());
+        block.block_id = self.chain.last_merkle_root(slot);
+        block.parent = block.block_id.and_then(|_| turbine.parent(slot)).zip(turbine.parent_id(slot));
+        block.is_dead = forks.is_dead(slot);
+        block.is_mixed = turbine.is_mixed(slot);
+        block
     }
 }
 
@@ -72,7 +71,7 @@ enum Dispute {
 }
 
 pub(crate) struct DuplicateBlocks {
-    pub(crate) versions: Versions,
+    pub(crate) versions: DuplicateRepair,
     /// The tower soon evicts the votes that show a dispute, so it is kept here.
     disputes: BoundedMap<Slot, Dispute>,
     /// The ledger says up to this slot which blocks are duplicate-confirmed.
@@ -82,7 +81,7 @@ pub(crate) struct DuplicateBlocks {
 impl DuplicateBlocks {
     pub(super) fn new() -> Self {
         Self {
-            versions: Versions::default(),
+            versions: DuplicateRepair::default(),
             disputes: BoundedMap::new(SLOTS_MAX, Evict::Highest),
             stored_to: Slot::ZERO,
         }
@@ -105,19 +104,19 @@ impl DuplicateBlocks {
 
     /// More than 52 % of the stake voted for a version of a slot that this node does not have, or that is dead here.
     pub(super) fn other_version(&mut self, slot: Slot, hash: Hash, known: &Known<'_>, out: &mut Out) {
-        let order = self.versions.other_version(known.chain.now, slot, hash, known);
-        let remedy = if order.is_some() { "; dumping and repairing the slot" } else { "" };
+        let action = self.versions.on_duplicate_confirmed(known.chain.now, slot, hash, known);
+        let remedy = if action.is_some() { "; dumping and repairing the slot" } else { "" };
         let why = format!("the cluster voted for a different version of this duplicate block, {hash}{remedy}");
         out.event(Event::Duplicate { slot, why });
-        if let Some(order) = order {
-            carry_out(order, known.chain, out);
+        if let Some(action) = action {
+            carry_out(action, known.chain, out);
         }
     }
 
     /// Replaces the ancestor, if any, whose wrong version holds up a block that others voted for.
     pub(super) fn trace(&mut self, voted: Slot, known: &Known<'_>, out: &mut Out) {
-        if let Some(order) = self.versions.trace(known.chain.now, voted, known) {
-            carry_out(order, known.chain, out);
+        if let Some(action) = self.versions.trace_ancestors(known.chain.now, voted, known) {
+            carry_out(action, known.chain, out);
         }
     }
 
@@ -125,7 +124,7 @@ impl DuplicateBlocks {
         if known.chain.is_syncing {
             return;
         }
-        for slot in self.versions.give_up(known.chain.now, known) {
+        for slot in self.versions.expire_repairs(known.chain.now, known) {
             out.counters().versions_given_up += 1;
             out.turbine(Turbine::Choose { slot, block_id: None, lost: None, fetch: true });
         }
@@ -137,7 +136,7 @@ impl DuplicateBlocks {
         let dead = chain.forks.above(chain.root).filter(|(_, block)| matches!(block, Block::Dead));
         let stuck: BTreeSet<Slot> =
             dead.map(|(slot, _)| slot).chain(chain.turbine.mixed_from(chain.root.next())).collect();
-        if let Some(slot) = self.versions.ask(chain.now, stuck) {
+        if let Some(slot) = self.versions.next_ancestor_request(chain.now, stuck) {
             out.turbine(Turbine::AskAncestors(slot));
         }
         self.store_duplicate_confirmed(known, out);
@@ -151,47 +150,48 @@ impl DuplicateBlocks {
 
     /// Over half of the peers that were asked agree on the bank hashes from a slot downward.
     pub(super) fn ancestors_agreed(&mut self, hashes: &[(Slot, Hash)], known: &Known<'_>, out: &mut Out) {
-        let Some(order) = self.versions.ancestors(known.chain.now, hashes, known) else { return };
-        let (Order::Replace(Replace { slot, .. }) | Order::FetchAgain(slot)) = order;
+        let Some(action) = self.versions.on_ancestor_hashes(known.chain.now, hashes, known) else { return };
+        let (RepairAction::Replace { slot, .. } | RepairAction::Refetch(slot)) = action else { return };
         let why = "peers agree that a different version is duplicate-confirmed; dumping and repairing the slot";
         out.counters().lost_by_ancestors += 1;
         out.event(Event::Duplicate { slot, why: why.to_owned() });
-        carry_out(order, known.chain, out);
+        carry_out(action, known.chain, out);
     }
 
     /// Clears a slot for a version that bulk sync peers call final. Returns false if ours must stay.
     pub(super) fn make_way(&mut self, slot: Slot, block_id: Option<Hash>, known: &Known<'_>, out: &mut Out) -> bool {
         let turbine = known.chain.turbine;
-        let verdict = self.versions.synced(known.chain.now, slot, block_id, known);
+        let verdict = self.versions.on_synced_block(known.chain.now, slot, block_id, known);
         let why = match verdict {
-            Synced::MakeRoom => {
+            SyncVerdict::Accept => {
                 // No shred of ours may stay in the ledger: parts of two versions make a dead block.
                 out.replay(if turbine.slot_status(slot).is_some() { Replay::Dump(slot) } else { Replay::Clear(slot) });
                 let choose = Turbine::Choose { slot, block_id, lost: None, fetch: false };
                 out.turbine(if turbine.is_chosen(slot) { choose } else { Turbine::Forget(slot) });
                 return true;
             }
-            Synced::Replace(order) => {
-                carry_out(order, known.chain, out);
+            SyncVerdict::Replace(action) => {
+                carry_out(action, known.chain, out);
                 "bulk sync peers finalized a different version of this block; replacing ours"
             }
-            Synced::PeerIsWrong => {
+            SyncVerdict::PeerIsWrong => {
                 out.push(Effect::Rejected(slot));
                 "a bulk sync peer reports a finalized block that differs from the one the cluster voted for"
             }
-            Synced::TooLate => {
+            SyncVerdict::AlreadyRooted => {
                 out.counters().lost_too_late += 1;
                 "bulk sync peers report a finalized block that differs from the one this node rooted"
             }
+            _ => unreachable!("unhandled {verdict:?}"),
         };
         out.event(Event::Duplicate { slot, why: why.to_owned() });
-        matches!(verdict, Synced::Replace(_))
+        matches!(verdict, SyncVerdict::Replace(_))
     }
 
     /// Stores the highest duplicate-confirmed block and its ancestors, for peers that request ancestor hashes.
     fn store_duplicate_confirmed(&mut self, known: &Known<'_>, out: &mut Out) {
         let forks = known.chain.forks;
-        let is_confirmed = |(slot, frozen): &(Slot, &Frozen)| known.is_confirmed(*slot, frozen.bank.hash());
+        let is_confirmed = |(slot, frozen): &(Slot, &Frozen)| known.is_duplicate_confirmed(*slot, frozen.bank.hash());
         let mut unstored = forks.iter().rev().take_while(|(slot, _)| *slot > self.stored_to);
         let Some((highest, _)) = unstored.find(is_confirmed) else { return };
         out.write(|batch| {
@@ -203,17 +203,18 @@ impl DuplicateBlocks {
     }
 }
 
-fn carry_out(order: Order, chain: &ChainView<'_>, out: &mut Out) {
-    match order {
-        Order::Replace(Replace { slot, block_id, proven }) => {
+fn carry_out(action: RepairAction, chain: &ChainView<'_>, out: &mut Out) {
+    match action {
+        RepairAction::Replace { slot, block_id, is_proven: proven } => {
             dump_subtree(slot, block_id, chain, out);
             out.push(Effect::Then(Step::Tower(TowerStep::Dumped { slot, proven })));
         }
-        Order::FetchAgain(slot) => {
+        RepairAction::Refetch(slot) => {
             out.replay(Replay::Dump(slot));
             out.turbine(Turbine::Forget(slot));
             forget(slot, out);
         }
+        _ => unreachable!("unhandled {action:?}"),
     }
     out.push(Effect::Forgotten);
 }

@@ -116,9 +116,10 @@ pub use metrics::{DropReason, Metrics, Refusal, SendKind};
 pub use ports::{DeadReason, DuplicateReason, Effect, EpochInfo, Input, RepairKind, Route, Sender, VerifyItem};
 pub use repair::peers::RepairPeer;
 pub use serve_repair::{ServedKind, ShredSource};
-pub use shredder::recover::{Codec, RecoverError, RecoverJob};
+pub use shredder::recover::{Codec, RecoverError};
 pub use shredder::{FecSet, Shredder, ShredderError};
 pub use window::block::Status;
+pub use window::recovery::RecoverJob;
 pub use window::timeline::{Arrival, How, Timeline, TimelineError};
 
 #[doc(hidden)]

@@ -268,8 +268,8 @@ pub enum Effect {
         first: Bytes,
         second: Bytes,
         why: DuplicateReason,
-        /// The proof that gossip spreads to convince others ([`crate::window::duplicate_proof`]), at most once for each slot.
-        /// `None`: the pair proves nothing to others, or the slot already had a proof.
+        /// The proof that gossip spreads to convince others ([`crate::window::duplicate_proof`]), at most once for each
+        /// slot. `None`: the pair proves nothing to others, or the slot already had a proof.
         proof: Option<Bytes>,
     },
     /// Over half of the peers that were asked agree on these bank hashes of a slot and its ancestors, as the cluster

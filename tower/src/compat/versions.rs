@@ -1,4 +1,5 @@
-//! The released interface of [`DuplicateRepair`]. Its fields and methods have other names, which a re-export cannot keep.
+//! The released interface of [`DuplicateRepair`]. Its fields and methods have other names, which a re-export cannot
+//! keep.
 
 pub use crate::consensus::duplicate_repair::SLOTS_MAX;
 use crate::consensus::duplicate_repair::{DuplicateRepair, OurBlock, RepairAction, SlotStates, SyncVerdict};

@@ -182,7 +182,8 @@ impl ClusterNodesCache {
         Receiver { to, addresses, layer }
     }
 
-    /// The nodes of a slot's epoch. Rebuilding the list is costly and gossip changes all the time, so it may lag a little.
+    /// The nodes of a slot's epoch. Rebuilding the list is costly and gossip changes all the time, so it may lag a
+    /// little.
     fn nodes(&mut self, now: Now, slot: Slot) -> Option<Arc<ClusterNodes>> {
         let epoch = self.epoch_of(slot)?;
         if let Some((built_at, contacts, nodes)) = &epoch.nodes

@@ -1,6 +1,6 @@
 //! Released paths of modules that have moved.
 
-pub use crate::{filter::prehashed, shredder::recover};
+pub use crate::filter::prehashed;
 
 pub mod ancestry {
     pub use crate::repair::ancestry::{ANSWERED_WITHIN, QUERIES_MAX, SAMPLE};
@@ -67,6 +67,10 @@ pub mod proof {
 pub mod quota {
     /// The most requesters with a quota of their own.
     pub const SHARES_MAX: usize = 4_096;
+}
+
+pub mod recover {
+    pub use crate::{Codec, RecoverError, RecoverJob};
 }
 
 pub mod relay {

@@ -81,7 +81,8 @@ impl Turbine {
         self.filter.expect(shreds);
     }
 
-    /// Like [`Machine::poll_timeout`], without the ticks at which repair would only find that a block is still arriving.
+    /// Like [`Machine::poll_timeout`], without the ticks at which repair would only find that a block is still
+    /// arriving.
     #[doc(hidden)]
     #[must_use]
     pub fn poll_wakeup(&self) -> Option<Now> {

@@ -1,7 +1,8 @@
 //! Sends requests for shreds, and matches responses to them: Agave's `OutstandingRequests`.
 //!
-//! A response must carry its request's nonce, 32 random bits that only the server has seen. Unlike Agave, we also require
-//! the server's IP address, so that guessing a nonce is not enough. The port may differ, because NAT can change it.
+//! A response must carry its request's nonce, 32 random bits that only the server has seen. Unlike Agave, we also
+//! require the server's IP address, so that guessing a nonce is not enough. The port may differ, because NAT can change
+//! it.
 
 use super::wire::{Ask, Request, encode_pong};
 use super::{RepairService, pace::rest, peers::same_host};

@@ -62,7 +62,8 @@ pub(crate) fn restore(shreds: &[Shred<Signed>]) -> Result<Vec<Shred<Signed>>, Re
     restore_with(shreds, short, DATA_COMPLETE).or_else(|_| restore_with(shreds, short, 0))
 }
 
-/// Restores the set on the assumption that its last data shred has the flags `end`. A wrong guess fails the Merkle check.
+/// Restores the set on the assumption that its last data shred has the flags `end`. A wrong guess fails the Merkle
+/// check.
 fn restore_with(shreds: &[Shred<Signed>], short: &Shred<Signed>, end: u8) -> Result<Vec<Shred<Signed>>, RecoverError> {
     let set = SetHeader::new(shreds, short.fec_set_index().get())?;
     let known = by_leaf(shreds)?;
@@ -106,6 +107,7 @@ fn empty_shred(sibling: &Shred<Signed>, leaf: usize, flags: u8) -> Vec<u8> {
 mod tests {
     use super::*;
     use crate::{FecSet, Shredder, shredder::set_capacity};
+    use bytes::BytesMut;
     use solana_keypair::Keypair;
     use sundog_types::{Hash, Slot, shred::seal::SHREDS_PER_SET, sign::Identity};
 

@@ -1,9 +1,9 @@
 //! Recovers the missing shreds of an FEC set from any 32 of its 64 (protocol/shreds.md#erasure-code).
 //!
-//! The erasure code covers only one part of a shred, its *shard*. We decode the missing shards, put headers around them,
-//! and check the result against the signed Merkle root. Data shreds are leaves 0 to 31, and coding shreds 32 to 63.
+//! The erasure code covers only one part of a shred, its *shard*. We decode the missing shards, put headers around
+//! them, and check the result against the signed Merkle root. Data shreds are leaves 0 to 31, and coding shreds 32 to
+//! 63.
 
-use super::padding;
 use crate::kernel::erasure::Kernel;
 use bytes::BytesMut;
 use std::ops::Range;
@@ -43,28 +43,6 @@ const ONE_BY_ONE_MAX: usize = 4;
 /// The Reed-Solomon code for 32 data and 32 coding shards.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Codec(pub(crate) Kernel);
-
-/// An FEC set to decode: a job for the pool that takes some 100 microseconds. Comes from [`crate::Effect::Recover`].
-#[derive(Clone, Debug)]
-pub struct RecoverJob {
-    /// To be returned with the answer.
-    pub id: u64,
-    /// At least 32 shreds of the set, or fewer if its padding makes up for the rest.
-    pub shreds: Vec<Shred<Signed>>,
-}
-
-impl RecoverJob {
-    /// Decodes the set. The result goes into [`crate::Input::Recovered`].
-    ///
-    /// # Errors
-    /// See [`RecoverError`].
-    pub fn run(self) -> (u64, Result<Vec<Shred<Signed>>, RecoverError>) {
-        if self.shreds.len() < SHREDS_PER_KIND {
-            return (self.id, padding::restore(&self.shreds));
-        }
-        (self.id, Codec::new().recover(&self.shreds))
-    }
-}
 
 /// A leaf of a set's Merkle tree, with its shred if we have it.
 type Leaf<'a> = Option<&'a Shred<Signed>>;

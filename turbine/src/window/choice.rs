@@ -1,8 +1,8 @@
 //! Picks the shreds of the block that the cluster chose out of a duplicate slot.
 //!
 //! Repair peers may serve either block, and a shred does not say which one it is from. But the block id is the Merkle
-//! root of the last FEC set, and every set names the root of the one before it. So we anchor at the last set, and follow
-//! that chain backward:
+//! root of the last FEC set, and every set names the root of the one before it. So we anchor at the last set, and
+//! follow that chain backward:
 //!
 //! ```text
 //!   set 0 <-- set 32 <-- set 64, whose root is the block id
@@ -85,8 +85,8 @@ impl Choice {
         }
     }
 
-    /// Extends the chain backward through `sets`. The shreds that it proves to be from the chosen block go to `to_store`.
-    /// If it runs into a stray set, it stops and returns that set.
+    /// Extends the chain backward through `sets`. The shreds that it proves to be from the chosen block go to
+    /// `to_store`. If it runs into a stray set, it stops and returns that set.
     pub(super) fn follow_chain(
         &mut self,
         sets: &BTreeMap<FecSetIndex, FecSetState>,

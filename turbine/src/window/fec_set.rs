@@ -1,7 +1,7 @@
 //! What we have received of one FEC set: Agave's `ErasureMeta` and `MerkleRootMeta`, together with the shreds.
 //!
-//! A shred is identified by its leaf in the set's Merkle tree. Data shreds are leaves 0 to 31, and coding shreds 32 to 63,
-//! so a `u64` has one bit for each.
+//! A shred is identified by its leaf in the set's Merkle tree. Data shreds are leaves 0 to 31, and coding shreds 32 to
+//! 63, so a `u64` has one bit for each.
 
 use super::conflict::{Conflict, Verdict};
 use crate::shredder::{SET_LEN, padding};

@@ -1,8 +1,8 @@
 //! Turns verified shreds into entry batches, and recovers lost shreds from the erasure code.
 //!
-//! Agave's `WindowService` does this inside the blockstore. We keep the slots above the root in memory instead, so replay
-//! never has to read a batch back. An FEC set is *buffered* until its batch goes to replay. It is then *released*: we
-//! free its shreds, and keep only what it takes to recognize repeats and conflicts.
+//! Agave's `WindowService` does this inside the blockstore. We keep the slots above the root in memory instead, so
+//! replay never has to read a batch back. An FEC set is *buffered* until its batch goes to replay. It is then
+//! *released*: we free its shreds, and keep only what it takes to recognize repeats and conflicts.
 //!
 //! | file | holds |
 //! |---|---|
@@ -123,8 +123,8 @@ impl WindowService {
         self.incomplete.contains(&slot) && self.reported.contains_key(&slot) && !self.is_chosen(slot)
     }
 
-    /// Checks that a set fits, if necessary by evicting something that is farther from replay. It evicts nothing yet, so
-    /// it is safe to ask about an unverified shred.
+    /// Checks that a set fits, if necessary by evicting something that is farther from replay. It evicts nothing yet,
+    /// so it is safe to ask about an unverified shred.
     pub(crate) fn check_room(&self, set: SetId) -> Result<(), DropReason> {
         let is_full = self.blocks.len() >= self.config.slots_max;
         if is_full && self.blocks.last_key_value().is_none_or(|(highest, _)| *highest < set.slot) {

@@ -1,7 +1,7 @@
 //! Limits how many FEC sets the thread pool recovers at once. The others wait, and the one nearest to the root goes
 //! first.
 
-use crate::{RecoverJob, config::SETS_MAX, set_id::SetId, small_map::SmallMap};
+use crate::{Codec, RecoverError, config::SETS_MAX, set_id::SetId, shredder::padding, small_map::SmallMap};
 use sundog_types::{
     Hash, Slot,
     bounded::{BoundedMap, Evict},
@@ -13,6 +13,28 @@ pub const DECODING_MAX: usize = 64;
 /// Estimates the memory of a job's input and output.
 const JOB_BYTES: usize = 2 * SHREDS_PER_KIND * (CODE_SHRED_SIZE + size_of::<Shred<Signed>>());
 pub(crate) const BYTES_MAX: usize = DECODING_MAX * JOB_BYTES + SETS_MAX * 32;
+
+/// An FEC set to decode: a job for the pool that takes some 100 microseconds. Comes from [`crate::Effect::Recover`].
+#[derive(Clone, Debug)]
+pub struct RecoverJob {
+    /// To be returned with the answer.
+    pub id: u64,
+    /// At least 32 shreds of the set, or fewer if its padding makes up for the rest.
+    pub shreds: Vec<Shred<Signed>>,
+}
+
+impl RecoverJob {
+    /// Decodes the set. The result goes into [`crate::Input::Recovered`].
+    ///
+    /// # Errors
+    /// See [`RecoverError`].
+    pub fn run(self) -> (u64, Result<Vec<Shred<Signed>>, RecoverError>) {
+        if self.shreds.len() < SHREDS_PER_KIND {
+            return (self.id, padding::restore(&self.shreds));
+        }
+        (self.id, Codec::new().recover(&self.shreds))
+    }
+}
 
 pub(crate) struct RecoveryQueue {
     next_id: u64,

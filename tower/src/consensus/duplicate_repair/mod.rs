@@ -10,8 +10,8 @@
 //! | Repair peers agree on another bank hash. | no | [`DuplicateRepair::on_ancestor_hashes`] |
 //! | Bulk sync delivers another block. | no | [`DuplicateRepair::on_synced_block`] |
 //!
-//! Votes outrank peers, and newer votes outrank older ones. Nothing at or below the root is ever dumped. The caller owns
-//! the blocks, so it describes them through [`SlotStates`], and carries out each [`RepairAction`].
+//! Votes outrank peers, and newer votes outrank older ones. Nothing at or below the root is ever dumped. The caller
+//! owns the blocks, so it describes them through [`SlotStates`], and carries out each [`RepairAction`].
 
 mod ports;
 
@@ -74,7 +74,8 @@ impl Default for DuplicateRepair {
 }
 
 impl DuplicateRepair {
-    /// Handles [`crate::Effect::OtherVersion`]: the cluster confirmed `bank_hash`, but our block is dead or has another.
+    /// Handles [`crate::Effect::OtherVersion`]: the cluster confirmed `bank_hash`, but our block is dead or has
+    /// another.
     pub fn on_duplicate_confirmed(
         &mut self,
         now: Now,
@@ -117,8 +118,9 @@ impl DuplicateRepair {
         (slot > chain.root()).then(|| self.replace(now, slot, block_id, true))
     }
 
-    /// If the slot `voted` is duplicate-confirmed, replaces the nearest block of ours that does not match its chain. Every
-    /// block names its parent's block id under its leader's signature, so votes for it vouch for its ancestors too.
+    /// If the slot `voted` is duplicate-confirmed, replaces the nearest block of ours that does not match its chain.
+    /// Every block names its parent's block id under its leader's signature, so votes for it vouch for its ancestors
+    /// too.
     pub fn trace_ancestors(&mut self, now: Now, voted: Slot, chain: &impl SlotStates) -> Option<RepairAction> {
         let (_, block_id) = chain.duplicate_confirmed(voted)?;
 
@@ -177,9 +179,10 @@ impl DuplicateRepair {
         &mut self,
         now: Now,
         voted: Slot,
-        (slot, block_id): (Slot, Hash),
+        mismatch: (Slot, Hash),
         chain: &impl SlotStates,
     ) -> Option<RepairAction> {
+        let (slot, block_id) = mismatch;
         if self.has_newer_support(slot, voted, chain) {
             return None;
         }
@@ -190,8 +193,8 @@ impl DuplicateRepair {
         Some(self.replace(now, slot, Some(block_id), true))
     }
 
-    /// Whether our frozen block in `slot` is backed by newer votes than those in `voted`, which back its rival. Byzantine
-    /// validators can take two forks past 52%, and we may hear of the abandoned one last.
+    /// Whether our frozen block in `slot` is backed by newer votes than those in `voted`, which back its rival.
+    /// Byzantine validators can take two forks past 52%, and we may hear of the abandoned one last.
     fn has_newer_support(&self, slot: Slot, voted: Slot, chain: &impl SlotStates) -> bool {
         let ours = chain.our_block(slot);
         let traced = self.slots.get(&slot).and_then(|repair| repair.traced);
@@ -229,7 +232,8 @@ impl DuplicateRepair {
         Some(slot)
     }
 
-    /// Dumps our oldest block that differs from the bank hashes that most sampled peers agree on. `hashes` is newest first.
+    /// Dumps our oldest block that differs from the bank hashes that most sampled peers agree on. `hashes` is newest
+    /// first.
     pub fn on_ancestor_hashes(
         &mut self,
         now: Now,
@@ -249,9 +253,9 @@ impl DuplicateRepair {
         None
     }
 
-    /// Returns the slots whose replacement did not arrive in time. The caller should now accept any block for them, even
-    /// the one that it dumped, because Byzantine voters or a Byzantine leader may have invented the block id. That is
-    /// how Agave always works: it replays whichever block it gets, and dumps it again if the bank hash is wrong.
+    /// Returns the slots whose replacement did not arrive in time. The caller should now accept any block for them,
+    /// even the one that it dumped, because Byzantine voters or a Byzantine leader may have invented the block id. That
+    /// is how Agave always works: it replays whichever block it gets, and dumps it again if the bank hash is wrong.
     pub fn expire_repairs(&mut self, now: Now, chain: &impl SlotStates) -> Vec<Slot> {
         let mut expired = Vec::new();
         self.slots.retain(|slot, repair| {

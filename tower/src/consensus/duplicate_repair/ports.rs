@@ -31,8 +31,8 @@ pub struct OurBlock {
     pub parent: Option<(Slot, Hash)>,
     /// Whether replay failed.
     pub is_dead: bool,
-    /// Whether it is incomplete, and has shreds of several versions. Those that came first may keep out the only version
-    /// that peers can complete, so we treat it like a dead block.
+    /// Whether it is incomplete, and has shreds of several versions. Those that came first may keep out the only
+    /// version that peers can complete, so we treat it like a dead block.
     pub is_mixed: bool,
 }
 
@@ -48,7 +48,8 @@ pub enum RepairAction {
         /// Whether signed votes prove that ours lost. Otherwise we only have our peers' word for it.
         is_proven: bool,
     },
-    /// Dump a block that was never frozen, and repair any version. Ours may have been the right one on the wrong parent.
+    /// Dump a block that was never frozen, and repair any version. Ours may have been the right one on the wrong
+    /// parent.
     Refetch(Slot),
 }
 

@@ -18,7 +18,7 @@ use sundog_gulfstream::Source;
 use sundog_net::inbox::Inbox;
 use sundog_node::Input;
 use sundog_platform::lock;
-use sundog_turbine::{Sender, prehashed, sync};
+use sundog_turbine::{Sender, filter::prehashed, sync};
 use sundog_types::{
     Pubkey,
     shred::{Parsed, Shred},

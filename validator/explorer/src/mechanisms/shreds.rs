@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fmt};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_turbine::{
     Sender,
-    gather::timeline::{How, Timeline, TimelineError},
+    window::timeline::{How, Timeline, TimelineError},
 };
 use sundog_types::{Slot, shred::Kind};
 
@@ -145,7 +145,7 @@ fn why_unrecorded(ledger: &Ledger, slot: Slot) -> Result<String, LedgerError> {
 impl From<&Timeline> for SlotShreds {
     fn from(timeline: &Timeline) -> Self {
         let mut counts = BTreeMap::new();
-        let arrival = |arrival: &sundog_turbine::gather::timeline::Arrival| {
+        let arrival = |arrival: &sundog_turbine::window::timeline::Arrival| {
             let (how, layer, from) = split_source(&arrival.how);
             *counts.entry(how).or_default() += 1;
             let kind = if arrival.kind == Kind::Data { ShredKind::Data } else { ShredKind::Code };

@@ -150,7 +150,8 @@ impl Forger<'_> {
             Flood::Proofs => {
                 // A part of a shred, which proves nothing, under numbers that may not fit each other.
                 let proof =
-                    sundog_turbine::gather::proof::encode(&self.shred[..self.shred.len().min(400)], &[]).to_vec();
+                    sundog_turbine::window::duplicate_proof::encode(&self.shred[..self.shred.len().min(400)], &[])
+                        .to_vec();
                 let chunk = DuplicateShred {
                     from: config.identity,
                     wallclock,

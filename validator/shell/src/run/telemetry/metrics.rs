@@ -367,8 +367,8 @@ pub(crate) mod tests {
     use sundog_sim::{World, WorldConfig};
     use sundog_turbine::{
         Sender,
-        gather::timeline::{Arrival, How, Timeline},
         sync::Progress,
+        window::timeline::{Arrival, How, Timeline},
     };
     use sundog_types::Slot;
     use sundog_types::{

@@ -65,3 +65,11 @@ impl Replay {
         self.run(verifier)
     }
 }
+
+impl crate::Lie {
+    /// A lie in the block whose first batch this is.
+    #[must_use]
+    pub fn new(node: &Node, batch: &crate::ShredJob, flaw: Option<sundog_faults::Flaw>) -> Self {
+        Self::begin(node.slots(), batch, flaw)
+    }
+}

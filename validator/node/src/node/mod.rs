@@ -46,6 +46,7 @@ macro_rules! producer_view {
 mod parts;
 mod protocols;
 mod publish;
+mod sabotage;
 #[cfg(test)]
 mod tests;
 

@@ -33,7 +33,7 @@ struct Route {
     bundle: Option<Input>,
 }
 
-pub(super) struct Diversions {
+pub(crate) struct Diversions {
     routes: Recent<Signature, Route>,
     /// Delayed copies whose time has come. They leave in the same round.
     due: Vec<Effect>,
@@ -49,7 +49,7 @@ impl Default for Diversions {
 
 impl Diversions {
     /// Carries out an order.
-    pub(super) fn obey(&mut self, Diversion { signature, step }: Diversion, gulfstream: &mut Gulfstream) {
+    pub(crate) fn obey(&mut self, Diversion { signature, step }: Diversion, gulfstream: &mut Gulfstream) {
         let mut route = self.routes.remove(&signature).unwrap_or_default();
         match step {
             DiversionStep::Lose | DiversionStep::Delay => {
@@ -141,7 +141,7 @@ impl Diversions {
     }
 
     /// Sends the delayed copies whose time has come.
-    pub(super) fn deliver(&mut self, out: &mut Effects<Effect>) {
+    pub(crate) fn deliver(&mut self, out: &mut Effects<Effect>) {
         out.append(&mut self.due);
     }
 }

@@ -1,6 +1,7 @@
 //! Floods that one node of a localnet sends to the others.
 
-use crate::{Effect, Node, Socket, payments};
+use super::view::{Moment, NodeView};
+use crate::{Effect, Socket, payments};
 use bytes::Bytes;
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
@@ -16,7 +17,7 @@ use sundog_turbine::{
     repair::wire::{Ask, Request},
 };
 use sundog_types::{
-    Effects, Hash, Now,
+    Effects, Hash, Now, Slot,
     peer::{Addresses, Peer},
     sign::{Identity, Sign},
     vote::{self, VoteOnWire},
@@ -65,11 +66,12 @@ impl Flooder {
         }
     }
 
-    pub(super) fn burst(&mut self, node: &Node, now: Now, peers: &[&Peer], out: &mut Effects<Effect>) {
+    pub(super) fn burst(&mut self, node: &NodeView<'_>, moment: Moment, peers: &[&Peer], out: &mut Effects<Effect>) {
+        let Moment { now, tip, clock_slot } = moment;
         self.due =
             self.due.map(|due| due.after(Duration::from_secs(1) / BURSTS).max(now.after(Duration::from_millis(1))));
-        let Some(tip) = node.slots().get(node.tip()).filter(|_| !peers.is_empty()) else { return };
-        let forger = Forger { node, now, bank: &tip.bank, shred: &self.shred };
+        let Some(tip) = node.forks.get(tip).filter(|_| !peers.is_empty()) else { return };
+        let forger = Forger { node, now, clock_slot, bank: &tip.bank, shred: &self.shred };
         for flood in &mut self.floods {
             let [from, to] = [flood.bursts, flood.bursts + 1].map(|bursts| bursts * flood.rate / u64::from(BURSTS));
             flood.bursts += 1;
@@ -87,8 +89,9 @@ impl Flooder {
 
 /// Makes the packets of a burst.
 struct Forger<'a> {
-    node: &'a Node,
+    node: &'a NodeView<'a>,
     now: Now,
+    clock_slot: Slot,
     /// The node's newest block.
     bank: &'a Bank,
     shred: &'a Bytes,
@@ -97,8 +100,8 @@ struct Forger<'a> {
 impl Forger<'_> {
     /// Transfers from the node to itself, for the next of these peers to lead.
     fn transactions(&self, peers: &[&Peer], flood: &Stream, numbers: std::ops::Range<u64>) -> Option<Effect> {
-        let (me, slot) = (self.node.identity(), self.node.clock_slot(self.now));
-        let mut leaders = self.node.schedules.upcoming(slot).map(|(_, leader)| leader);
+        let me = self.node.config.identity;
+        let mut leaders = self.node.schedules.upcoming(self.clock_slot).map(|(_, leader)| leader);
         let leader = leaders.find_map(|leader| peers.iter().find(|peer| peer.identity == leader)).or(peers.first())?;
         let address = leader.addresses.tpu_quic.filter(|_| self.bank.balance(&me) > RESERVE)?;
         let transfer = |lamports| {
@@ -137,8 +140,7 @@ impl Forger<'_> {
                 secret[..8].copy_from_slice(&number.to_le_bytes());
                 let nobody = Identity::new(Keypair::new_from_array(secret));
                 // With the flooder's own address, so that the pings that it causes stay in the cluster.
-                let gossip =
-                    self.node.cluster.peers.iter().find(|peer| peer.identity == config.identity)?.addresses.gossip;
+                let gossip = self.node.peers.iter().find(|peer| peer.identity == config.identity)?.addresses.gossip;
                 let contact = ContactInfo::new(
                     nobody.identity(),
                     1,
@@ -215,7 +217,7 @@ impl Forger<'_> {
 
     fn push(&self, peer: &Peer, mut data: CrdsData, signer: &dyn Sign) -> Option<Effect> {
         data.restamp(signer.identity(), self.now.unix_ms);
-        let bytes = Protocol::PushMessage(self.node.identity(), vec![CrdsValue::sign(data, signer)]).encode().into();
-        Some(Effect::SendUdp { socket: Socket::Gossip, to: peer.addresses.gossip?, bytes })
+        let message = Protocol::PushMessage(self.node.config.identity, vec![CrdsValue::sign(data, signer)]);
+        Some(Effect::SendUdp { socket: Socket::Gossip, to: peer.addresses.gossip?, bytes: message.encode().into() })
     }
 }

@@ -1,6 +1,6 @@
 //! A leader's lie in one block: a flaw in it, or further versions of it.
 
-use crate::{Done, Node, ShredJob, payments::transfer};
+use crate::{Done, ShredJob, Slots, payments::transfer};
 use bytes::BytesMut;
 use solana_keypair::Keypair;
 use std::sync::Arc;
@@ -38,10 +38,8 @@ struct Version {
 
 impl Lie {
     /// A lie in the block whose first batch this is.
-    #[must_use]
-    pub fn new(node: &Node, batch: &ShredJob, flaw: Option<Flaw>) -> Self {
-        let hash =
-            node.slots().get(batch.shredder.parent()).map(|parent| parent.bank.last_blockhash()).unwrap_or_default();
+    pub(crate) fn begin(forks: &Slots, batch: &ShredJob, flaw: Option<Flaw>) -> Self {
+        let hash = forks.get(batch.shredder.parent()).map(|parent| parent.bank.last_blockhash()).unwrap_or_default();
         Self {
             slot: batch.shredder.slot(),
             flaw,

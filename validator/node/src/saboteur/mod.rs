@@ -1,5 +1,7 @@
 //! Makes a node misbehave, by changing what goes into it and what comes out. It stands between the node and whoever
 //! drives it, so a fault is the same code on a localnet and in the simulator.
+//!
+//! The methods that drive the node are in `node/sabotage.rs`. The code in this folder sees only a [`NodeView`] of it.
 
 mod diversions;
 mod flood;
@@ -7,24 +9,27 @@ mod lag;
 mod lie;
 mod malformed;
 pub(crate) mod omissions;
+pub(crate) mod view;
 
 pub use lie::Lie;
 
-use crate::{Done, Effect, Input, Job, Node, Replay, ShredJob, Socket, Start};
+use crate::{Done, Effect, Input, Job, Replay, ShredJob, Socket, Start};
 use bytes::Bytes;
 use diversions::Diversions;
 use flood::Flooder;
 use lag::Lag;
-use sundog_faults::{Conduct, Diversion, Fault, Withheld};
+use std::time::Duration;
+use sundog_faults::{Conduct, Fault, Withheld};
+use sundog_gulfstream::Gulfstream;
 use sundog_turbine::{FecSet, Route, sync};
 use sundog_types::{
-    Effects, HardForks, Machine as _, Now, Pubkey, Slot,
+    Effects, HardForks, Now, Pubkey, Slot,
     alpenglow::Marker,
     bounded::{BoundedMap, Evict},
     machine::earliest,
-    peer::Peer,
     shred::View as ShredView,
 };
+use view::{Moment, NodeView};
 
 /// Blocks for which it remembers who got the second version. An older one reaches them in the first version too.
 const DECEIVED_MAX: usize = 8;
@@ -37,7 +42,7 @@ pub struct Saboteur {
     /// The own block whose batch was shredded last, and the lie in it. A lie begins with a block and lasts to its end.
     block: (Slot, Option<Lie>),
     deceived: BoundedMap<Slot, Vec<Pubkey>>,
-    diversions: Diversions,
+    pub(crate) diversions: Diversions,
     flooder: Flooder,
     lag: Lag,
     /// Packets that were sent while some are cut short.
@@ -65,24 +70,20 @@ impl Saboteur {
         self.block.1.as_ref().map(|lie| lie.slot)
     }
 
-    /// Replaces what the node does wrong. Its clock and its disk are the driver's to change.
-    pub fn set(&mut self, node: &mut Node, conduct: Conduct) {
-        node.producer.is_disabled = conduct.has(&Fault::Skip) || conduct.lag().is_some();
-        node.omissions.votes = conduct.has(&Fault::Withhold { what: Withheld::Votes });
-        node.omissions.block_ids = conduct.has(&Fault::Downgrade);
+    pub(crate) fn set_conduct(&mut self, conduct: Conduct, now: Now, slot_time: Duration) {
         self.members = conduct.identities.iter().map(|identity| identity.parse().unwrap_or_default()).collect();
-        self.lag.delay = node.consensus.slot_time() * conduct.lag().unwrap_or_default();
-        self.flooder.set(node.now, &conduct);
+        self.lag.delay = slot_time * conduct.lag().unwrap_or_default();
+        self.flooder.set(now, &conduct);
         self.conduct = conduct;
     }
 
-    /// Loses or delays one transaction. The next [`Self::handle_timeout`] sends what this order delivers.
-    pub fn divert(&mut self, node: &mut Node, diversion: Diversion) {
-        self.diversions.obey(diversion, &mut node.gulfstream);
-    }
-
-    /// Gives the node an input.
-    pub fn handle(&mut self, node: &mut Node, now: Now, mut input: Input, out: &mut Effects<Effect>) {
+    /// Changes an input before the node sees it. Returns `None` to drop it.
+    pub(crate) fn tamper_with_input(
+        &mut self,
+        node: &NodeView<'_>,
+        mut input: Input,
+        out: &mut Effects<Effect>,
+    ) -> Option<Input> {
         match &mut input {
             Input::Done(Done::Shredded { shredder, sets, .. }) if self.deceived.contains_key(&shredder.slot()) => {
                 let others = self.members.iter().filter(|member| !self.deceived[&shredder.slot()].contains(member));
@@ -91,46 +92,36 @@ impl Saboteur {
             Input::Done(done) => self.block.1.iter().for_each(|lie| lie.spoil(done)),
             Input::Shred { bytes, .. } => self.flooder.see(bytes),
             Input::Sync(sync::Input::Frame { link, .. }) if self.refuses_sync() => {
-                return out.push(Effect::Sync(sync::Effect::Close { link: *link }));
+                out.push(Effect::Sync(sync::Effect::Close { link: *link }));
+                return None;
             }
             _ => {}
         }
-        let from = out.len();
-        if let Some(input) = self.diversions.admit(input, &mut node.gulfstream)
-            && let Some(input) = self.lag.admit(now, input)
-        {
-            node.handle(now, input, out);
-        }
-        self.tamper(node, from, out);
+        Some(input)
     }
 
-    /// Does what is due, if anything is.
-    pub fn handle_timeout(&mut self, node: &mut Node, now: Now, out: &mut Effects<Effect>) {
-        let from = out.len();
-        while let Some(input) = self.lag.release(now).or_else(|| self.diversions.due_bundles.pop()) {
-            node.handle(now, input, out);
-        }
-        if node.poll_timeout().is_some_and(|due| now.reached(due)) {
-            node.handle_timeout(now, out);
-        }
-        self.tamper(node, from, out);
-        self.diversions.deliver(out);
-        if self.flooder.due.is_some_and(|due| now.reached(due)) {
-            self.flooder.burst(node, now, &peers(node, &self.members), out);
-        }
+    /// Holds an input back if it is diverted or the node lags. Returns the input that the node gets now, if any.
+    pub(crate) fn admit(&mut self, now: Now, input: Input, gulfstream: &mut Gulfstream) -> Option<Input> {
+        self.lag.admit(now, self.diversions.admit(input, gulfstream)?)
     }
 
-    /// When there is something to do.
-    #[must_use]
-    pub fn poll_timeout(&self, node: &Node) -> Option<Now> {
-        earliest(node.poll_timeout(), earliest(self.flooder.due, self.lag.due()))
+    /// The next input that has been held back long enough.
+    pub(crate) fn release(&mut self, now: Now) -> Option<Input> {
+        self.lag.release(now).or_else(|| self.diversions.due_bundles.pop())
     }
 
-    /// The same for a thread that pays for each wake-up. It leaves out the repair ticks that would do nothing.
-    #[must_use]
-    pub fn poll_wakeup(&self, node: &Node) -> Option<Now> {
-        let node = earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts());
-        earliest(node, earliest(self.flooder.due, self.lag.due()))
+    /// When a fault next has something to do.
+    pub(crate) fn due(&self) -> Option<Now> {
+        earliest(self.flooder.due, self.lag.due())
+    }
+
+    pub(crate) fn is_burst_due(&self, now: Now) -> bool {
+        self.flooder.due.is_some_and(|due| now.reached(due))
+    }
+
+    /// Sends the next burst of each flood.
+    pub(crate) fn flood(&mut self, node: &NodeView<'_>, moment: Moment, out: &mut Effects<Effect>) {
+        self.flooder.burst(node, moment, &node.local_peers(&self.members), out);
     }
 
     fn withholds_shreds(&self) -> bool {
@@ -141,8 +132,8 @@ impl Saboteur {
         self.withholds_shreds() || self.conduct.has(&Fault::Downgrade) || self.conduct.lag().is_some()
     }
 
-    /// Changes the effects from this place on.
-    fn tamper(&mut self, node: &Node, from: usize, out: &mut Effects<Effect>) {
+    /// Changes or drops the effects from index `from` on.
+    pub(crate) fn tamper_with_effects(&mut self, node: &NodeView<'_>, from: usize, out: &mut Effects<Effect>) {
         let mut more = Vec::new();
         let is_dropped = |effect: &mut Effect| {
             match effect {
@@ -186,7 +177,13 @@ impl Saboteur {
         }
     }
 
-    fn lie_in(&mut self, node: &Node, batch: &mut ShredJob, marker: Option<&Marker>, out: &mut Effects<Effect>) {
+    fn lie_in(
+        &mut self,
+        node: &NodeView<'_>,
+        batch: &mut ShredJob,
+        marker: Option<&Marker>,
+        out: &mut Effects<Effect>,
+    ) {
         let slot = batch.shredder.slot();
         if self.block.0 != slot {
             self.block = (slot, self.begin_lie(node, batch));
@@ -205,8 +202,8 @@ impl Saboteur {
     }
 
     /// Each version goes straight to those who are to get it: a tree would mix them at once.
-    fn send_straight(&self, node: &Node, to: &[Pubkey], sets: &[FecSet], out: &mut Effects<Effect>) {
-        for peer in peers(node, to).into_iter().filter(|_| !self.withholds_shreds()) {
+    fn send_straight(&self, node: &NodeView<'_>, to: &[Pubkey], sets: &[FecSet], out: &mut Effects<Effect>) {
+        for peer in node.local_peers(to).into_iter().filter(|_| !self.withholds_shreds()) {
             let Some(addresses) = Route::of(&peer.addresses) else { continue };
             let shreds = sets.iter().flat_map(|set| set.data.iter().chain(&set.code));
             out.extend(shreds.map(|shred| Effect::SendShred {
@@ -217,35 +214,23 @@ impl Saboteur {
         }
     }
 
-    fn begin_lie(&mut self, node: &Node, batch: &ShredJob) -> Option<Lie> {
+    fn begin_lie(&mut self, node: &NodeView<'_>, batch: &ShredJob) -> Option<Lie> {
         self.conduct.faults.iter().find_map(|fault| match fault {
-            Fault::Spoil { how } => Some(Lie::new(node, batch, Some(*how))),
+            Fault::Spoil { how } => Some(Lie::begin(node.forks, batch, Some(*how))),
             Fault::Equivocate { to } => {
                 let deceived = if to.is_empty() {
-                    self.members.iter().filter(|member| **member != node.identity()).step_by(2).copied().collect()
+                    self.members.iter().filter(|member| **member != node.config.identity).step_by(2).copied().collect()
                 } else {
                     to.iter().filter_map(|number| self.members.get(*number)).copied().collect()
                 };
-                let mut lie = Lie::new(node, batch, None);
-                lie.add_version(batch, node.config.key.insecure_clone(), node.identity());
+                let mut lie = Lie::begin(node.forks, batch, None);
+                lie.add_version(batch, node.config.key.insecure_clone(), node.config.identity);
                 self.deceived.insert(lie.slot, deceived);
                 Some(lie)
             }
             _ => None,
         })
     }
-}
-
-/// The other nodes with these identities, as far as they run on this machine.
-fn peers<'a>(node: &'a Node, identities: &[Pubkey]) -> Vec<&'a Peer> {
-    let host = |peer: &Peer| peer.addresses.gossip.map(|address| address.ip());
-    let here = node.cluster.peers.iter().find(|peer| peer.identity == node.identity()).and_then(host);
-    let named = node
-        .cluster
-        .peers
-        .iter()
-        .filter(|peer| peer.identity != node.identity() && identities.contains(&peer.identity));
-    named.filter(|peer| host(peer).is_some_and(|host| host.is_loopback() || Some(host) == here)).collect()
 }
 
 /// Gives a block a hard fork that nobody else knows of. That changes its bank hash, and no account.

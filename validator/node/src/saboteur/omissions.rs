@@ -2,6 +2,7 @@
 
 use crate::{consensus::ports::OurVote, ports::Effect};
 use std::collections::VecDeque;
+use sundog_faults::{Conduct, Fault, Withheld};
 use sundog_types::{Effects, Hash};
 
 /// The most Alpenglow votes that are withheld. When full, the oldest is sent after all.
@@ -9,12 +10,17 @@ const WITHHELD_MAX: usize = 256;
 
 #[derive(Default)]
 pub(crate) struct Omissions {
-    pub(super) votes: bool,
-    pub(super) block_ids: bool,
+    votes: bool,
+    block_ids: bool,
     withheld: VecDeque<OurVote>,
 }
 
 impl Omissions {
+    pub(crate) fn set(&mut self, conduct: &Conduct) {
+        self.votes = conduct.has(&Fault::Withhold { what: Withheld::Votes });
+        self.block_ids = conduct.has(&Fault::Downgrade);
+    }
+
     /// The vote to cast now, if any.
     pub(crate) fn filter(&mut self, mut vote: OurVote, out: &mut Effects<Effect>) -> Option<OurVote> {
         if let OurVote::Tower(ours) = &mut vote

@@ -1,0 +1,67 @@
+//! Drives a node through a [`Saboteur`], which injects faults by changing its inputs and effects.
+//!
+//! Only this file knows both. The faults themselves get a read-only [`NodeView`], or the one part that they change.
+
+use super::Node;
+use crate::ports::{Effect, Input};
+use crate::saboteur::{Saboteur, view::Moment, view::NodeView};
+use sundog_faults::{Conduct, Diversion, Fault};
+use sundog_types::{Effects, Machine as _, Now, machine::earliest};
+
+impl Saboteur {
+    /// Replaces the node's faults. The caller must apply those of the clock and the disk.
+    pub fn set(&mut self, node: &mut Node, conduct: Conduct) {
+        node.producer.is_disabled = conduct.has(&Fault::Skip) || conduct.lag().is_some();
+        node.omissions.set(&conduct);
+        self.set_conduct(conduct, node.now, node.consensus.slot_time());
+    }
+
+    /// Loses or delays one transaction. The next [`Self::handle_timeout`] sends what this order delivers.
+    pub fn divert(&mut self, node: &mut Node, diversion: Diversion) {
+        self.diversions.obey(diversion, &mut node.gulfstream);
+    }
+
+    /// Gives the node an input, unless a fault drops or delays it.
+    pub fn handle(&mut self, node: &mut Node, now: Now, input: Input, out: &mut Effects<Effect>) {
+        let Some(input) = self.tamper_with_input(&view(node), input, out) else { return };
+        let Some(input) = self.admit(now, input, &mut node.gulfstream) else { return };
+
+        let first_new = out.len();
+        node.handle(now, input, out);
+        self.tamper_with_effects(&view(node), first_new, out);
+    }
+
+    /// Does whatever is due, in the node or in a fault.
+    pub fn handle_timeout(&mut self, node: &mut Node, now: Now, out: &mut Effects<Effect>) {
+        let first_new = out.len();
+        while let Some(input) = self.release(now) {
+            node.handle(now, input, out);
+        }
+        if node.poll_timeout().is_some_and(|due| now.reached(due)) {
+            node.handle_timeout(now, out);
+        }
+        self.tamper_with_effects(&view(node), first_new, out);
+
+        // The saboteur's own packets come last, so that no other fault changes them.
+        self.diversions.deliver(out);
+        if self.is_burst_due(now) {
+            self.flood(&view(node), Moment { now, tip: node.tip(), clock_slot: node.clock_slot(now) }, out);
+        }
+    }
+
+    /// When [`Self::handle_timeout`] next has work.
+    #[must_use]
+    pub fn poll_timeout(&self, node: &Node) -> Option<Now> {
+        earliest(node.poll_timeout(), self.due())
+    }
+
+    /// The same for a thread that pays for each wake-up. It leaves out the repair ticks that would do nothing.
+    #[must_use]
+    pub fn poll_wakeup(&self, node: &Node) -> Option<Now> {
+        earliest(earliest(node.turbine.poll_wakeup(), node.poll_other_timeouts()), self.due())
+    }
+}
+
+fn view(node: &Node) -> NodeView<'_> {
+    NodeView { config: &node.config, forks: node.slots(), schedules: &node.schedules, peers: &node.cluster.peers }
+}

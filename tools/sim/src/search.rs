@@ -75,7 +75,13 @@ impl Trial {
         } else {
             let (outcome, report, world) = chaos::play(&scenario);
             let broken = report.broken.map(|broken| (broken, report.slot));
-            Self { scenario, halt: world.halt, outcome: Outcome::Whole(outcome), broken, coverage: world.coverage }
+            Self {
+                scenario,
+                halt: world.checkers.permitted_halt,
+                outcome: Outcome::Whole(outcome),
+                broken,
+                coverage: world.coverage,
+            }
         }
     }
 }

@@ -1,8 +1,10 @@
 //! Released items that Sundog itself no longer uses.
 
+pub(crate) mod fault;
 pub(crate) mod gossip;
 pub(crate) mod shreds;
 pub(crate) mod spread;
+mod world;
 
 use crate::{
     Network, Sent, Wire,

@@ -1,6 +1,6 @@
 //! Whether the cluster recovers in time once all faults have healed.
 
-use super::{outcome::VotesOutcome, world::VotesWorld};
+use super::{halt, outcome::VotesOutcome, world::VotesWorld};
 use crate::recovery::{LONGEST_SLOTS, LOOKED_SLOTS, Recovery, STALLS_MAX_SLOTS};
 use sundog_types::Slot;
 
@@ -59,7 +59,7 @@ impl VotesWorld {
         }
         let (late, stuck) = (passed > recovery.allowed(), passed > recovery.explained());
         if stuck {
-            let stuck = recovery.stuck(Slot::new(healed), roots);
+            let stuck = halt::stuck(&recovery, Slot::new(healed), roots);
             self.judge.hear(|_| Err(stuck));
         }
         self.recovery = Some((healed, recovery));

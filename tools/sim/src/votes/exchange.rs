@@ -46,7 +46,9 @@ impl VotesWorld {
         self.outcome.votes += 1;
         self.outcome.switches += u64::from(vote.switch);
         let cast = Arc::new(Cast { voter: self.hosts[host].seat, vote, block, number: self.outcome.votes as u32 });
-        self.film_vote(host, &cast);
+        if let Some(film) = &mut self.film {
+            film.record_vote(self.engine.now(), host, &self.hosts[host], &cast);
+        }
         let slot = self.slot();
         let leaders = [self.plan.leader(slot), self.plan.leader(slot + WINDOW / 2)];
         for to in (0..self.hosts.len()).filter(|to| *to != host) {

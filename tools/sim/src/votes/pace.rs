@@ -1,8 +1,10 @@
 //! The slot clock that all hosts share.
 
-use super::world::SLOT;
 use std::time::Duration;
 use sundog_types::Slot;
+
+/// Length of a slot.
+pub(super) const SLOT: Duration = Duration::from_millis(400);
 
 /// Counts slots. If blocks end early, a leader ends its slot once it sees the previous block confirmed, and the other hosts
 /// follow its block.

@@ -4,7 +4,8 @@
 //! shreds are a duplicate proof, so connected nodes mostly hold one before either version is complete. Partitions,
 //! loss and slow links can still hide the conflict.
 
-use super::world::{Event, Message, SLOT, VotesWorld};
+use super::pace::SLOT;
+use super::world::{Event, Message, VotesWorld};
 use crate::tree::BlockId;
 use std::time::Duration;
 

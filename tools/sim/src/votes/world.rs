@@ -4,18 +4,17 @@ use super::{
     chain::{Cast, Chain, Draft},
     checker::{Checker, Violation, Voter},
     config::VotesConfig,
-    film::Taker,
+    film::Film,
+    halt::HaltWatch,
     host::{Host, Unsigned},
     outcome::VotesOutcome,
-    pace::Pace,
+    pace::{Pace, SLOT},
     plan::{Lie, Plan, Seat, Step},
 };
 use crate::{
     Coverage,
     cast::keypairs,
     engine::{Engine, Play},
-    film::Film,
-    halt::HaltWatch,
     maps::map_of,
     recovery::Recovery,
     tree::BlockId,
@@ -32,8 +31,6 @@ use sundog_types::{
     stakes::{EpochStakes, VoteStake},
 };
 
-/// Length of a slot.
-pub(super) const SLOT: Duration = Duration::from_millis(400);
 /// When virtual time starts.
 const START: Now = Now { mono_us: 0, unix_ms: 1_700_000_000_000 };
 /// All events happen at multiples of this time.
@@ -86,7 +83,7 @@ pub(super) struct VotesWorld {
     pub(super) stakes: Arc<EpochStakes>,
     pub(super) keys: Vec<Keypair>,
     pub(super) engine: Engine<Event>,
-    pub(super) film: Option<Film<Taker>>,
+    pub(super) film: Option<Film>,
     coverage: Coverage,
     pace: Pace,
 }
@@ -105,6 +102,19 @@ pub fn play(scenario: &Scenario) -> (VotesOutcome, Coverage) {
     let mut world = VotesWorld::of(scenario);
     let (slot, coverage) = (world.play(), std::mem::take(&mut world.coverage));
     (world.into_outcome(slot), coverage)
+}
+
+/// Plays a scenario, and records it for the dashboard.
+#[must_use]
+pub fn film(scenario: &Scenario) -> (VotesOutcome, sundog_watch::Batch) {
+    let mut world = VotesWorld::of(scenario);
+    world.film = Some(Film::new(scenario.sim.seed, START, &world.plan, &world.keys, world.stakes.total()));
+    let slot = world.play();
+
+    let journal = world.film.take().expect("it was set above").journal;
+    let violation = world.judge.broken.as_ref().map(ToString::to_string);
+    let notes = crate::film::end(journal, world.engine.now().unix_ms, violation);
+    (world.into_outcome(slot), notes)
 }
 
 impl VotesWorld {
@@ -165,7 +175,11 @@ impl VotesWorld {
             slot += 1;
             self.run_slot(slot);
             self.begin_slot(slot);
-            self.film_slot(slot);
+            if let Some(film) = &mut self.film {
+                film.record_network(self.engine.now(), &self.hosts, &self.engine.cuts);
+                film.record_leaders(self.engine.now(), slot, &self.plan);
+                film.record_progress(self.engine.now(), slot, &self.hosts, &self.chain);
+            }
         }
         slot
     }
@@ -363,7 +377,9 @@ impl VotesWorld {
         self.judge.hear(|judge| judge.block(slot, hash, self.chain.key(draft.parent)));
         tracing::trace!(%slot, %hash, parent = ?self.chain.key(draft.parent), draft.leader, draft.sound, "block");
         self.outcome.blocks += 1;
-        self.film_block(block);
+        if let Some(film) = &mut self.film {
+            film.record_block(self.engine.now(), block, &self.chain);
+        }
         block
     }
 }
@@ -398,8 +414,11 @@ impl Play for VotesWorld {
             }
             Event::Message(_, Message::Shred(block)) => self.receive_shred(host, block),
             Event::Message(_, Message::Vote(cast)) => {
-                if host != cast.voter && host == self.plan.leader(self.slot()) {
-                    self.film_vote(host, &cast);
+                if host != cast.voter
+                    && host == self.plan.leader(self.slot())
+                    && let Some(film) = &mut self.film
+                {
+                    film.record_vote(self.engine.now(), host, &self.hosts[host], &cast);
                 }
                 self.receive_vote(host, &cast);
             }
@@ -418,7 +437,9 @@ impl Play for VotesWorld {
             self.coverage.see(host, machine);
         }
         for effect in effects {
-            self.film_effect(host, &effect);
+            if let Some(film) = &mut self.film {
+                film.record_effect(host, &effect, &self.chain);
+            }
             match effect {
                 Effect::Save { id, bytes } => {
                     let decision = self.hosts[host].machine.as_ref().and_then(Consensus::decision);

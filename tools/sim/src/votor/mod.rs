@@ -11,7 +11,6 @@
 mod byzantine;
 mod checker;
 mod plan;
-mod whole;
 mod world;
 
 pub use checker::Checker;

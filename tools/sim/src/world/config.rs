@@ -1,7 +1,8 @@
-//! The settings of a world.
+//! The settings of a world of full validators.
 
-use super::Network;
+use crate::Network;
 use std::time::Duration;
+use sundog_types::alpenglow::Scheme;
 
 /// Virtual time begins at this Unix time, so that every run has the same calendar.
 pub const UNIX_START_MS: u64 = 1_800_000_000_000;
@@ -15,21 +16,21 @@ pub struct WorldConfig {
     pub stakes: Vec<u64>,
     /// Length of an epoch.
     pub slots_per_epoch: u64,
-    /// How many slots before an epoch its leaders are fixed, if not one epoch.
+    /// How many slots before an epoch its leader schedule is fixed. The default is one epoch.
     pub leaders_ahead: Option<u64>,
     /// The slot at which the chain begins.
     pub first_slot: u64,
     /// Length of a slot.
     pub slot: Duration,
-    /// Children of a node in a Turbine tree, instead of the protocol's 200.
+    /// The fanout of the Turbine tree. The default is the protocol's 200.
     pub fanout: Option<usize>,
-    /// How the network treats datagrams.
+    /// The delay and loss of every link.
     pub network: Network,
-    /// The longest virtual time that a job takes. On a machine shared with others it can exceed a slot.
+    /// The longest virtual time that a job of the worker pool takes. Raise it to model an overloaded machine.
     pub work_max: Duration,
     /// Extra time for each executed transaction.
     pub transaction: Duration,
-    /// What happens when a rule of Tower BFT is broken.
+    /// What happens when a consensus invariant is violated.
     pub on_violation: OnViolation,
 }
 
@@ -51,12 +52,32 @@ impl Default for WorldConfig {
     }
 }
 
-/// What a world does when a rule is broken.
+/// The optional features of a world's genesis.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Setup {
+    /// Whether the faucet may use cheatcodes.
+    pub cheatcodes: bool,
+    /// Whether leaders end their blocks early while transactions await finality.
+    pub instant: bool,
+    /// Runs Alpenglow instead of Tower BFT, with this signature scheme for votes.
+    pub alpenglow: Option<Scheme>,
+}
+
+impl Setup {
+    /// An Alpenglow chain.
+    #[must_use]
+    pub const fn alpenglow(scheme: Scheme) -> Self {
+        Self { cheatcodes: false, instant: false, alpenglow: Some(scheme) }
+    }
+}
+
+/// What a world does when a consensus invariant is violated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OnViolation {
     /// It panics with the seed and the facts, so that no test has to check.
     #[default]
     Panic,
-    /// It stands still and reports the violation in its outcome.
+    /// It stops and reports the violation in its outcome.
     Stop,
 }

@@ -1,6 +1,11 @@
-//! A world of whole nodes as the stage of a scenario. Its client reads what RPC would.
+//! Runs scenario files in a world of full validators.
+//!
+//! The scenario runner drives a [`Stage`], which is either a localnet or this simulator. Where it would call a localnet
+//! node's RPC, we read the view that the node last published.
 
-use super::{Host, Network, OnViolation, Recovery, Setup, World, WorldConfig};
+use super::config::{OnViolation, Setup, WorldConfig};
+use super::{World, host::Host, outcome::find_root_conflict};
+use crate::{Network, Recovery, votes::halt};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
@@ -17,11 +22,13 @@ use sundog_watch::{Batch, Failure};
 
 /// A world that plays a scenario.
 pub struct SimStage {
+    /// The simulated cluster.
     pub world: World,
     /// How it recovered, if the scenario asked for that.
     pub recovery: Option<Recovery>,
-    /// The machine that `add` starts.
+    /// The host that the next `add` starts.
     next_host: usize,
+    /// The first note of the film that the runner has not seen yet.
     next_note: u64,
 }
 
@@ -29,33 +36,37 @@ impl SimStage {
     /// The cluster of a scenario, at time zero.
     #[must_use]
     pub fn new(scenario: &Scenario) -> Self {
-        let (mut stakes, next_host) = (scenario.cluster.stakes.clone(), scenario.cluster.stakes.len());
+        // Nodes that the scenario adds later exist from the start, unstaked and powered off.
+        let next_host = scenario.cluster.stakes.len();
+        let mut stakes = scenario.cluster.stakes.clone();
         stakes.resize(scenario.nodes(), 0);
+
         let setup = Setup {
             cheatcodes: scenario.cheats(),
             alpenglow: scenario.consensus_kind().has_certificates().then_some(Scheme::StandIn),
             instant: scenario.is_instant(),
         };
+        let slots_per_epoch = scenario.cluster.slots_per_epoch;
         let config = WorldConfig {
             seed: scenario.sim.seed,
             stakes,
-            slots_per_epoch: scenario.cluster.slots_per_epoch,
+            slots_per_epoch,
             slot: scenario.slot(),
-            leaders_ahead: Some(sundog_runtime::genesis::leaders_ahead(
-                scenario.cluster.slots_per_epoch,
-                scenario.slot(),
-            )),
+            leaders_ahead: Some(sundog_runtime::genesis::leaders_ahead(slots_per_epoch, scenario.slot())),
             network: Network::of(&scenario.sim),
             on_violation: OnViolation::Stop,
             ..WorldConfig::default()
         };
+
         let mut world = World::with_setup(config, setup);
-        (next_host..scenario.nodes()).for_each(|host| world.kill(host));
+        for host in next_host..scenario.nodes() {
+            world.kill(host);
+        }
         world.start_film();
         Self { world, recovery: None, next_host, next_note: 0 }
     }
 
-    /// Plays the scenario that it was made for.
+    /// Plays the scenario that it was created for, and reports its progress through `tell`.
     pub fn play(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str)) -> Report {
         self.play_measured(scenario, tell).0
     }
@@ -77,6 +88,7 @@ impl SimStage {
         (self.labeled(report), measures)
     }
 
+    /// Adds the seed and the history hash, with which the run can be reproduced.
     fn labeled(&self, report: Report) -> Report {
         let history = Some(self.world.history().to_string());
         Report { on: "sim", seed: Some(self.world.config.seed), history, ..report }
@@ -84,7 +96,8 @@ impl SimStage {
 
     /// The failure of a recovery, naming the nodes that stopped voting over a bank hash mismatch.
     fn stuck(&self, recovery: &Recovery, healed: Slot) -> Broken {
-        let mut broken = Broken::from(&recovery.stuck(healed, self.world.hosts.iter().map(Host::root).collect()));
+        let roots = self.world.hosts.iter().map(Host::root).collect();
+        let mut broken = Broken::from(&halt::stuck(recovery, healed, roots));
         for (number, host) in self.world.hosts.iter().enumerate() {
             if let Some(slot) = host.node.as_ref().and_then(|node| node.tower_bft().diverged()) {
                 broken.why += &format!("; node-{number} has a bank hash mismatch at slot {slot}");
@@ -93,6 +106,7 @@ impl SimStage {
         broken
     }
 
+    /// The state that a node's RPC would serve. `None` if the node is down or paused.
     fn view(&self, node: usize) -> Option<&View> {
         self.world.hosts[node].view.as_deref().filter(|_| self.life(node) == Life::Runs)
     }
@@ -104,12 +118,14 @@ impl Stage for SimStage {
         if let Some(violation) = self.world.violation() {
             return Err(violation.into());
         }
-        // What was led before a restart of the cluster is forgotten with it.
-        let is_excused =
-            |slot| self.world.hosts.iter().any(|host| host.lies.contains(slot) || !host.restart.hard_forks.is_empty());
-        if let Some(slot) = self.world.signed_twice().iter().find(|slot| !is_excused(slot)) {
+
+        // After a hard fork, an honest leader may produce a discarded slot again.
+        let has_hard_fork = self.world.hosts.iter().any(|host| !host.restart.hard_forks.is_empty());
+        let is_byzantine = |slot| self.world.hosts.iter().any(|host| host.byzantine_slots().contains(slot));
+        if let Some(slot) = self.world.signed_twice().iter().find(|slot| !has_hard_fork && !is_byzantine(slot)) {
             return Err(Broken::new("no two versions by an honest leader", format!("slot {slot} was signed twice")));
         }
+
         let batch = self.world.film.as_ref().map(|film| film.journal.since(self.next_note)).unwrap_or_default();
         self.next_note = batch.next;
         Ok(batch)
@@ -135,30 +151,37 @@ impl Stage for SimStage {
     fn recover(&mut self) -> Option<Result<bool, Broken>> {
         let healed = self.world.clock_slot();
         let recovery = *self.recovery.insert(self.world.recover());
-        Some(match self.world.conflict() {
-            Some(why) => Err(Broken::new(NO_TWO_ROOTS, why)),
-            None if is_stuck(&recovery, self.world.halt.is_some()) => Err(self.stuck(&recovery, healed)),
-            None => Ok(recovery.slots.is_some()),
-        })
+
+        if let Some(why) = find_root_conflict(&self.world.hosts) {
+            return Some(Err(Broken::new(NO_TWO_ROOTS, why)));
+        }
+        if is_stuck(&recovery, self.world.checkers.permitted_halt.is_some()) {
+            return Some(Err(self.stuck(&recovery, healed)));
+        }
+        Some(Ok(recovery.slots.is_some()))
     }
 
     fn halt_reason(&self) -> Option<String> {
-        self.world.halt.map(|why| why.to_string())
+        self.world.checkers.permitted_halt.map(|why| why.to_string())
     }
 
     fn life(&self, node: usize) -> Life {
         match &self.world.hosts[node] {
-            Host { node: None, failure, .. } => failure.clone().map_or(Life::Down, Life::Failed),
-            Host { pause: Some(_), .. } => Life::Paused,
+            Host { node: None, process, .. } => process.failure.clone().map_or(Life::Down, Life::Failed),
+            host if host.faults.pause.is_some() => Life::Paused,
             _ => Life::Runs,
         }
     }
 
     fn count(&mut self, node: usize, metric: &str, label: Option<&str>) -> Option<u64> {
-        let values = self.view(node)?.families().into_iter().find(|family| family.name == metric)?.values.into_iter();
-        let labelled = values.filter(|value| label.is_none_or(|label| value.labels.iter().any(|pair| pair.1 == label)));
-        // Every other counter lists all its labels from the start, so a missing one is a typo.
-        labelled.map(|value| value.count).reduce(|sum, count| sum + count).or((metric == "abstained").then_some(0))
+        let mut values = self.view(node)?.families().into_iter().find(|family| family.name == metric)?.values;
+        if let Some(label) = label {
+            values.retain(|value| value.labels.iter().any(|pair| pair.1 == label));
+        }
+
+        // Only `abstained` gains labels over time. For any other counter, a missing label is a typo.
+        let is_known = !values.is_empty() || metric == "abstained";
+        is_known.then(|| values.iter().map(|value| value.count).sum())
     }
 
     fn faucet(&self) -> Keypair {
@@ -201,6 +224,8 @@ impl Stage for SimStage {
 
     fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
         let Some(view) = self.view(node) else { refuse!("node-{node} is not running") };
+
+        // Like RPC, simulate the transaction first, and reject it if this preflight fails.
         let refused = |error| StatusMeta { status: Err(error), ..StatusMeta::default() };
         let simulate = || view.confirmed.simulate(transaction.clone(), None).outcome.unwrap_or_else(refused);
         if let Some(meta) = (!how.skip_preflight).then(simulate).filter(|meta| meta.status.is_err()) {
@@ -208,10 +233,11 @@ impl Stage for SimStage {
             let failure = Failure::rejected(self.world.engine.now().unix_ms, simulated);
             let error = failure.why.clone();
             if let Some(film) = &mut self.world.film {
-                film.marks.fail(node, failure);
+                film.marks.record_failure(node, failure);
             }
             refuse!("Transaction simulation failed: {error}");
         }
+
         let last_valid = view.confirmed.last_valid_block_height(transaction.message.recent_blockhash());
         let packet = encode_transaction(transaction);
         if !self.world.offer(node, packet.into(), (last_valid, how.retries)) {

@@ -1,59 +1,62 @@
-//! The clocks of one machine, which may be wrong.
+//! The clocks of one host, which may be wrong.
+//!
+//! Tlocal are three kinds of time. *World* time is the simulator's. *Local* time is what the host's clocks show, and
+//! differs by an offset. *PoH* time is what its recorder sees, and runs faster or slower to model another hash rate.
 
 use sundog_types::Now;
 
-/// How a machine's clocks differ from the world's time, and how fast its recorder hashes.
+/// How a host's clocks differ from the world's time, and how fast its recorder hashes.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Clock {
+pub(crate) struct Clock {
     /// How far its monotonic clock is ahead, in microseconds. This clock never runs backwards.
     ahead_us: u64,
     /// The error of its wall clock, in milliseconds.
-    pub(super) wall_ms: i64,
+    pub(crate) wall_error_ms: i64,
     /// The recorder's speed, in percent of the normal speed.
-    pub(super) poh_percent: u32,
-    /// The start of the recorder's time, by this machine's clock.
+    pub(crate) poh_percent: u32,
+    /// The local time at which the recorder started. PoH time drifts away from there.
     pub(super) poh_since: Now,
 }
 
 impl Default for Clock {
     fn default() -> Self {
-        Self { ahead_us: 0, wall_ms: 0, poh_percent: 100, poh_since: Now { mono_us: 0, unix_ms: 0 } }
+        Self { ahead_us: 0, wall_error_ms: 0, poh_percent: 100, poh_since: Now { mono_us: 0, unix_ms: 0 } }
     }
 }
 
 impl Clock {
     /// Sets the error of the wall clock. Moving it forward also moves the monotonic clock, as on a machine that slept.
-    pub(super) fn skew(&mut self, ms: i64) {
-        let forward = u64::try_from(ms.saturating_sub(self.wall_ms)).unwrap_or_default();
-        self.ahead_us = self.ahead_us.saturating_add(forward.saturating_mul(1_000));
-        self.wall_ms = ms;
+    pub(crate) fn skew(&mut self, ms: i64) {
+        let forward_ms = u64::try_from(ms.saturating_sub(self.wall_error_ms)).unwrap_or_default();
+        self.ahead_us = self.ahead_us.saturating_add(forward_ms.saturating_mul(1_000));
+        self.wall_error_ms = ms;
     }
 
-    /// What this machine's clocks show.
+    /// Converts world time to local time.
     pub(super) fn read(&self, world: Now) -> Now {
         Now {
             mono_us: world.mono_us.saturating_add(self.ahead_us),
-            unix_ms: world.unix_ms.saturating_add_signed(self.wall_ms),
+            unix_ms: world.unix_ms.saturating_add_signed(self.wall_error_ms),
         }
     }
 
-    /// The world's time when this machine's monotonic clock shows `due`.
-    pub(super) fn when(&self, due: Now) -> Now {
+    /// Converts a local deadline to world time. Timers use only the monotonic clock.
+    pub(super) fn world_time(&self, due: Now) -> Now {
         Now { mono_us: due.mono_us.saturating_sub(self.ahead_us), ..due }
     }
 
-    /// The time by the recorder's pace, which is measured in hashes.
-    pub(super) fn poh_time(&self, here: Now) -> Now {
-        let passed = here.mono_us.saturating_sub(self.poh_since.mono_us);
-        let paced = passed.saturating_mul(self.poh_percent.into()) / 100;
-        Now { mono_us: here.mono_us.min(self.poh_since.mono_us).saturating_add(paced), ..here }
+    /// Converts local time to PoH time.
+    pub(super) fn poh_time(&self, local: Now) -> Now {
+        let elapsed_us = local.mono_us.saturating_sub(self.poh_since.mono_us);
+        let scaled_us = elapsed_us.saturating_mul(self.poh_percent.into()) / 100;
+        Now { mono_us: local.mono_us.min(self.poh_since.mono_us).saturating_add(scaled_us), ..local }
     }
 
-    /// When the recorder's pace reaches `due`, by this machine's clock.
+    /// Converts a PoH deadline to local time. It rounds up, so that the recorder never wakes too early.
     pub(super) fn poh_due(&self, due: Now) -> Now {
-        let passed = due.mono_us.saturating_sub(self.poh_since.mono_us);
-        let paced = passed.saturating_mul(100).div_ceil(self.poh_percent.into());
-        Now { mono_us: due.mono_us.min(self.poh_since.mono_us).saturating_add(paced), ..due }
+        let elapsed_us = due.mono_us.saturating_sub(self.poh_since.mono_us);
+        let scaled_us = elapsed_us.saturating_mul(100).div_ceil(self.poh_percent.into());
+        Now { mono_us: due.mono_us.min(self.poh_since.mono_us).saturating_add(scaled_us), ..due }
     }
 }
 
@@ -74,7 +77,7 @@ mod tests {
         assert_eq!(clock.read(at(1_000)), Now { mono_us: 4_001_000, unix_ms: 7_001 });
         clock.skew(0);
         assert_eq!(clock.read(at(1_000)), Now { mono_us: 4_001_000, unix_ms: 5_001 });
-        assert_eq!(clock.when(at(4_001_500)).mono_us, 1_500);
+        assert_eq!(clock.world_time(at(4_001_500)).mono_us, 1_500);
     }
 
     #[test]

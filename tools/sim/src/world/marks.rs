@@ -1,4 +1,6 @@
-//! The steps of transactions on each node, kept so that a replay can explain them.
+//! Keeps what happened to transactions on each node, so that the dashboard can explain them after the run.
+//!
+//! A [`Mark`] is one step in a transaction's life, such as being submitted or forwarded to a leader.
 
 use std::collections::{BTreeMap, VecDeque};
 use sundog_gulfstream::Mark;
@@ -10,32 +12,37 @@ const MARKS_MAX: usize = 1 << 18;
 
 /// The newest transaction steps of a simulated cluster, and each node's failures.
 #[derive(Default)]
-pub struct Marks(VecDeque<(usize, Mark)>, BTreeMap<usize, Failures>);
+pub struct Marks {
+    /// Each step with the host that took it, oldest first.
+    steps: VecDeque<(usize, Mark)>,
+    failures: BTreeMap<usize, Failures>,
+}
 
 impl Marks {
     pub(super) fn record(&mut self, host: usize, marks: &[Mark]) {
         for mark in marks {
-            if self.0.len() == MARKS_MAX {
-                self.0.pop_front();
+            if self.steps.len() == MARKS_MAX {
+                self.steps.pop_front();
             }
-            self.0.push_back((host, mark.clone()));
+            self.steps.push_back((host, mark.clone()));
         }
     }
 
-    pub(super) fn fail(&mut self, host: usize, failure: Failure) {
-        self.1.entry(host).or_default().push(failure);
+    pub(super) fn record_failure(&mut self, host: usize, failure: Failure) {
+        self.failures.entry(host).or_default().push(failure);
     }
 
     /// The transactions that went wrong on one node.
     #[must_use]
     pub fn failures(&self, host: usize) -> Failures {
-        self.1.get(&host).cloned().unwrap_or_default()
+        self.failures.get(&host).cloned().unwrap_or_default()
     }
 
     /// The steps of a transaction on one node, oldest first.
     #[must_use]
     pub fn of(&self, host: usize, signature: &Signature) -> Vec<Mark> {
-        self.0.iter().filter(|(at, mark)| *at == host && mark.is_of(signature)).map(|(_, mark)| mark.clone()).collect()
+        let steps = self.steps.iter().filter(|(owner, mark)| *owner == host && mark.is_of(signature));
+        steps.map(|(_, mark)| mark.clone()).collect()
     }
 }
 

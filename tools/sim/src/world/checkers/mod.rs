@@ -1,0 +1,101 @@
+//! Feeds the invariant checkers with what full validators report and send.
+//!
+//! The consensus rules themselves are in [`crate::votes::checker`] and [`crate::votor`], where the simulations of
+//! consensus alone use them too.
+
+mod alpenglow;
+mod bundles;
+mod tower;
+
+use super::{config::Setup, config::WorldConfig, host::Host};
+use crate::votes::{self, Violation, checker::Standstill, halt::HaltWatch};
+use crate::votor;
+use bundles::AtomicityChecker;
+use sundog_node::{Event, RestartOrder};
+use sundog_runtime::genesis::GenesisConfig;
+use sundog_types::Slot;
+
+pub(crate) struct Checkers {
+    /// Checks Tower BFT's votes, and the blocks and roots of both protocols. It keeps the first violation of either.
+    pub(crate) tower: votes::Checker,
+    /// Checks votes and certificates, if the chain runs Alpenglow.
+    votor: Option<votor::Checker>,
+    pub(super) bundles: AtomicityChecker,
+    /// Why the last recovery ended in a halt that the protocol permits, if it did.
+    pub(crate) permitted_halt: Option<Standstill>,
+    seed: u64,
+}
+
+impl Checkers {
+    pub(super) fn new(config: &WorldConfig, setup: Setup, hosts: &[Host], genesis: &GenesisConfig) -> Self {
+        let tower = tower::new_checker(hosts, &config.stakes, genesis);
+        let votor = setup.alpenglow.map(|_| votor::Checker::new(&config.stakes, Slot::new(config.first_slot)));
+        Self { tower, votor, bundles: AtomicityChecker::default(), permitted_halt: None, seed: config.seed }
+    }
+
+    /// Checks an event that the host at `index` has just observed.
+    pub(super) fn check_event(&mut self, index: usize, hosts: &[Host], event: &Event) {
+        if let Event::BlockComplete { slot, block, .. } = event
+            && let Some(bundle) = self.bundles.first_broken(&block.transactions)
+        {
+            let seed = self.seed;
+            panic!("invariant violated with seed {seed} on node {index}: bundle {bundle} is not atomic in slot {slot}");
+        }
+
+        self.check_votor(|checker| alpenglow::check_event(checker, index, &hosts[index], event));
+
+        // Alpenglow confirms blocks with certificates, so the rule of optimistic confirmation does not apply.
+        if self.votor.is_none() || !matches!(event, Event::Confirmed { .. }) {
+            self.tower.hear(|checker| tower::check_event(checker, index, &hosts[index], event));
+        }
+
+        if let Event::Dead { slot, .. } | Event::Duplicate { slot, .. } | Event::BlockComplete { slot, .. } = event
+            && let Some(block) = tower::disputed_block(hosts, *slot)
+        {
+            self.tower.disputed(block);
+        }
+    }
+
+    /// Checks an Alpenglow vote or certificate that a host sends.
+    pub(super) fn check_votor_message(&mut self, index: usize, bytes: &[u8]) {
+        self.check_votor(|checker| alpenglow::check_message(checker, index, bytes));
+    }
+
+    /// Tells the checkers the state that a node has started from.
+    pub(super) fn node_started(&mut self, index: usize, host: &mut Host) {
+        let Some(node) = &host.node else { return };
+
+        // A coordinated restart voids earlier votes, and its hard fork gives the root a new bank hash.
+        if host.restart != RestartOrder::default() {
+            let root = node.slots().root();
+            let hash = node.slots().get(root).expect("the root is in the tree").bank.hash();
+            host.blocks.insert(root, hash);
+
+            self.tower.restarted();
+            if let Some(votor) = &mut self.votor {
+                votor.restarted(root);
+            }
+            if let Some(parent) = host.parents.get(&root).and_then(|slot| tower::block_at(&self.tower, host, *slot)) {
+                self.tower.hear(|checker| checker.block(root, hash, parent));
+            }
+        }
+
+        self.check_votor(|checker| alpenglow::check_saved_votes(checker, index, node, host.tower_policy));
+    }
+
+    /// Tells `watch` whether the protocol leaves the cluster a way forward, `elapsed` slots after its faults ended.
+    pub(super) fn forecast_halt(&self, hosts: &[Host], watch: &mut HaltWatch, elapsed: u64) {
+        // Only Tower BFT permits a halt, and only after a Byzantine leader.
+        if self.votor.is_none() && hosts.iter().any(|host| !host.byzantine_slots().is_empty()) {
+            let consensus = |voter: usize| Some(hosts[voter].node.as_ref()?.tower_bft());
+            watch.update(elapsed, || self.tower.halt(consensus, |voter, slot| hosts[voter].stored_parent(slot)));
+        }
+    }
+
+    /// Runs a check if the chain uses Alpenglow, and keeps its violation.
+    fn check_votor(&mut self, check: impl FnOnce(&mut votor::Checker) -> Result<(), Violation>) {
+        if let Some(votor) = &mut self.votor {
+            self.tower.hear(|_| check(votor));
+        }
+    }
+}

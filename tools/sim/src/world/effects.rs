@@ -1,0 +1,246 @@
+//! Routes each event to its host, and each of a node's effects to the part that carries it out. This is the simulator's
+//! counterpart of the shell.
+//!
+//! The `compat_` calls implement the released `Host::fault`, and do nothing unless it is set.
+
+use super::{World, event::Event, faults::Path, host::Host, host::disk::WriteOutcome, workers};
+use crate::{Play, Port, engine::Engine};
+use bytes::Bytes;
+use solana_signer::Signer as _;
+use std::{net::SocketAddr, time::Duration};
+use sundog_faults::{Fault, Flow};
+use sundog_gulfstream::Source;
+use sundog_node::{Effect, Input, Job, Socket};
+use sundog_turbine::{Route, Sender};
+use sundog_types::{Effects, Pubkey};
+
+impl Play for World {
+    type Machine = Host;
+    type Event = Event;
+
+    fn input_name(input: &Input) -> &'static str {
+        crate::invariants::node_input(input)
+    }
+
+    fn engine(&mut self) -> &mut Engine<Event> {
+        &mut self.engine
+    }
+
+    fn machine(&mut self, host: usize) -> Option<&mut Host> {
+        Some(&mut self.hosts[host]).filter(|host| host.is_up() && host.faults.pause.is_none())
+    }
+
+    fn happen(&mut self, host: usize, event: Event) {
+        if let Some(pause) = &mut self.hosts[host].faults.pause {
+            return pause.hold(event);
+        }
+
+        match event {
+            Event::Input(input) => {
+                self.engine.witness([host as u64], super::event::history_bytes(&input));
+                self.input(host, input);
+            }
+            Event::TowerSaved { id, bytes } => {
+                self.hosts[host].tower = Some(bytes);
+                self.input(host, Input::Durable { id });
+            }
+        }
+    }
+
+    fn carry_out(&mut self, host: usize, effects: Effects<Effect>) {
+        let now = self.engine.now();
+        if let Some(slot) = self.hosts[host].faults.record_byzantine_slot()
+            && self.hosts[host].faults.makes_invalid_blocks()
+        {
+            self.checkers.tower.invalid_slots.insert(slot);
+        }
+        if let Some(node) = self.hosts[host].node.as_ref().filter(|_| !effects.is_empty()) {
+            self.coverage.see(host, node.tower_bft());
+        }
+
+        for effect in effects {
+            if let Some(film) = &mut self.film {
+                film.record_effect(now, host, &effect);
+                if matches!(effect, Effect::Publish(_)) {
+                    film.record_network(now, &self.hosts, &self.faults.table, &self.engine.cuts);
+                }
+            }
+
+            match effect {
+                Effect::SendUdp { socket, to, bytes } => self.send_udp(host, socket, to, bytes),
+                Effect::SendShred { addresses, shred, .. } => self.route_shred(host, addresses, shred),
+                Effect::SendTransactions { to, transactions, .. } => self.send_transactions(host, &to, transactions),
+                Effect::SendVote { to, bytes, .. } => self.send_votor_message(host, &to, bytes),
+                Effect::Sync(effect) => self.sync(host, effect),
+                Effect::Run(job) => self.run_job(host, job),
+                Effect::Poh(input) => {
+                    for response in self.hosts[host].run_recorder(now, input) {
+                        self.deliver(host, Duration::ZERO, response);
+                    }
+                    if let Some(recorder) = &self.hosts[host].recorder {
+                        self.engine.delivery(host, "a recorder input").check(recorder);
+                    }
+                }
+                // A node that dies in a write never gets to its remaining effects.
+                Effect::Write { .. } | Effect::WriteTransactions(_) | Effect::SaveTower { .. } => {
+                    if self.faults.table.has(host, Fault::FullDisk) {
+                        self.hosts[host].process.failure = Some("storage: a write failed (no storage space)".into());
+                        return self.kill(host);
+                    }
+                    match self.hosts[host].write(now, effect, &mut self.rng) {
+                        WriteOutcome::Buffered => {}
+                        WriteOutcome::Flushing(delay, event) => self.engine.push(delay, host, *event),
+                        WriteOutcome::PowerCut => return self.kill(host),
+                    }
+                }
+                Effect::Publish(view) => self.hosts[host].view = Some(view),
+                Effect::Event(event) => {
+                    tracing::info_span!("node", host, ms = now.mono_us / 1_000).in_scope(|| event.log());
+                    self.hosts[host].observe(&event);
+                    self.checkers.check_event(host, &self.hosts, &event);
+                }
+                Effect::Stop { why } => {
+                    self.hosts[host].node = None;
+                    self.hosts[host].process.failure = Some(why);
+                }
+            }
+        }
+    }
+}
+
+impl World {
+    fn run_job(&mut self, host: usize, mut job: Job) {
+        self.compat_tamper_with_job(host, &mut job);
+        let mut done = workers::run(job, &mut self.work);
+        self.hosts[host].compat_spoil(&mut done);
+
+        let duration = workers::draw_duration(&done, &self.config, &mut self.rng);
+        self.deliver(host, duration, Input::Done(done));
+    }
+
+    fn route_shred(&mut self, host: usize, route: Route, shred: Bytes) {
+        let Some((to, _)) = route.tvu_quic.and_then(|address| self.resolve(address)) else { return };
+        if self.hosts[host].compat_withholds(to, &shred) {
+            return;
+        }
+
+        // The forged shreds of a flood would look like an equivocation by their slot's leader.
+        if !self.hosts[host].faults.is_flooding() {
+            self.wire.record_shred(self.engine.now(), host, &shred);
+        }
+        self.compat_flood(host, &shred);
+        self.send_shred(host, to, shred);
+    }
+
+    pub(crate) fn send_shred(&mut self, host: usize, to: usize, bytes: Bytes) {
+        let from = Sender::Peer(self.hosts[host].identity.pubkey());
+        self.send(Path { from: host, to, flow: Flow::Turbine }, bytes, |bytes| Input::Shred { from, bytes });
+    }
+
+    fn send_udp(&mut self, host: usize, socket: Socket, to: SocketAddr, bytes: Bytes) {
+        let source_port = match socket {
+            Socket::Gossip => {
+                self.wire.record_gossip(&bytes);
+                Port::Gossip
+            }
+            Socket::TpuVote => {
+                if let Some(vote) = self.hosts[host].observe_vote(&bytes) {
+                    self.checkers.tower.hear(|checker| checker.vote(host, vote));
+                }
+                Port::TpuVote
+            }
+            Socket::Repair => Port::Repair,
+            Socket::ServeRepair => Port::ServeRepair,
+        };
+        let from = source_port.address(host);
+
+        // The destination port decides how the receiver interprets the bytes.
+        let Some((to, port)) = self.resolve(to) else { return };
+        let path = |flow| Path { from: host, to, flow };
+        let vote = |bytes| Input::Transactions { source: Source::Vote, packets: vec![bytes] };
+        match port {
+            Port::Gossip => self.send(path(Flow::Gossip), bytes, |bytes| Input::Gossip { from, bytes }),
+            Port::Repair => self.send(path(Flow::Repair), bytes, |bytes| Input::RepairResponse { from, bytes }),
+            Port::ServeRepair => self.send(path(Flow::Repair), bytes, |bytes| Input::RepairRequest { from, bytes }),
+            Port::TpuVote => self.send(path(Flow::Votes), bytes, vote),
+            Port::TvuQuic | Port::TpuQuic => {}
+        }
+    }
+
+    /// Sends an Alpenglow vote or certificate.
+    fn send_votor_message(&mut self, host: usize, to: &Pubkey, bytes: Bytes) {
+        self.checkers.check_votor_message(host, &bytes);
+
+        let Some(to) = self.find_host(to) else { return };
+        let from = self.hosts[host].identity.pubkey();
+        self.send(Path { from: host, to, flow: Flow::Votes }, bytes, |bytes| Input::Vote { from, bytes });
+    }
+
+    /// Sends a datagram. Each copy that arrives becomes an `input` of the receiver.
+    fn send(&mut self, path: Path, bytes: Bytes, input: impl Fn(Bytes) -> Input) {
+        let delays = self.faults.datagram_delays(path, bytes.len(), self.engine.now(), &mut self.rng);
+        for delay in delays.into_iter().flatten() {
+            self.engine.send_late(delay, path.from, path.to, Event::Input(input(bytes.clone())));
+        }
+    }
+
+    /// Transactions travel on QUIC streams, which need a connection but are immune to random packet loss.
+    fn send_transactions(&mut self, from: usize, to: &Pubkey, packets: Vec<Bytes>) {
+        let flow = Flow::Transactions;
+        let Some(to) = self.find_host(to).filter(|to| self.can_connect(from, *to, flow)) else { return };
+
+        let bytes = packets.iter().map(Bytes::len).sum();
+        if let Some(extra) = self.faults.delay(Path { from, to, flow }, bytes, self.engine.now(), &mut self.rng) {
+            let delay = extra + self.engine.delay();
+            let source = Source::Forwarded(self.hosts[from].identity.pubkey());
+            self.deliver(to, delay, Input::Transactions { source, packets });
+        }
+    }
+
+    /// Carries out an effect of bulk sync.
+    fn sync(&mut self, host: usize, effect: sundog_turbine::sync::Effect) {
+        use sundog_turbine::sync::{Effect, Input::DialFailed, Input::Opened};
+
+        let delay = self.engine.delay();
+        let due = self.engine.now().after(delay);
+        match effect {
+            Effect::Dial { peer, address } => {
+                let listens = |to: usize| self.hosts[to].is_up() && self.hosts[to].identity.pubkey() == peer;
+                let accepts = |to: usize| listens(to) && self.can_connect(host, to, Flow::Sync);
+                let Some((to, _)) = self.resolve(address).filter(|(to, _)| accepts(*to)) else {
+                    return self.deliver(host, delay, Input::Sync(DialFailed { peer, address }));
+                };
+
+                let [client_end, server_end] = self.sync_links.open(host, to, due);
+                self.deliver(host, delay, Input::Sync(Opened { link: client_end, peer, address, dialed: true }));
+
+                let peer = self.hosts[host].identity.pubkey();
+                let address = Port::ServeRepair.address(host);
+                self.deliver(to, delay, Input::Sync(Opened { link: server_end, peer, address, dialed: false }));
+            }
+            Effect::Send { link, frame } => {
+                let fault = self.hosts[host].sync_fault;
+                let Some(frame) = fault.map_or(Some(frame.clone()), |fault| fault.tamper(frame)) else { return };
+                self.sync_links.send(link, frame, due, &mut self.engine);
+            }
+            Effect::Close { link } => self.sync_links.close(link, &mut self.engine),
+            _ => {}
+        }
+    }
+
+    /// Whether two hosts can hold a connection of this protocol, which takes both directions.
+    pub(super) fn can_connect(&self, one: usize, other: usize, flow: Flow) -> bool {
+        self.engine.cuts.connects(one, other)
+            && !self.faults.breaks_connections(Path { from: one, to: other, flow })
+            && !self.faults.breaks_connections(Path { from: other, to: one, flow })
+    }
+
+    /// The host and socket behind an address, if this world has that host.
+    fn resolve(&self, address: SocketAddr) -> Option<(usize, Port)> {
+        Port::resolve(address).filter(|(host, _)| *host < self.hosts.len())
+    }
+
+    fn find_host(&self, identity: &Pubkey) -> Option<usize> {
+        self.hosts.iter().position(|host| host.identity.pubkey() == *identity)
+    }
+}

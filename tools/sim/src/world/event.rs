@@ -1,0 +1,31 @@
+//! The events in the queue of a world of full validators.
+
+use sundog_node::Input;
+
+/// Something that happens to a host.
+pub enum Event {
+    /// An input arrives at its node.
+    Input(Input),
+    /// The write with this `id` becomes durable, and replaces the tower file.
+    TowerSaved { id: u64, bytes: Vec<u8> },
+}
+
+/// What an input adds to the history hash: its bytes if it came from outside the node, and otherwise just its kind.
+pub(super) fn history_bytes(input: &Input) -> &[u8] {
+    match input {
+        Input::Gossip { bytes, .. }
+        | Input::Shred { bytes, .. }
+        | Input::RepairResponse { bytes, .. }
+        | Input::RepairRequest { bytes, .. }
+        | Input::Vote { bytes, .. }
+        | Input::Sync(sundog_turbine::sync::Input::Frame { bytes, .. }) => bytes,
+        Input::Transactions { packets, .. } => packets.first().map_or(&[], |packet| packet),
+        Input::Submit { packet, .. } => packet,
+        Input::Durable { .. } => b"durable",
+        Input::Snapshot { .. } | Input::Serves { .. } => b"snapshot",
+        Input::Poh(_) => b"poh",
+        Input::Done(_) => b"done",
+        Input::Stored { .. } => b"stored",
+        Input::Sync(_) => b"sync",
+    }
+}

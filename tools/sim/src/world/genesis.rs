@@ -1,0 +1,56 @@
+//! The genesis of a simulated cluster. Its keys follow from the seed and its time is fixed, so every run has the same one.
+
+use super::config::{Setup, UNIX_START_MS, WorldConfig};
+use super::host::Host;
+use sha2::{Digest as _, Sha256};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
+use sundog_runtime::genesis::{ChainSettings, GenesisConfig, GenesisRules, GenesisValidator, LocalnetGenesis};
+
+/// Enough hashes for entries to fit between two ticks, and few enough to be fast.
+const HASHES_PER_TICK: u64 = 8;
+const TICKS_PER_SLOT: u32 = 64;
+const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
+
+/// Builds the genesis in which each staked host is a validator.
+pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> GenesisConfig {
+    let staked = hosts.iter().zip(&config.stakes).filter(|(_, stake)| **stake > 0);
+    let validators = staked.map(|(host, stake)| validator(host, *stake)).collect();
+    let faucet = faucet(config.seed).pubkey();
+
+    let mut localnet = LocalnetGenesis::new((UNIX_START_MS / 1_000) as i64, faucet, validators);
+    localnet.tick_duration = config.slot / TICKS_PER_SLOT;
+    localnet.leaders_ahead = config.leaders_ahead;
+    localnet.slots_per_epoch = config.slots_per_epoch;
+    localnet.first_slot = config.first_slot;
+    localnet.hashes_per_tick = Some(HASHES_PER_TICK);
+
+    let rules = GenesisRules::default().with_voters(hosts.iter().map(|host| &*host.vote));
+    let rules = if setup.alpenglow.is_some() { rules.with_alpenglow() } else { rules };
+    let mut genesis = localnet.build_under(&rules).expect("a world's genesis is consistent");
+
+    // Nodes learn of cheatcodes and instant slots from accounts in the genesis.
+    if setup.cheatcodes {
+        genesis.accounts.extend(sundog_cheats::genesis_accounts(&faucet));
+    }
+    let mut settings = ChainSettings::default();
+    settings.instant = setup.instant;
+    genesis.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
+    genesis
+}
+
+pub(super) fn faucet(seed: u64) -> Keypair {
+    Keypair::new_from_array(Sha256::digest(seed.to_le_bytes()).into())
+}
+
+fn validator(host: &Host, stake_sol: u64) -> GenesisValidator {
+    GenesisValidator {
+        identity: host.identity.pubkey(),
+        identity_lamports: 500 * LAMPORTS_PER_SOL,
+        vote: host.vote.pubkey(),
+        vote_authority: host.vote.pubkey(),
+        vote_lamports: 0,
+        stake: Keypair::new_from_array(host.vote.pubkey().to_bytes()).pubkey(),
+        delegated: stake_sol * LAMPORTS_PER_SOL,
+    }
+}

@@ -1,0 +1,48 @@
+//! `restart --hard-fork` in a world of full validators. It reads the ledgers and chooses the block as a localnet does.
+
+use super::host::Host;
+use solana_signer::Signer as _;
+use std::sync::Arc;
+use sundog_faults::{Refusal, hard_fork::HardFork};
+use sundog_types::{ConsensusKind, Pubkey, Slot, store::Store};
+
+/// Chooses the block to restart from, and prepares the stopped hosts for it. `running` lists those that start again.
+pub(super) fn prepare(
+    hosts: &mut [Host],
+    consensus: ConsensusKind,
+    running: &[usize],
+    requested_slot: Option<u64>,
+) -> Result<HardFork, Refusal> {
+    let identities: Vec<Pubkey> = hosts.iter().map(|host| host.identity.pubkey()).collect();
+    let mut surveys = Vec::new();
+    for (index, host) in hosts.iter().enumerate() {
+        let survey = sundog_node::survey(host.store.clone(), host.tower.as_deref(), &identities, index);
+        let mut survey = survey.expect("a simulated disk holds what a node wrote");
+        survey.was_running = running.contains(&index);
+        // An operator could have asked only a running node for its confirmed slot.
+        survey.confirmed = host.view.as_ref().filter(|_| survey.was_running).map(|view| view.confirmed.slot().get());
+        surveys.push(survey);
+    }
+
+    let fork = HardFork::plan(&surveys, consensus, requested_slot)?;
+    let fork_slot = Slot::new(fork.slot);
+
+    for (index, host) in hosts.iter_mut().enumerate() {
+        // A node without the chosen block goes back to its root, and catches up from there.
+        let has_block = fork.holders.contains(&index);
+        if !has_block {
+            let store: Arc<dyn Store> = host.store.clone();
+            sundog_node::discard_unrooted(&store).expect("memory does not fail");
+        }
+
+        // Later slots will get new blocks, which must not count as conflicts with the old ones.
+        let newest_kept = if has_block { fork_slot } else { Slot::new(surveys[index].root.unwrap_or_default()) };
+        host.blocks.retain(|slot, _| *slot <= newest_kept);
+        host.parents.retain(|slot, _| *slot <= newest_kept);
+
+        host.restart.hard_forks.push(fork_slot);
+        host.restart.wait_at = has_block.then_some(fork_slot);
+        host.restart.bank_hash = None;
+    }
+    Ok(fork)
+}

@@ -1,0 +1,78 @@
+//! A host's disk: how long a flush takes, when the power fails, and the small files that outlive a restart.
+//!
+//! The database and the tower file are public fields of the host, so that tests can damage them.
+
+use crate::world::event::Event;
+use rand::Rng as _;
+use rand_chacha::ChaCha8Rng;
+use std::{collections::BTreeSet, ops::Range, time::Duration};
+use sundog_gossip::KnownPeer;
+use sundog_ledger::{FrozenBlock, Ledger};
+use sundog_node::{GossipSettings, View};
+use sundog_types::{Now, store::Batch};
+
+/// How long a flush takes on a healthy disk, in microseconds.
+const FLUSH_US: Range<u64> = 1_000..4_000;
+
+#[derive(Default)]
+pub(crate) struct Disk {
+    /// How many more writes succeed, if a power cut is pending.
+    pub(crate) writes_until_power_cut: Option<u32>,
+    /// The tower file as of the last restart. Restoring it makes the node forget its later votes.
+    pub(crate) tower_backup: Option<Vec<u8>>,
+    /// When a slow disk will have finished its queued flushes.
+    busy_until: Now,
+    /// When the node last started, in microseconds since the Unix epoch.
+    outset_us: u64,
+    /// The staked peers of the node's earlier runs.
+    known_peers: BTreeSet<KnownPeer>,
+}
+
+pub(crate) enum WriteOutcome {
+    /// The node does not wait for this write, and a crash may still lose it.
+    Buffered,
+    /// The event tells the node after this delay that the write is durable.
+    Flushing(Duration, Box<Event>),
+    /// The power failed during the write.
+    PowerCut,
+}
+
+impl Disk {
+    /// Counts one write, and returns whether the power fails during it.
+    pub(super) fn count_down_to_power_cut(&mut self) -> bool {
+        let is_due = self.writes_until_power_cut == Some(0);
+        self.writes_until_power_cut = self.writes_until_power_cut.map(|writes| writes.saturating_sub(1));
+        is_due
+    }
+
+    /// Draws the time until a flush completes. On a slow disk, each flush takes `slowdown` longer and delays the next.
+    pub(super) fn draw_flush_time(&mut self, now: Now, slowdown: Duration, rng: &mut ChaCha8Rng) -> Duration {
+        self.busy_until = self.busy_until.max(now).after(slowdown);
+        self.busy_until.since(now) + Duration::from_micros(rng.gen_range(FLUSH_US))
+    }
+
+    pub(super) fn power_off(&mut self) {
+        self.writes_until_power_cut = None;
+        self.busy_until = Now::default();
+    }
+
+    /// Saves a new start time and the staked peers of the previous run. Returns what gossip starts from.
+    pub(super) fn update_gossip_files(&mut self, last_view: Option<&View>, now: Now) -> GossipSettings {
+        self.outset_us = GossipSettings::outset_after(self.outset_us, now.unix_ms);
+        for peer in last_view.iter().flat_map(|view| view.peers.iter()).filter(|peer| peer.stake > 0) {
+            self.known_peers.extend(peer.addresses.gossip.map(|gossip| KnownPeer { identity: peer.identity, gossip }));
+        }
+
+        let known = self.known_peers.iter().copied().collect();
+        GossipSettings { known, outset_us: Some(self.outset_us), ..GossipSettings::default() }
+    }
+}
+
+/// The writes that store a block. Every 32nd block also merges the indexes, which a real node does in the background.
+pub(super) fn block_batch(ledger: &Ledger, block: &FrozenBlock) -> Batch {
+    let mut batch = ledger.block_batch(block).expect("memory does not fail");
+    if block.meta.block_height.is_multiple_of(32) {
+        batch.writes.extend(ledger.merge_indexes().expect("memory does not fail").writes);
+    }
+    batch
+}

@@ -1,0 +1,66 @@
+//! What has been broken on purpose on one host: its node's behavior, its clocks, or its process.
+
+use super::clock::Clock;
+use crate::world::event::Event;
+use std::collections::BTreeSet;
+use sundog_faults::{Fault, Flaw};
+use sundog_node::{Input, Lie, Saboteur};
+use sundog_types::Slot;
+
+/// The datagrams that the kernel buffers for a paused process: a socket's usual 208 KB. Further ones are dropped.
+const DATAGRAMS_MAX: usize = 160;
+
+#[derive(Default)]
+pub(crate) struct HostFaults {
+    /// Makes the node misbehave, with the same code as on a localnet.
+    pub(crate) saboteur: Saboteur,
+    pub(crate) clock: Clock,
+    /// Set while the process is paused.
+    pub(crate) pause: Option<Pause>,
+    /// The leader slots in which the node spoiled its block or equivocated, across restarts.
+    pub(crate) byzantine_slots: BTreeSet<Slot>,
+    /// The block that the released `Host::fault` has tampered with.
+    pub(crate) compat_lie: Option<Lie>,
+}
+
+impl HostFaults {
+    /// Records the slot whose block the saboteur is tampering with. Returns it the first time only.
+    pub(crate) fn record_byzantine_slot(&mut self) -> Option<Slot> {
+        let slot = self.saboteur.lied_in()?;
+        self.byzantine_slots.insert(slot).then_some(slot)
+    }
+
+    pub(crate) fn makes_invalid_blocks(&self) -> bool {
+        // Bad coding shreds leave the block itself valid.
+        let invalidates = |fault: &Fault| matches!(fault, Fault::Spoil { how } if *how != Flaw::Erasure);
+        self.saboteur.conduct().faults.iter().any(invalidates)
+    }
+
+    pub(crate) fn is_flooding(&self) -> bool {
+        self.saboteur.conduct().faults.iter().any(|fault| matches!(fault, Fault::Flood { .. }))
+    }
+}
+
+/// The events that wait for a paused process.
+#[derive(Default)]
+pub(crate) struct Pause {
+    pub(crate) waiting: Vec<Event>,
+    datagrams: usize,
+}
+
+impl Pause {
+    /// Keeps an event until the process resumes. Only datagrams can be lost: the other inputs come from the process
+    /// itself, or over connections that retransmit.
+    pub(crate) fn hold(&mut self, event: Event) {
+        let is_datagram = matches!(&event, Event::Input(input) if is_datagram(input));
+        if !is_datagram || self.datagrams < DATAGRAMS_MAX {
+            self.datagrams += usize::from(is_datagram);
+            self.waiting.push(event);
+        }
+    }
+}
+
+const fn is_datagram(input: &Input) -> bool {
+    use Input::{Gossip, RepairRequest, RepairResponse, Shred, Transactions};
+    matches!(input, Gossip { .. } | Shred { .. } | RepairResponse { .. } | RepairRequest { .. } | Transactions { .. })
+}

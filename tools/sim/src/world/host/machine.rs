@@ -1,0 +1,177 @@
+//! Runs a host's node, its PoH recorder and its disk.
+//!
+//! Every `now` here is the world's time. The node sees only its host's clocks, which may be wrong, and all its inputs
+//! and effects pass through the saboteur.
+
+use super::{Host, disk::WriteOutcome};
+use crate::{Port, stamps::RepairStamper, world::event::Event};
+use rand::Rng as _;
+use rand_chacha::ChaCha8Rng;
+use solana_signer::Signer as _;
+use std::sync::Arc;
+use sundog_ledger::Ledger;
+use sundog_node::{Boot, BootError, Effect, Input, Retention, Saboteur, SyncBounds, Voter};
+use sundog_poh::{Recorder, RecorderInput};
+use sundog_runtime::genesis::GenesisConfig;
+use sundog_types::{Effects, Machine, Now, alpenglow::Scheme, machine::earliest, store::Batch, store::Store as _};
+
+/// What a real validator's shell or supervisor would know about its process.
+#[derive(Default)]
+pub(crate) struct Process {
+    /// The host through which the node joins gossip.
+    pub(crate) entrypoint: usize,
+    /// The number of transactions submitted through its RPC since it last started.
+    pub(crate) submitted: u64,
+    /// Why the node exited or refused to start, if it did.
+    pub(crate) failure: Option<String>,
+}
+
+impl Host {
+    /// Whether the node's process exists. It may be paused.
+    pub(crate) const fn is_up(&self) -> bool {
+        self.node.is_some()
+    }
+
+    pub(crate) fn ledger(&self) -> Ledger {
+        Ledger::new(self.store.clone())
+    }
+
+    /// Collects the settings and files that the node starts from. The host's `index` determines its addresses.
+    pub(crate) fn prepare_boot(&mut self, index: usize, genesis: Arc<GenesisConfig>, seed: [u8; 32], now: Now) -> Boot {
+        let entrypoint = self.process.entrypoint;
+        Boot {
+            genesis,
+            identity: Arc::clone(&self.identity),
+            voter: self.is_voter.then(|| Voter { account: self.vote.pubkey(), keys: vec![Arc::clone(&self.vote)] }),
+            store: self.store.clone(),
+            tower: self.tower.clone(),
+            tower_policy: self.tower_policy,
+            restart: self.restart.clone(),
+            addresses: Port::advertised(index),
+            entrypoints: if entrypoint == index { Vec::new() } else { vec![Port::Gossip.address(entrypoint)] },
+            allow_private: true,
+            fanout: None,
+            gossip: self.disk.update_gossip_files(self.view.as_deref(), self.faults.clock.read(now)),
+            sync: SyncBounds::default(),
+            retention: Retention::default(),
+            health_distance_slots: 32,
+            seed,
+        }
+    }
+
+    /// Starts the node, and returns its first effects.
+    pub(crate) fn start(&mut self, boot: Boot, scheme: Scheme, now: Now) -> Result<Effects<Effect>, BootError> {
+        let recorder = Recorder::new(boot.recorder());
+        let signer = Arc::new(RepairStamper::new(&self.identity, scheme));
+        let (node, effects) = boot.start_with(signer, self.faults.clock.read(now))?;
+
+        self.node = Some(node);
+        self.recorder = Some(recorder);
+        self.process.submitted = 0;
+        self.faults.pause = None;
+        self.faults.saboteur = Saboteur::default();
+        Ok(effects)
+    }
+
+    /// Drops the process, and every write that is not durable.
+    pub(crate) fn power_off(&mut self) {
+        self.node = None;
+        self.recorder = None;
+        self.faults.pause = None;
+        self.store.crash();
+        self.disk.power_off();
+    }
+
+    /// Passes an input to the PoH recorder, and returns its responses to the node.
+    pub(crate) fn run_recorder(&mut self, now: Now, input: RecorderInput) -> Vec<Input> {
+        let clock = &mut self.faults.clock;
+        if let RecorderInput::Start { since, .. } = &input {
+            clock.poh_since = *since;
+        }
+        let Some(recorder) = &mut self.recorder else { return Vec::new() };
+
+        let poh_now = clock.poh_time(clock.read(now));
+        let is_finishing = matches!(input, RecorderInput::Finish { .. });
+        let mut responses = Vec::new();
+        recorder.handle(poh_now, input, &mut responses);
+
+        // Ticks from `handle_timeout` reach the node at once, and would overtake these responses. A real recorder has
+        // a single queue, so we collect the block's last ticks here.
+        while is_finishing && recorder.poll_timeout().is_some_and(|due| poh_now.reached(due)) {
+            recorder.handle_timeout(poh_now, &mut responses);
+        }
+        responses.into_iter().map(Input::Poh).collect()
+    }
+
+    /// Carries out an effect that writes to the database or the tower file.
+    pub(crate) fn write(&mut self, now: Now, effect: Effect, rng: &mut ChaCha8Rng) -> WriteOutcome {
+        // A write has an id if the node wants to know when it is durable.
+        let (batch, id, tower) = match effect {
+            Effect::Write { batch, durable } => (batch, durable, None),
+            Effect::WriteTransactions(block) => (super::disk::block_batch(&self.ledger(), &block), None, None),
+            Effect::SaveTower { id, bytes } => (Batch::default(), Some(id), Some(bytes)),
+            _ => unreachable!("the effect is not a write"),
+        };
+
+        let loses_power = self.disk.count_down_to_power_cut();
+        let flushes_database = id.is_some() && tower.is_none() && !loses_power;
+        self.store.commit(&batch, flushes_database).expect("memory does not fail");
+
+        if loses_power {
+            // The database keeps its batches up to the first torn one. The tower file is replaced whole or not at all.
+            self.store.crash_keeping(rng.gen_range(0..=self.store.pending()));
+            if tower.is_some() && rng.r#gen::<bool>() {
+                self.tower = tower;
+            }
+            return WriteOutcome::PowerCut;
+        }
+
+        let Some(id) = id else { return WriteOutcome::Buffered };
+        let delay = self.disk.draw_flush_time(now, self.faults.saboteur.conduct().disk_delay(), rng);
+        let event = tower.map_or(Event::Input(Input::Durable { id }), |bytes| Event::TowerSaved { id, bytes });
+        WriteOutcome::Flushing(delay, Box::new(event))
+    }
+}
+
+impl Machine for Host {
+    type Input = Input;
+    type Effect = Effect;
+
+    fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
+        let Some(node) = &mut self.node else { return };
+        self.faults.saboteur.handle(node, self.faults.clock.read(now), input, out);
+    }
+
+    fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
+        let local_now = self.faults.clock.read(now);
+        let poh_now = self.faults.clock.poh_time(local_now);
+
+        let mut ticks = Vec::new();
+        if let Some(recorder) = &mut self.recorder
+            && recorder.poll_timeout().is_some_and(|due| poh_now.reached(due))
+        {
+            recorder.handle_timeout(poh_now, &mut ticks);
+        }
+
+        let Some(node) = &mut self.node else { return };
+        for tick in ticks {
+            self.faults.saboteur.handle(node, local_now, Input::Poh(tick), out);
+        }
+        self.faults.saboteur.handle_timeout(node, local_now, out);
+    }
+
+    fn poll_timeout(&self) -> Option<Now> {
+        let node = self.faults.saboteur.poll_timeout(self.node.as_ref()?);
+        let tick = self.recorder.as_ref().and_then(Recorder::poll_timeout).map(|due| self.faults.clock.poh_due(due));
+        earliest(node, tick).map(|due| self.faults.clock.world_time(due))
+    }
+
+    fn check_invariants(&self) {
+        if let Some(node) = &self.node {
+            node.check_invariants();
+        }
+        if let Some(recorder) = &self.recorder {
+            recorder.check_invariants();
+        }
+    }
+}

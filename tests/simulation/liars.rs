@@ -1,16 +1,13 @@
 //! Leaders that make invalid blocks: the other nodes report why, and go on.
 
 use super::*;
-use sundog_validator::sim::Fault;
+use sundog_faults::{Fault, Flaw};
 
 /// The node with the middle stake makes one invalid block, from slot 12 on; the others must detect it and report
 /// `cause`.
-fn found_out(fault: Fault, cause: &str) {
+fn found_out(how: Flaw, cause: &str) {
     let mut world = three(11);
-    world.hosts[1].fault = Some((fault, Slot::new(12)));
-    let lied = world.run_until(PATIENCE, |world| world.hosts[1].lied_in().is_some());
-    assert!(lied, "the liar leads some time");
-    let slot = world.hosts[1].lied_in().expect("it lied");
+    let slot = byzantine::one_block(&mut world, 1, Fault::Spoil { how }, Slot::new(12));
     run_to_root(&mut world, slot.get() + 40);
     for honest in [0, 2] {
         let why = world.hosts[honest].dead.get(&slot).unwrap_or_else(|| panic!("node {honest} took slot {slot}"));
@@ -26,15 +23,15 @@ fn found_out(fault: Fault, cause: &str) {
 
 #[test]
 fn a_wrong_entry_hash_kills_the_slot_and_the_cluster_goes_on() {
-    found_out(Fault::WrongEntryHash, "does not follow from the one before it");
+    found_out(Flaw::Hash, "does not follow from the one before it");
 }
 
 #[test]
 fn a_missing_tick_kills_the_slot_and_the_cluster_goes_on() {
-    found_out(Fault::WrongTickCount, "tick");
+    found_out(Flaw::Ticks, "tick");
 }
 
 #[test]
 fn a_transaction_that_cannot_pay_kills_the_slot_and_the_cluster_goes_on() {
-    found_out(Fault::InvalidTransaction, "a transaction is not valid in this block");
+    found_out(Flaw::Transaction, "a transaction is not valid in this block");
 }

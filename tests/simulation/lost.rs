@@ -2,8 +2,8 @@
 //! nodes discard it with everything that they built on it, fetch the other version, and go on.
 
 use super::*;
+use sundog_faults::Fault;
 use sundog_types::Hash;
-use sundog_validator::sim::Fault;
 
 /// The seeds of a test: its own, or for a search those that `SUNDOG_LOST_SEEDS=FIRST+COUNT` gives. In some seeds enough
 /// nodes hear of both versions before they vote, so that all skip the slot, which is right. The test then reports that
@@ -34,22 +34,21 @@ pub fn forked_with(seed: u64, with: fn(&mut World)) -> (World, Slot) {
     let mut world = World::new(WorldConfig { seed, stakes: STAKES.to_vec(), ..WorldConfig::default() });
     with(&mut world);
     run_to_root(&mut world, 4);
-    world.hosts[LIAR].fault = Some((Fault::TwoVersions, Slot::new(24)));
-    let slot = run_to_lie(&mut world);
+    let slot = run_to_lie(&mut world, Slot::new(24));
     (world, slot)
 }
 
 /// Runs until the leader makes two versions, separates the nodes by the version they got, and runs until all have
 /// executed one.
-fn run_to_lie(world: &mut World) -> Slot {
+fn run_to_lie(world: &mut World, from: Slot) -> Slot {
     let seed = world.config.seed;
-    assert!(world.run_until(PATIENCE, |world| world.hosts[LIAR].lied_in().is_some()), "the liar leads some time");
-    for winner in WINNERS {
-        world.cut_one_way(winner, LIAR);
-        world.cut_one_way(winner, 0);
-        world.cut_one_way(0, winner);
-    }
-    let slot = world.hosts[LIAR].lied_in().expect("it lied");
+    let slot = byzantine::one_block_with(world, LIAR, Fault::Equivocate { to: WINNERS.to_vec() }, from, |world| {
+        for winner in WINNERS {
+            world.cut_one_way(winner, LIAR);
+            world.cut_one_way(winner, 0);
+            world.cut_one_way(0, winner);
+        }
+    });
     let executed = world.run_until(PATIENCE, |world| world.hosts.iter().all(|host| host.blocks.contains_key(&slot)));
     assert!(executed, "seed {seed}: everybody executes a version of {slot}");
     let [ours, theirs] = [LOSERS, WINNERS].map(|part| part.map(|host| version(world, host, slot)));
@@ -190,8 +189,7 @@ fn of_several_blocks_one_after_the_other_each_that_lost_is_replaced() {
             let replaced = |world: &World| LOSERS.into_iter().all(|loser| world.hosts[loser].lost.contains_key(&last));
             let done = world.run_until(PATIENCE, replaced);
             assert!(done, "seed {seed}: {last} is thrown away: {}", standing(&world, last));
-            world.hosts[LIAR].lie_again(last.next());
-            slots.push(run_to_lie(&mut world));
+            slots.push(run_to_lie(&mut world, last.next()));
         }
         run_for(&mut world, Duration::from_secs(1));
         world.heal();

@@ -10,10 +10,11 @@ use solana_signer::Signer as _;
 use solana_system_interface::instruction as system;
 use solana_transaction::{Instruction, versioned::VersionedTransaction};
 use std::collections::BTreeSet;
+use sundog_faults::Fault;
 use sundog_types::Hash;
 use sundog_validator::{
     payments,
-    sim::{Fault, Network},
+    sim::{self, Network},
 };
 
 /// Validators with these stakes and slots of a tenth of a second.
@@ -23,8 +24,16 @@ fn cluster(seed: u64, stakes: &[u64]) -> World {
     World::new(WorldConfig { seed, slot, network, stakes: stakes.to_vec(), ..WorldConfig::default() })
 }
 
-/// Runs until node 0 has made two versions of a block.
-fn run_to_lie(world: &mut World) -> Slot {
+/// Node 0 makes two versions of a block, and node 2 gets the second.
+fn two_versions(world: &mut World) -> Slot {
+    byzantine::one_block(world, 0, Fault::Equivocate { to: vec![2] }, Slot::new(8))
+}
+
+/// Node 0 makes a version of a block for each other node. `equivocate` makes only two, so this takes the simulator's
+/// own fault.
+fn three_versions(world: &mut World) -> Slot {
+    world.hosts[0].fault = Some((sim::Fault::TwoVersions, Slot::new(8)));
+    world.hosts[0].versions = vec![0, 0, 1, 2];
     let lied = world.run_until(PATIENCE, |world| world.hosts[0].lied_in().is_some());
     assert!(lied, "the liar leads some time");
     world.hosts[0].lied_in().expect("it lied")
@@ -44,14 +53,13 @@ fn holds_but_for(world: &World, forked: &BTreeSet<Slot>) {
 /// unless 52 percent voted for it, and the root advances.
 #[test]
 fn outage_2020_12() {
-    for (seed, stakes, versions) in
-        [(401, vec![200, 600, 600, 600], vec![0, 0, 1, 2]), (402, vec![300, 900, 900], vec![0, 0, 1])]
-    {
+    for (seed, stakes, equivocate) in [
+        (401, vec![200, 600, 600, 600], three_versions as fn(&mut World) -> Slot),
+        (402, vec![300, 900, 900], two_versions),
+    ] {
         let mut world = cluster(seed, &stakes);
         world.wire.accusations = Some(BTreeSet::new());
-        world.hosts[0].fault = Some((Fault::TwoVersions, Slot::new(8)));
-        world.hosts[0].versions = versions;
-        let slot = run_to_lie(&mut world);
+        let slot = equivocate(&mut world);
         run_to_root(&mut world, slot.get() + 40);
         holds_but_for(&world, &BTreeSet::from([slot]));
         let accusers: BTreeSet<_> = world.wire.accusations.iter().flatten().map(|(_, from, _)| *from).collect();
@@ -72,10 +80,8 @@ fn outage_2020_12() {
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn outage_2022_09() {
-    let mut world = cluster(412, &[300, 700, 700, 300]);
-    world.hosts[0].fault = Some((Fault::TwoVersions, Slot::new(8)));
-    // Only node 3 gets the second version.
-    world.hosts[0].versions = vec![0, 0, 0, 1];
+    let mut world = cluster(414, &[300, 700, 700, 300]);
+    let mut from = Slot::new(8);
     let (mut forked, mut skipped, mut voted) = (BTreeSet::new(), 0, 0);
     while forked.len() - skipped < 3 {
         assert!(skipped < 6, "the others skip whatever the liar makes: {forked:?}");
@@ -85,7 +91,7 @@ fn outage_2022_09() {
             world.cut_one_way(honest, 3);
             world.cut_one_way(3, honest);
         }
-        let slot = run_to_lie(&mut world);
+        let slot = byzantine::one_block(&mut world, 0, Fault::Equivocate { to: vec![3] }, from);
         let deceived = world.run_until(Duration::from_secs(1), |world| world.hosts[3].blocks.contains_key(&slot));
         assert!(deceived, "node 3 executes the version of slot {slot} that it got");
         // It may have learnt from the liar already that its version lost.
@@ -99,7 +105,7 @@ fn outage_2022_09() {
         assert_eq!(world.outcome().conflict, None);
         assert!(world.signed_twice().is_subset(&forked), "only the liar signs twice");
         oracle::lockouts_kept(&world);
-        world.hosts[0].lie_again(slot.saturating_add(4));
+        from = slot.saturating_add(4);
         if !world.hosts[1].rooted_chain(root(&world, 1)).contains(&slot) {
             // Its shreds were too few or too late, and the next leader built on the block before it: both versions
             // lost.

@@ -1,10 +1,11 @@
 //! A leader that makes two versions of a block, among whole nodes.
 
-use crate::{PATIENCE, identity, oracle, root, run_to_root};
+use crate::{PATIENCE, byzantine, identity, oracle, root, run_to_root};
 use std::{collections::BTreeSet, sync::Arc};
+use sundog_faults::{Fault, Flaw, Flood};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_types::{Pubkey, Slot};
-use sundog_validator::sim::{Fault, World, WorldConfig};
+use sundog_validator::sim::{World, WorldConfig};
 
 /// Slots that must be rooted after the one with two versions.
 const GO_ON: u64 = 40;
@@ -12,17 +13,24 @@ const GO_ON: u64 = 40;
 /// All nodes except the faulty one.
 const HONEST: [usize; 4] = [0, 1, 3, 4];
 
-/// Five nodes with equal stake, of which node 2 has a fault.
+/// Five nodes with equal stake.
+fn five(seed: u64) -> World {
+    World::new(WorldConfig { seed, stakes: vec![100; 5], ..WorldConfig::default() })
+}
+
+/// Asserts that the cluster safely roots well past a slot.
+fn goes_on(world: &mut World, slot: Slot) {
+    run_to_root(world, slot.get() + GO_ON);
+    assert_eq!(world.outcome().conflict, None, "seed {}", world.config.seed);
+    oracle::lockouts_kept(world);
+}
+
+/// A cluster that has gone on after one faulty block of node 2, and that block's slot.
 fn faulty(seed: u64, fault: Fault) -> (World, Slot) {
-    let mut world = World::new(WorldConfig { seed, stakes: vec![100; 5], ..WorldConfig::default() });
+    let mut world = five(seed);
     world.wire.accusations = Some(BTreeSet::new());
-    world.hosts[2].fault = Some((fault, Slot::new(12)));
-    let lied = world.run_until(PATIENCE, |world| world.hosts[2].lied_in().is_some());
-    assert!(lied, "the liar leads some time");
-    let slot = world.hosts[2].lied_in().unwrap();
-    run_to_root(&mut world, slot.get() + GO_ON);
-    assert_eq!(world.outcome().conflict, None, "seed {seed}");
-    oracle::lockouts_kept(&world);
+    let slot = byzantine::one_block(&mut world, 2, fault, Slot::new(12));
+    goes_on(&mut world, slot);
     (world, slot)
 }
 
@@ -30,7 +38,7 @@ fn faulty(seed: u64, fault: Fault) -> (World, Slot) {
 fn two_versions_are_proved_to_everybody_once_and_the_cluster_goes_on() {
     for seed in [51, 52] {
         // Nodes 1 and 3 get one valid block, nodes 0 and 4 the other.
-        let (world, slot) = faulty(seed, Fault::TwoVersions);
+        let (world, slot) = faulty(seed, Fault::Equivocate { to: vec![1, 3] });
         assert_eq!(world.signed_twice(), &BTreeSet::from([slot]), "both versions are on the wire, of that slot alone");
         for number in HONEST {
             let host = &world.hosts[number];
@@ -54,7 +62,7 @@ fn two_versions_are_proved_to_everybody_once_and_the_cluster_goes_on() {
 /// If only those who had to decode took it for dead, the cluster could part over it for good.
 #[test]
 fn a_block_with_bad_code_shreds_is_executed_everywhere_from_its_data_shreds() {
-    let (world, slot) = faulty(54, Fault::NotDecodable);
+    let (world, slot) = faulty(54, Fault::Spoil { how: Flaw::Erasure });
     for number in HONEST {
         assert!(world.hosts[number].dead.is_empty() && world.hosts[number].duplicates.is_empty(), "node {number}");
         assert!(world.hosts[number].rooted_chain(root(&world, number)).contains(&slot));
@@ -64,7 +72,17 @@ fn a_block_with_bad_code_shreds_is_executed_everywhere_from_its_data_shreds() {
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_node_that_floods_the_others_with_replays_and_forgeries_stops_nothing() {
-    let (world, _) = faulty(55, Fault::Floods);
+    let mut world = five(55);
+    world.act(&Fault::Flood { with: Flood::Shreds, rate: 50_000, price: 0 }.of(2)).expect("there is such a node");
+
+    // The run includes a leader slot of the flooding node.
+    let current = |world: &World| world.hosts[2].started.last_key_value().map(|(slot, leader)| (*slot, *leader));
+    let flooder = identity(&world, 2);
+    let leads = |world: &World| current(world).is_some_and(|(slot, leader)| slot.get() >= 12 && leader == flooder);
+    assert!(world.run_until(PATIENCE, leads));
+    let slot = world.clock_slot();
+    goes_on(&mut world, slot);
+
     for (number, host) in world.hosts.iter().enumerate() {
         assert!(host.dead.is_empty() && host.duplicates.is_empty(), "node {number}: {:?}", host.dead);
         let last = root(&world, number);

@@ -275,3 +275,10 @@ fn a_node_is_stranded_until_a_third_of_the_stake_names_a_block_id_in_seed_310055
     let outcome = votes::play(&scenario).0;
     assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
 }
+
+#[test]
+fn a_lockout_holds_although_the_other_fork_has_versions_of_all_the_newer_votes() {
+    let file = include_str!("../scenarios/locked-below-a-shared-slot.toml");
+    let outcome = votes::play(&file.parse().expect("a scenario")).0;
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Bound)));
+}

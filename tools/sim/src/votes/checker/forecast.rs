@@ -26,8 +26,8 @@ pub(super) struct Forecast {
     /// A copy that receives the fresh blocks and votes.
     chain: Checker,
     views: Vec<View>,
-    /// By voter: the newest block that a lockout keeps it on for the whole forecast.
-    locked_to: Vec<BlockId>,
+    /// By voter: its root, and the slots whose lockouts last for the whole forecast.
+    locked_to: Vec<Vec<Slot>>,
     /// The newest slot with a block.
     slot: Slot,
 }
@@ -40,10 +40,10 @@ impl Forecast {
             wait_out == WaitOut::Short && until - voted > LONGEST_SLOTS && until >= slot.get()
         };
         let locked_to = |vote: &Promise| {
-            let voted = vote.stack.iter().rfind(holds).map_or(vote.root, |(voted, _)| *voted);
-            checker.tree.not_above(vote.block, Slot::new(voted))
+            let voted = vote.stack.iter().filter(holds).map(|(voted, _)| *voted).chain([vote.root]);
+            voted.map(|voted| checker.slot(checker.tree.not_above(vote.block, Slot::new(voted)))).collect()
         };
-        let locked_to = checker.newest.iter().map(|vote| vote.as_ref().map_or(0, locked_to)).collect();
+        let locked_to = checker.newest.iter().map(|vote| vote.as_ref().map_or_else(Vec::new, locked_to)).collect();
         Self { chain: checker.clone(), views, locked_to, slot }
     }
 
@@ -252,8 +252,9 @@ impl Forecast {
             let view = &self.views[node];
             let voter = view.voter;
             let block = self.heaviest(view, view.root);
-            // Towers hold slots, so another version of the same slot satisfies a lockout.
-            let is_locked_out = !self.chain.is_on_line(block, self.chain.slot(self.locked_to[voter]));
+            // Towers hold slots, so another version of the same slot satisfies a lockout. That version can have other
+            // ancestors, so each lockout is checked, as in Agave's `Tower::is_locked_out`.
+            let is_locked_out = self.locked_to[voter].iter().any(|slot| !self.chain.is_on_line(block, *slot));
             if self.chain.slot(block) != self.slot || is_locked_out || !self.may_move_to(view, block) {
                 continue;
             }

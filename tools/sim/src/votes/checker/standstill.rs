@@ -273,6 +273,20 @@ mod tests {
         assert_eq!([9, 10].map(halt), [None, Some(Standstill::Bound)]);
     }
 
+    /// Voter 0 is locked to slots 1 and 2. The others have confirmed another version of slot 2.
+    #[test]
+    fn another_version_of_a_locked_slot_frees_a_voter_only_if_it_has_the_older_locked_slots_too() {
+        let halt = |parent| {
+            let blocks = [(1, 0), (2, 1), (102, parent), (3, 102)];
+            let mut checker = cluster([20, 30, 25, 25], &blocks, &[(1, 3), (2, 3)]);
+            let block = checker.tree.find(key(2)).expect("the first version");
+            checker.newest[0] = Some(Promise { voter: 0, block, stack: vec![(1, 11), (2, 10)], root: 0 });
+            checker.standstill()
+        };
+        assert_eq!(halt(0), Some(Standstill::Bound));
+        assert_eq!(halt(1), None, "a node that fails to switch is to blame");
+    }
+
     #[test]
     fn nodes_that_all_dump_the_fork_they_voted_on_are_to_blame() {
         let checker = cluster([40, 30, 30, 0], &[(1, 0), (101, 0), (2, 1)], &[(0, 2), (1, 2), (2, 1)]);

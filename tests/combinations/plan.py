@@ -11,6 +11,7 @@ FEATURES = {"alpenglow": 0.4, "instant": 0.5, "cheats": 0.5, "fork": 0.3, "condi
 INDEPENDENT_FEATURES = {
     "long-blockhash": 0.3,
     "trace": 0.3,
+    "watch": 0.3,
     "env-slots": 0.15,
     "env-mib": 0.15,
     "env-workers": 0.3,
@@ -28,6 +29,7 @@ INDEPENDENT_STEPS = {
     "spoil transaction": 0.1,
 }
 BUNDLE_SHARE = 0.3
+REBUILDS = 2
 STEPS = 16
 NODES = (0, 1, 2)
 
@@ -107,6 +109,7 @@ OPERATIONS = {
     "power-cut": Operation(4, lambda now, _: True, ("", "after-journal"), ended),
     "resume": Operation(16, lambda now, _: not now.running, changes=lambda now, _: {"running": True}),
     "spoil": Operation(0, lambda now, _: now.whole, ("hash", "ticks", "transaction")),
+    "rebuild": Operation(0, lambda now, _: "watch" in now.features),
     "add-validator": Operation(0, lambda now, _: now.whole),
     "fail-over": Operation(0, lambda now, _: now.whole),
     "take-over": Operation(0, lambda now, _: now.whole, is_watched=False),
@@ -176,6 +179,10 @@ class Plan:
         more = {name for name, share in INDEPENDENT_FEATURES.items() if random.Random(f"{name}{seed}").random() < share}
         if "fork" not in now.features:
             more.discard("env-fork")
+        if "watch" in more:
+            dice = random.Random(f"rebuild{seed}")
+            for _ in range(REBUILDS):
+                steps.insert(dice.randrange(len(steps)), "rebuild")
         # Only a purge shows that such a limit has outlasted the plan's restarts.
         if more & ENVIRONMENT_LIMITS:
             steps.append("outgrow-limit")

@@ -26,6 +26,7 @@ from indexer import Indexer
 from localnet import BLOCK_ENGINE, CONFIRMED, Localnet, address, address_in, keypair
 from model import GENESIS_BALANCES, SOL, SOURCE_BALANCE, Model, Payment
 from plan import NODES, OPERATIONS, Situation, after, split
+from programs import WatchedProgram
 from solders.hash import Hash
 from solders.pubkey import Pubkey
 from solders.system_program import transfer
@@ -53,6 +54,7 @@ class Session:
         self.indexer = Indexer()
         self.exported = Export(self.localnet, self.root / "export")
         self.follower = None
+        self.program = WatchedProgram(folder) if "watch" in features else None
         self.steps_taken = 0
         self.first_slot = 0
         # When the localnet last ran, and whether the disk has since lost writes of that run.
@@ -72,6 +74,7 @@ class Session:
             "limit": ["--limit-ledger-size", 1_000],
             "long-blockhash": ["--blockhash-blocks", 600],
             "trace": [],
+            "watch": self.watch_flags(),
         }
 
         flags = ["--fast", "--faults"]
@@ -87,6 +90,10 @@ class Session:
             self.adopt(number)
         self.first_slot = self.node.ledger_call("getFirstAvailableBlock")
         self.check()
+
+    def watch_flags(self) -> list[object]:
+        """A localnet does not remember these, so a resume passes them too."""
+        return self.program.flags if self.program else []
 
     def variables(self, is_resume: bool) -> dict[str, str]:
         """A resume gets only the variables that a localnet does not remember."""
@@ -149,6 +156,8 @@ class Session:
             self.check_views()
         if self.now.confirms:
             self.validators.check_delegations(self.node)
+        if self.now.confirms and self.program:
+            self.program.check(self.localnet, self.current_nodes())
         # Only Linux lists a process's threads by name.
         if self.now.running and "env-workers" in self.now.features and sys.platform == "linux":
             for number in self.validators.identities.keys() - {self.now.killed}:
@@ -304,6 +313,9 @@ class Session:
         self.history_was_rewritten()
         self.confirmed(self.model.genesis)
 
+    def rebuild(self, _: str) -> None:
+        self.program.build()
+
     def finalize(self, _):
         self.wait_for_new_block("finalized")
 
@@ -442,7 +454,7 @@ class Session:
             self.lost_writes = self.killed_at is not None
 
     def resume(self, _):
-        self.localnet.start(variables=self.variables(is_resume=True))
+        self.localnet.start(*self.watch_flags(), variables=self.variables(is_resume=True))
         if self.lost_writes:
             self.history_was_rewritten()
             self.wait_for_new_block("finalized")

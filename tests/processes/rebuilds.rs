@@ -85,6 +85,9 @@ fn a_rebuild_reaches_every_node_and_a_broken_one_changes_nothing() {
     write(root, PROGRAM, sbpf_v3(4));
     until("the shorter build runs", || returns(&localnet, &vault, 4) && idl_versions(&localnet) == ["4"; 3]);
     assert_agreement(&localnet, 3);
+
+    call(&localnet, 0, "surfnet_resetNetwork", json!([])).unwrap();
+    until("the build outlasts a reset", || returns(&localnet, &vault, 4) && idl_versions(&localnet) == ["4"; 3]);
 }
 
 #[test]

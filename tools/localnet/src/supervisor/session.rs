@@ -225,6 +225,8 @@ impl<'a> Session<'a> {
         let done = done.and_then(|message| written.map(|()| message));
         if let (Request::HardFork { .. } | Request::Restore { .. }, Ok(message)) = (&asked.request, &done) {
             self.watch.went_back();
+            // The chain may be back at an older build, so watching starts over.
+            self.reloads = None;
             self.terminal.say(message);
         }
         asked.answer(done.as_deref());

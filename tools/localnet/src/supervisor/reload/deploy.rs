@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use solana_account::Account;
 use solana_address::Address;
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::Path,
     sync::mpsc::{RecvTimeoutError, sync_channel},
     time::Duration,
@@ -25,6 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 const CHECK_INTERVAL: Duration = Duration::from_millis(400);
 /// Room for the largest program in base64, or the largest IDL.
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
+const PROBE_BYTES: usize = 256;
 const INVALID_PARAMS: i64 = -32_602;
 
 pub enum Failure {
@@ -40,16 +41,63 @@ impl From<anyhow::Error> for Failure {
     }
 }
 
+/// The first bytes in which a program's genesis code differs from a build. They show a network reset without downloading
+/// the program, and tell it from an upgrade by the user.
+pub struct ResetProbe {
+    offset: usize,
+    /// Empty if the genesis has no code there.
+    at_genesis: Vec<u8>,
+}
+
+impl ResetProbe {
+    /// Whether the program is back at its state in the genesis.
+    pub fn finds_reset(&self, rpc: &str, address: &Address) -> Result<bool, Failure> {
+        let Some(data) = sundog_cheats::program::data_address(&account(rpc, address)?) else { return Ok(true) };
+        let slice = json!({"offset": program::HEADER_BYTES + self.offset, "length": PROBE_BYTES});
+        let data = account_slice(rpc, &data, &slice)?;
+
+        let is_closed = data.lamports == 0;
+        Ok(!is_closed && data.data == self.at_genesis)
+    }
+}
+
 pub struct Deployer {
+    /// The upgradeable loader's accounts in the genesis.
+    genesis_programs: BTreeMap<Address, Account>,
     /// The chain's feature gates, which decide what its SVM loads.
     gates: BTreeSet<Address>,
 }
 
 impl Deployer {
     pub fn new(layout: &Layout) -> anyhow::Result<Self> {
-        let mut accounts = files::read_genesis(&layout.genesis())?.accounts;
-        accounts.retain(|_, account| account.owner == solana_sdk_ids::feature::ID);
-        Ok(Self { gates: accounts.into_keys().collect() })
+        let mut deployer = Self { genesis_programs: BTreeMap::new(), gates: BTreeSet::new() };
+        for (address, account) in files::read_genesis(&layout.genesis())?.accounts {
+            if account.owner == solana_sdk_ids::feature::ID {
+                deployer.gates.insert(address);
+            } else if account.owner == solana_sdk_ids::bpf_loader_upgradeable::ID {
+                deployer.genesis_programs.insert(address, account);
+            }
+        }
+        Ok(deployer)
+    }
+
+    /// A probe for a build that was deployed, unless the genesis has the same code.
+    pub fn reset_probe(&self, address: &Address, build: &Build) -> Option<ResetProbe> {
+        let mut current = program::read_finished(&build.file, &|gate| self.gates.contains(gate)).ok()?;
+        let original = self.genesis_code(address).unwrap_or_default();
+        current.resize(current.len().max(original.len()), 0);
+        if current == original {
+            return None;
+        }
+
+        let offset = current.iter().zip(original).take_while(|(new, old)| new == old).count();
+        let end = original.len().min(offset + PROBE_BYTES);
+        Some(ResetProbe { offset, at_genesis: original[offset..end].to_vec() })
+    }
+
+    fn genesis_code(&self, address: &Address) -> Option<&[u8]> {
+        let data = sundog_cheats::program::data_address(self.genesis_programs.get(address)?)?;
+        self.genesis_programs.get(&data)?.data.get(program::HEADER_BYTES..)
     }
 
     /// Gives the program this build's code, and returns whether that changed it. It keeps its upgrade authority.
@@ -100,7 +148,11 @@ fn deployed_code(rpc: &str, address: &Address) -> Result<Vec<u8>, Failure> {
 }
 
 fn account(rpc: &str, address: &Address) -> Result<Account, Failure> {
-    let params = json!([address.to_string(), {"encoding": "base64", "commitment": "confirmed"}]);
+    account_slice(rpc, address, &Value::Null)
+}
+
+fn account_slice(rpc: &str, address: &Address, slice: &Value) -> Result<Account, Failure> {
+    let params = json!([address.to_string(), {"encoding": "base64", "commitment": "confirmed", "dataSlice": slice}]);
     match call(rpc, "getAccountInfo", &params)?["value"].take() {
         Value::Null => Ok(Account::default()),
         value => Ok(decode(value).map_err(anyhow::Error::msg).context("the node's response is invalid")?),

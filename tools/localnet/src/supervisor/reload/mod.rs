@@ -9,7 +9,7 @@ use crate::{
     Cluster, Layout,
     genesis::workspace::{Build, Builds},
 };
-use deploy::{Deployer, Failure};
+use deploy::{Deployer, Failure, ResetProbe};
 use solana_address::Address;
 use std::{
     collections::BTreeMap,
@@ -87,6 +87,7 @@ type Stamps = BTreeMap<PathBuf, Stamp>;
 struct Handled {
     program: Option<Stamp>,
     is_refused: bool,
+    reset_probe: Option<ResetProbe>,
     idl: Option<Stamp>,
 }
 
@@ -110,6 +111,10 @@ impl Reloader {
             let current = self.stamps();
             let mut settled = std::mem::replace(&mut previous, current);
             settled.retain(|path, stamp| previous.get(path) == Some(stamp));
+            if self.was_reset() {
+                self.handled.clear();
+                synced.clear();
+            }
             if settled == synced && self.failed_attempts == 0 {
                 continue;
             }
@@ -124,6 +129,19 @@ impl Reloader {
                 }
             }
         }
+    }
+
+    /// Whether `surfnet_resetNetwork` has undone a build. Tests would run the old code from then on.
+    fn was_reset(&self) -> bool {
+        for (address, handled) in &self.handled {
+            if let Some(probe) = &handled.reset_probe
+                && let Ok(rpc) = self.node()
+                && let Ok(true) = probe.finds_reset(&rpc, address)
+            {
+                return true;
+            }
+        }
+        false
     }
 
     fn stamps(&self) -> Stamps {
@@ -167,6 +185,7 @@ impl Reloader {
             handled.is_refused = result.is_err();
             self.announce(&format!("program {name} ({address})"), result)?;
             handled.program = Some(stamp);
+            handled.reset_probe = self.deployer.reset_probe(address, build).filter(|_| !handled.is_refused);
         }
 
         // The IDL of a refused build would misread the old program's accounts.

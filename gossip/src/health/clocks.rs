@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use sundog_types::{Now, Pubkey, bounded::held_by};
 
 /// How many peers we sample. Further ones are ignored until an entry expires, so that a flood of new identities cannot
-/// outvote established peers.
+/// evict established peers.
 pub const CLOCKS_MAX: usize = 64;
 
 /// The largest skew at which two nodes still accept each other's values, in milliseconds.
@@ -77,7 +77,7 @@ impl Clocks {
     /// Reports our clock as wrong if most peers find it too far off in the same direction.
     #[must_use]
     pub fn off(&self, is_trusted: impl Fn(&Pubkey) -> bool) -> Option<ClockOff> {
-        // A lone peer is as likely to be wrong as we are.
+        // A lone peer is as likely to be wrong as we are, unless the caller has a reason to trust it.
         if self.peers.len() == 1 && !self.peers.keys().all(is_trusted) {
             return None;
         }

@@ -42,7 +42,8 @@ impl LedgerHistory {
         self.slots_in(&view, first.get()..=u64::MAX, winning_level(&view), limit)
     }
 
-    /// Looks a transaction up in the banks' status caches, and then in the ledger if the client or the chain asks for that.
+    /// Looks a transaction up in the banks' status caches, and then in the ledger if `search` or the
+    /// `always_searches_history` policy is set.
     pub(crate) fn signature_status(&self, view: &View, signature: &Signature, search: bool) -> Option<SignatureStatus> {
         // Each bank knows only its own fork, so ask them all, starting with the most certain.
         let levels = [Commitment::Finalized, Commitment::Confirmed, Commitment::Processed];
@@ -58,6 +59,7 @@ impl LedgerHistory {
             None => return None,
         };
 
+        // Count on the processed fork, unless that has left the confirmed block which holds the transaction.
         let fork = fork_at(view, commitment.min(winning_level(view)));
         let confirmations = fork.iter().filter(|later| **later > slot).count() as u64;
         Some(SignatureStatus { slot, status, commitment, confirmations })

@@ -24,7 +24,7 @@ pub struct Sent {
 pub struct Wire {
     /// The first signature seen for each FEC set.
     signed: BTreeMap<(Slot, FecSetIndex), Signature>,
-    /// The slots in which the leader equivocated.
+    /// The slots in which one FEC set was sent with two different signatures.
     pub signed_twice: BTreeSet<Slot>,
     /// Slots whose last data shred has been sent.
     pub ended: BTreeSet<Slot>,

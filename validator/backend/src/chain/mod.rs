@@ -25,7 +25,8 @@ use tokio::sync::{broadcast, watch};
 
 /// A running node as its clients see it. Clones share their state.
 ///
-/// It starts as the *ledger view*, which has the ledger's slots and strict commitments. Sundog's own tools use that.
+/// It starts as the *ledger view*, which has the ledger's slots and never serves a confirmed bank in place of a
+/// finalized one. Sundog's own tools use that.
 /// [`Self::for_apps`] derives the view that apps get, which follows time travel and the other test conveniences
 /// (protocol/cheats.md#time-travel).
 #[derive(Clone)]
@@ -50,8 +51,9 @@ pub struct NodeChain {
     /// What `surfnet_resetNetwork` returns to, on a chain with cheatcodes.
     genesis: Option<Arc<GenesisConfig>>,
 
-    /// The rules for apps. Both this and the next field are `None` in the ledger view.
+    /// The rules for apps, or `None` in the ledger view.
     client_view: Option<Arc<ClientView>>,
+    /// The ledger view that this one was derived from, or `None` if this is it.
     ledger_view: Option<Arc<Self>>,
 }
 

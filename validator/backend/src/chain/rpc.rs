@@ -1,7 +1,10 @@
 //! The questions that JSON-RPC methods ask of the node, and the transactions that they send.
 //!
-//! One implementation serves both views of a [`NodeChain`]. The ledger view has no `client_view` and an empty timeline,
-//! so converting its slots to the numbers that clients see changes nothing.
+//! After time travel, apps see other slot numbers than the ledger has, and the *timeline* maps between them. A slot from
+//! before a network reset has no number, so apps are told nothing about it.
+//!
+//! One implementation serves both apps and Sundog's own tools. The tools' [`NodeChain`] has no `client_view` and an empty
+//! timeline, so its numbers are the ledger's slots.
 
 use super::NodeChain;
 use crate::{bank_facts::BankFacts, faucet::Request, view};
@@ -106,6 +109,7 @@ impl Chain for NodeChain {
     }
 
     fn signature_status(&self, signature: &Signature, search_history: bool) -> Option<SignatureStatus> {
+        // A transaction that we signed on the client's behalf is on chain under another signature.
         let signature = self.landed_signature(signature);
         let mut status = self.history.signature_status(&self.view(), &signature, search_history)?;
         let Some(client_view) = &self.client_view else { return Some(status) };
@@ -174,7 +178,7 @@ impl Chain for NodeChain {
         let Some(client_view) = &self.client_view else { return self.node.submit(submission) };
         let signature = submission.signature;
 
-        // Clients resend a transaction until it is confirmed, and a resend must not take its status back.
+        // A held transaction reports `processed`. Holding one that has landed would let a resend downgrade its status.
         if self.paces_confirmations() && self.history.signature_status(&self.view(), &signature, false).is_none() {
             client_view.pacer.hold(signature);
         }

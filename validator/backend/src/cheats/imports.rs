@@ -116,6 +116,7 @@ impl Imports {
             cheats.push((0, Cheat::CatchUp { slot, timestamp: (unix_ms() / 1_000).cast_signed() }));
         }
 
+        // Each cheat comes with the size of its data, which decides where a group ends.
         cheats.extend(imports.into_iter().map(Import::into_cheat));
         Ok(grouped(cheats))
     }
@@ -140,7 +141,7 @@ impl Imports {
         Ok(imports)
     }
 
-    /// The source's accounts at these addresses, without those that `state` already has unchanged.
+    /// The source's accounts at these addresses, leaving out streamed ones that have not changed.
     fn fetch(&self, state: &dyn State, addresses: &[Pubkey]) -> Result<Vec<Import>, CheatError> {
         let Some(upstream) = &self.upstream else { return Ok(Vec::new()) };
         let is_due = |address: &Pubkey| {

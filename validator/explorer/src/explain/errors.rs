@@ -17,6 +17,7 @@ pub(super) fn name_error(error: &TransactionError, program: Option<Pubkey>, logs
         TransactionError::InstructionError(_, InstructionError::Custom(code)) => {
             let known = match program {
                 Some(system_program::ID) => SystemError::try_from(*code).ok().map(named),
+                // bincode encodes a variant as its index, which is the error code.
                 Some(stake::ID) => bincode::deserialize::<StakeError>(&code.to_le_bytes()).ok().map(named),
                 Some(TOKEN | TOKEN_2022) => TokenError::try_from(*code).ok().map(named),
                 _ => logs.iter().rev().find_map(|line| anchor_error(line, *code)),
@@ -31,7 +32,8 @@ pub(super) fn name_error(error: &TransactionError, program: Option<Pubkey>, logs
         error => (None, Some(named(error))),
     };
 
-    // Always give a message. The error's own text counts instructions from 0, and our tree counts them from 1.
+    // Always give a message, so that callers need not show the error's own text. That text numbers instructions from 0,
+    // and `explain` numbers them from 1.
     let (name, message) = known.unzip();
     let message = message.or_else(|| code.map(|code| InstructionError::Custom(code).to_string()));
     ExplainedError { text: error.to_string(), code, name, message }

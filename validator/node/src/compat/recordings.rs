@@ -1,13 +1,15 @@
 //! Boots a node that decides like an earlier release, bugs included, so that the release's recordings replay.
 //!
-//! This is the only place in the node that knows which release introduced a rule. The rules themselves read policies.
+//! This is the only place in the node that knows which release introduced a rule. The node's rules read policies,
+//! and each protocol crate sets its own in a `replay_vN_recording` method.
 
 use crate::{Boot, BootError, Effect, Node, consensus::Consensus};
 use std::sync::Arc;
 use sundog_types::{Now, sign::Identity};
 
 impl Boot {
-    /// Like [`Self::start`], for replaying a recording of this version. Never connect such a node to a network.
+    /// Like [`Self::start`], for replaying a recording in this version of the format.
+    /// Never connect such a node to a network.
     ///
     /// # Errors
     /// As for [`Self::start`].

@@ -7,7 +7,7 @@
 //! sample is the most accurate one.
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
-use sundog_types::{Now, Pubkey, bounded::held_by};
+use sundog_types::{Now, Pubkey, bounded::held_by, ping::Place};
 
 /// How many peers we sample. Further ones are ignored until an entry expires, so that a flood of new identities cannot
 /// evict established peers.
@@ -57,7 +57,7 @@ impl PeerClock {
 
 impl Clocks {
     /// Records a sample of a peer's wallclock, in milliseconds since the Unix epoch.
-    pub fn note(&mut self, now: Now, (identity, address): (Pubkey, SocketAddr), wallclock: u64) {
+    pub fn note(&mut self, now: Now, (identity, address): Place, wallclock: u64) {
         if self.peers.len() >= CLOCKS_MAX && !self.peers.contains_key(&identity) {
             return;
         }
@@ -92,7 +92,7 @@ impl Clocks {
     }
 
     /// The peers whose clocks are too far behind ours.
-    pub fn behind_ours(&self) -> impl Iterator<Item = (Pubkey, SocketAddr)> {
+    pub fn behind_ours(&self) -> impl Iterator<Item = Place> {
         let behind = self.peers.iter().filter(|(_, clock)| clock.skew_ms() > SKEW_MAX_MS);
         behind.map(|(identity, clock)| (*identity, clock.address))
     }
@@ -130,7 +130,7 @@ mod tests {
 
     const START: Now = Now { mono_us: 0, unix_ms: 1_760_000_000_000 };
 
-    fn node(number: u8) -> (Pubkey, SocketAddr) {
+    fn node(number: u8) -> Place {
         (Pubkey::new_from_array([number; 32]), ([127, 0, 0, number], 1).into())
     }
 

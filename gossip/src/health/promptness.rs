@@ -4,8 +4,8 @@
 //! if its own clock were ahead. The monotonic clock settles the question, so we *probe*: we ping a few peers and time
 //! the first pong. Only a quick round trip lets us blame our clock.
 
-use std::{net::SocketAddr, time::Duration};
-use sundog_types::{Now, Pubkey};
+use std::time::Duration;
+use sundog_types::{Now, ping::Place};
 
 /// How many peers a probe pings. One pong is enough, and the others cover packet loss.
 pub const PROBE_PEERS_MAX: usize = 3;
@@ -37,7 +37,7 @@ pub enum Reception {
 #[derive(Debug, Default)]
 pub struct Promptness {
     /// The peers of the latest probe, until one of them responds.
-    probed: Vec<(Pubkey, SocketAddr)>,
+    probed: Vec<Place>,
     probed_at: Option<Now>,
     last_quick_pong: Option<Now>,
     /// When we were last late, and by how much.
@@ -73,13 +73,13 @@ impl Promptness {
     }
 
     /// Starts timing a probe of these peers.
-    pub fn note_pings(&mut self, now: Now, peers: Vec<(Pubkey, SocketAddr)>) {
+    pub fn note_pings(&mut self, now: Now, peers: Vec<Place>) {
         self.probed_at = Some(now);
         self.probed = peers;
     }
 
     /// Records a peer's pong. Returns whether it changed the verdict from unknown to prompt.
-    pub fn note_answer(&mut self, now: Now, peer: &(Pubkey, SocketAddr)) -> bool {
+    pub fn note_answer(&mut self, now: Now, peer: &Place) -> bool {
         let Some(probed_at) = self.probed_at.filter(|_| self.probed.contains(peer)) else { return false };
         self.probed.clear();
 
@@ -109,8 +109,8 @@ mod tests {
         START.after(Duration::from_millis(ms))
     }
 
-    fn peer(number: u16) -> (Pubkey, SocketAddr) {
-        (Pubkey::new_from_array([1; 32]), ([127, 0, 0, 1], number).into())
+    fn peer(number: u16) -> Place {
+        (sundog_types::Pubkey::new_from_array([1; 32]), ([127, 0, 0, 1], number).into())
     }
 
     #[test]

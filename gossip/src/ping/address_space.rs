@@ -4,7 +4,7 @@
 
 use crate::wire::contact::{ContactInfo, usable};
 use std::net::{IpAddr, SocketAddr};
-use sundog_types::Pubkey;
+use sundog_types::ping::Place;
 
 /// Which addresses we talk to at all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl AddressSpace {
 
 /// The identity and gossip address in a contact info, if we may send to that address.
 #[must_use]
-pub fn gossip_node(contact: &ContactInfo, space: AddressSpace) -> Option<(Pubkey, SocketAddr)> {
+pub fn gossip_node(contact: &ContactInfo, space: AddressSpace) -> Option<Place> {
     let address = contact.gossip().filter(|address| space.allows(address))?;
     Some((contact.from, address))
 }

@@ -83,6 +83,9 @@ export class Names {
       const entries = Object.entries(value).map(([key, item]) => [this.#text(key), item]);
       return Object.fromEntries(entries.map(([key, item]) => [key, this.#hide(item, key, varying)]));
     }
+    // A vote's latency is the number of slots that it took to land (Agave's `compute_vote_latency`). A busy cluster
+    // can take longer than the recorded one, but no vote lands in the slot that it is for.
+    if (field === 'latency' && Number.isInteger(value)) return Math.min(value, 1);
     // A large amount is parsed as text unless its digits happen to survive rounding, which must not matter.
     const isLarge = ['lamports', 'total', 'circulating'].includes(field) && value > Number.MAX_SAFE_INTEGER;
     if (varying.has(field) && value !== null) return isLarge ? '<number>' : `<${typeof value}>`;

@@ -7,6 +7,7 @@ import { cluster } from '../cluster.mjs';
 import { answers } from './answers.mjs';
 import * as compare from './compare.mjs';
 import { DIFFERENCES, covers } from './differences.mjs';
+import { Names } from './names.mjs';
 import { Node } from './node.mjs';
 
 const read = (path) => readFileSync(new URL(path, import.meta.url), 'utf8');
@@ -30,6 +31,13 @@ describe('answers as from solana-test-validator', () => {
       if (unknown.length) assert.fail(`not in differences.mjs:\n${unknown.map(compare.describe).join('\n')}`);
     });
   }
+
+  test('a late vote is no difference, but an impossible or missing latency is', () => {
+    const call = ['getAccountInfo'];
+    const answer = (latency) => [[call, new Names().hide(call, { votes: [{ latency }] })]];
+    const differs = (latency) => compare.differences(answer(1), answer(latency)).length > 0;
+    assert.deepEqual([2, 0, '1', null, undefined].map(differs), [false, true, true, true, true]);
+  });
 
   test('every difference in the list is still there', () => {
     const all = Object.values(found).flat();

@@ -53,7 +53,14 @@ impl Kept {
     /// What a ledger with this root keeps. It reads no more blocks than that.
     pub(crate) fn new(bounds: Retention, ledger: &Ledger, root: Slot) -> Result<Self, LedgerError> {
         let mut kept = Self { bounds, from: Slot::ZERO, blocks: VecDeque::new(), shreds: 0, bytes: 0, served: None };
-        let lowest = root.saturating_sub(bounds.slots).max(ledger.lowest_slot()?.unwrap_or_default());
+
+        // A node that has just synced its state has no blocks, and its root can be millions of slots above 0.
+        let oldest = match ledger.lowest_slot()? {
+            Some(slot) => slot,
+            None => ledger.shred_slots(Slot::ZERO, 1)?.pop().unwrap_or(root),
+        };
+        let lowest = root.saturating_sub(bounds.slots).max(oldest);
+
         let mut next = bounds.shreds.or(bounds.bytes).and(Some(root));
         while let Some(slot) = next.filter(|_| !kept.is_too_much(root)) {
             let counted = kept.count(slot, ledger)?;
@@ -155,6 +162,16 @@ mod tests {
         assert_eq!(from(800, Some(20_000), 700), 75);
         assert_eq!([from(800, Some(699 * 32), 700), from(800, Some(698 * 32), 700)], [0, 2]);
         assert_eq!([from(600, Some(20_000), 700), from(800, Some(10), 700), from(800, Some(0), 400)], [100, 188, 0]);
+    }
+
+    #[test]
+    fn a_node_without_blocks_reads_no_slot_below_its_root() {
+        let empty = Ledger::new(Arc::new(MemoryStore::default()));
+        let root = Slot::new(100_000);
+        for (shreds, bytes) in [(Some(10_000), None), (None, Some(10_000))] {
+            let kept = Kept::new(Retention { slots: u64::MAX, shreds, bytes }, &empty, root).expect("memory");
+            assert_eq!(Vec::from_iter(kept.blocks.iter().map(|block| block.slot)), [root]);
+        }
     }
 
     #[test]

@@ -276,6 +276,14 @@ fn a_node_is_stranded_until_a_third_of_the_stake_names_a_block_id_in_seed_310055
     assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
 }
 
+/// Both versions of slot 141 are duplicate-confirmed. Nodes 0, 1 and 4 dump the one below their last vote, and later get
+/// it back. Unless those votes count again, a fork with 21 % looks heavier to them, and they stop voting.
+#[test]
+fn votes_for_a_dumped_block_count_again_when_it_returns_in_seed_1254() {
+    let outcome = outcome(1254);
+    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
+}
+
 #[test]
 fn a_lockout_holds_although_the_other_fork_has_versions_of_all_the_newer_votes() {
     let file = include_str!("../scenarios/locked-below-a-shared-slot.toml");

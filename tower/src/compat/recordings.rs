@@ -6,9 +6,15 @@ const V2_RULES: LivenessRules = LivenessRules {
     records_votes_after_replay: false,
     super_refreshes_on_duplicates: false,
     accepts_retractions: false,
+    restores_votes: false,
 };
 
 impl Consensus {
+    /// Decides like the release that wrote version 5 recordings. A live node must never call this.
+    pub const fn replay_v5_recording(&mut self) {
+        self.liveness.restores_votes = false;
+    }
+
     /// Decides like the release that wrote version 2 recordings, liveness bugs included, so that they replay to the end.
     /// A live node must never call this.
     pub const fn replay_v2_recording(&mut self) {

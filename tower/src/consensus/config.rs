@@ -56,9 +56,15 @@ pub(crate) struct LivenessRules {
     pub(crate) super_refreshes_on_duplicates: bool,
     /// A vote for another bank hash stops counting against us once its voter agrees with us again.
     pub(crate) accepts_retractions: bool,
+    /// A block that we dumped or evicted regains the weight of its votes when we replay it again.
+    pub(crate) restores_votes: bool,
 }
 
 impl LivenessRules {
-    pub(super) const ALL: Self =
-        Self { records_votes_after_replay: true, super_refreshes_on_duplicates: true, accepts_retractions: true };
+    pub(super) const ALL: Self = Self {
+        records_votes_after_replay: true,
+        super_refreshes_on_duplicates: true,
+        accepts_retractions: true,
+        restores_votes: true,
+    };
 }

@@ -155,6 +155,12 @@ impl ProgressMap {
         votes
     }
 
+    /// Gives a block the weight that it had before we dumped or evicted it. Its voters may be unable to vote again
+    /// until their fork is the heaviest.
+    pub(super) fn restore_votes(&mut self, block @ (slot, _): BlockKey, commitment: &Commitment) {
+        self.fork_choice.restore_votes(block, |voter| commitment.electorate(slot).of_vote_account(voter));
+    }
+
     pub(super) fn retain_voters(&mut self, keep: impl Fn(&Pubkey) -> bool) {
         self.fork_choice.retain_voters(keep);
     }
@@ -266,6 +272,25 @@ mod tests {
         progress.check_invariants(3);
         let lockouts = &progress.forks.get(slot(1)).unwrap().lockout_intervals;
         assert_eq!(Vec::from_iter(lockouts.iter().map(|lockout| lockout.start)), [slot(1)]);
+    }
+
+    #[test]
+    fn a_purged_block_regains_its_weight_but_another_version_does_not() {
+        let mut progress = progress(&[(1, 0), (2, 0)]);
+        let mut tip = block(3, 2);
+        tip.votes[0].lockouts = vec![(2, 1)];
+        progress.insert(T0, &tip, None);
+        progress.add_landed_votes(&tip, &commitment());
+
+        for (hash, weight) in [(Hash::default(), 0), (key(2).1, 10)] {
+            progress.purge(slot(2));
+            progress.insert(T0, &Block { hash, ..block(2, 0) }, None);
+            progress.restore_votes((slot(2), hash), &commitment());
+
+            assert_eq!(progress.fork_choice.stake_behind(&(slot(2), hash)), weight);
+            progress.check_invariants(3);
+        }
+        assert_eq!(progress.fork_choice.best_overall(), key(2));
     }
 
     #[test]

@@ -84,6 +84,10 @@ impl Consensus {
             self.progress.update_propagation(slot, &leader, &self.commitment);
         }
 
+        if self.liveness.restores_votes {
+            self.progress.restore_votes((slot, hash), &self.commitment);
+        }
+
         // The votes that landed in the bank are for its ancestors.
         for (voter, voted) in self.progress.add_landed_votes(block, &self.commitment) {
             self.progress.update_propagation(voted.0, &voter, &self.commitment);

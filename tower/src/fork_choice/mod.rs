@@ -226,6 +226,19 @@ impl ForkChoice {
         self.tree.settle();
     }
 
+    /// Counts the latest votes for a block that was removed and has been added again. [`Self::vote`] would ignore
+    /// them, because they are not new.
+    pub(crate) fn restore_votes(&mut self, block: BlockKey, stake_of: impl Fn(&Pubkey) -> u64) {
+        let Some(at) = self.tree.find(&block) else { return };
+        for (account, voter) in &mut self.voters {
+            if voter.at.is_none() && voter.block == block {
+                *voter = Voter { block, at: Some(at), stake: stake_of(account) };
+                self.tree.shift(at, voter.stake);
+            }
+        }
+        self.tree.settle();
+    }
+
     pub(crate) fn check_invariants(&self) {
         self.tree.check_invariants(self.root);
         if self.voters.len() <= CHECKED_VOTERS_MAX {

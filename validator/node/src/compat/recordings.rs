@@ -28,6 +28,7 @@ pub(super) const fn use_rules_of(node: &mut Node, version: u8) {
     if version <= 5
         && let Consensus::Tower(running) = &mut node.consensus
     {
+        running.tower.replay_v5_recording();
         running.duplicates.versions.replay_v5_recording();
     }
 

@@ -280,7 +280,7 @@ fn a_node_is_stranded_until_a_third_of_the_stake_names_a_block_id_in_seed_310055
 /// it back. Unless those votes count again, a fork with 21 % looks heavier to them, and they stop voting.
 #[test]
 fn votes_for_a_dumped_block_count_again_when_it_returns_in_seed_1254() {
-    let outcome = outcome(1254);
+    let outcome = votes::play(&votes::scenario(&VotesConfig { seed: 1254, ..VotesConfig::default() })).0;
     assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
 }
 

@@ -10,10 +10,11 @@ use crate::{
         trace::{Invocation, Registers, Sink, Syscall},
     },
 };
+#[cfg(target_arch = "x86_64")]
+use solana_program_runtime::program_cache_entry::ProgramCacheEntryType;
 use solana_program_runtime::{
     invoke_context::{BuiltinFunctionRegisterer, Executable, InvokeContext},
     loaded_programs::ProgramRuntimeEnvironment,
-    program_cache_entry::ProgramCacheEntryType,
     solana_sbpf::{
         ebpf::{self, CALL_IMM},
         error::EbpfError,
@@ -131,9 +132,13 @@ impl BuiltinFunctionDefinition<Context> for Traced {
     fn rust(context: &mut Context, _: u64, _: u64, _: u64, _: u64, _: u64) -> Returned {
         let instruction = context.transaction_context.get_current_instruction_context()?;
         let (program, position) = (*instruction.get_program_key()?, instruction.get_index_in_trace());
-        let entry = context.program_cache_for_tx_batch.find(&program);
-        if let Some(ProgramCacheEntryType::Loaded(executable)) = entry.as_ref().map(|entry| &entry.program) {
-            // Compiled code overruns an exhausted budget until its next jump. The interpreter stops at the exact step.
+
+        // Compiled code overruns an exhausted budget until its next jump. The interpreter stops at the exact step.
+        // Only x86-64 has the JIT.
+        #[cfg(target_arch = "x86_64")]
+        if let Some(entry) = context.program_cache_for_tx_batch.find(&program)
+            && let ProgramCacheEntryType::Loaded(executable) = &entry.program
+        {
             executable.take_compiled_program();
         }
 

@@ -144,7 +144,7 @@ class Session:
         if absent := [signature for signature in self.model.signatures if signature not in landed]:
             self.views().check_absent(absent[self.steps_taken % len(absent)])
 
-    def check(self):
+    def check(self, lagging: int | None = None) -> None:
         for node in self.current_nodes():
             check_state(node, self.model.state, self.model.signatures)
             check_retention(node, self.first_slot, kept_slots(self.now.features))
@@ -157,7 +157,9 @@ class Session:
         if self.now.confirms:
             self.validators.check_delegations(self.node)
         if self.now.confirms and self.program:
-            self.program.check(self.localnet, self.current_nodes())
+            # A node that is behind refuses to run preflight, as in Agave. The check at the end of the step includes it.
+            healthy = [self.localnet.node(number) for number in self.now.current_nodes if number != lagging]
+            self.program.check(self.localnet, healthy)
         # Only Linux lists a process's threads by name.
         if self.now.running and "env-workers" in self.now.features and sys.platform == "linux":
             for number in self.validators.identities.keys() - {self.now.killed}:
@@ -365,7 +367,7 @@ class Session:
         """Pays while node 2 needs two seconds for each durable write."""
         self.localnet.order("slow-disk", 2, 2_000)
         self.pay("a>b")
-        self.check()
+        self.check(lagging=2)
         self.heal("")
 
     def spoil(self, flaw: str) -> None:

@@ -1,12 +1,15 @@
 //! The settings of a gossip machine.
 
 use crate::table::{Limits, UNSTAKED_LASTS};
-use crate::{cluster_info::Roster, ingress::rate_limiter::PacketLimits, push::FANOUT};
+use crate::{cluster_info::Roster, ingress::rate_limiter::PacketLimits};
 use std::{net::SocketAddr, time::Duration};
 use sundog_types::{
     Pubkey,
     peer::{Addresses, Version},
 };
+
+/// How many peers one value is pushed to.
+pub const FANOUT: usize = 9;
 
 /// What our contact info contains.
 #[derive(Clone, Copy, Debug, Default)]

@@ -1,6 +1,5 @@
 //! The configuration of Turbine.
 
-use crate::sigverify::WAITING_MAX;
 use std::time::Duration;
 use sundog_types::Slot;
 use thiserror::Error;
@@ -17,6 +16,9 @@ pub const SETS_MAX: usize = 2_048;
 /// enough for 32 full slots, or for all slots that may be held if they are small. Full: the mark farthest from the root
 /// is forgotten. Nothing more of its set is taken then, and a second version of it is not noticed.
 pub const MARKS_MAX: usize = 32_768;
+
+/// The most shreds that wait for a check of their leader's signature: about 12 MB, or a second of a busy cluster.
+pub const WAITING_MAX: usize = 8_192;
 
 /// Default number of requests made in one tick: 6,400 in a second cost an eighth of a core here and a third of one at
 /// the servers.

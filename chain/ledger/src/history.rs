@@ -1,11 +1,6 @@
 //! The history of an address.
 
-use crate::{
-    Ledger, LedgerError, SlotMeta,
-    index::{Indexes, Place},
-    keys,
-    results::TransactionReader,
-};
+use crate::{Ledger, LedgerError, SlotMeta, index::Indexes, keys, keys::Place, results::TransactionReader};
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use sundog_types::{Pubkey, Signature, Slot, store::Space};

@@ -9,6 +9,9 @@ pub(crate) const FORMAT: u64 = 5;
 /// Results in a row. They compress well together, and reading one of them decompresses all.
 pub(crate) const ROW_RESULTS: usize = 32;
 
+/// The slot of a transaction, and its position in the block.
+pub(crate) type Place = (Slot, u32);
+
 pub(crate) const ROOT: &[u8] = b"ledger/root";
 pub(crate) const LED: &[u8] = b"ledger/led";
 pub(crate) const RESTARTS: &[u8] = b"ledger/restarts";

@@ -11,8 +11,8 @@ use crate::{
     Ledger, LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX,
     block_data::{BlockData, Span, parse_shred},
     error::decode,
-    index::{Place, signature_fingerprint},
-    keys::{self, ROW_RESULTS},
+    index::signature_fingerprint,
+    keys::{self, Place, ROW_RESULTS},
     packed_set,
     standalone::Standalone,
 };

@@ -5,8 +5,7 @@
 
 use crate::{
     LedgerError, Located, TRANSACTIONS_PER_BLOCK_MAX,
-    index::Place,
-    keys::{self, ROW_RESULTS},
+    keys::{self, Place, ROW_RESULTS},
 };
 use bytes::Bytes;
 use sundog_types::{

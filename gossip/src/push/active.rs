@@ -17,7 +17,7 @@ use sundog_types::{Now, Pubkey, bounded::held_by, peer::Peer};
 /// How many buckets stakes are divided into.
 pub const BUCKETS: usize = 25;
 
-/// Peers of one bucket: a few more than [`crate::push::FANOUT`], because peers may have pruned some origins.
+/// Peers of one bucket: a few more than [`crate::config::FANOUT`], because peers may have pruned some origins.
 pub const ACTIVE_MAX: usize = 12;
 
 /// How many of these are drawn uniformly rather than by stake.

@@ -15,6 +15,8 @@ pub mod gate;
 mod prune;
 pub mod received;
 
+pub use crate::config::FANOUT;
+
 use crate::cluster_info::{ClusterInfo, Roster};
 use crate::ping::{Pings, send_ping};
 use crate::wire::{Carrier, contact::ContactInfo, pack};
@@ -29,9 +31,6 @@ use sundog_types::{Now, Pubkey, peer::Peer};
 pub use crate::{ping::gossip_node as gossip_place, table::FRESH_FOR, table::is_fresh};
 pub use gate::StakeGate;
 pub(crate) use prune::Delivery;
-
-/// How many peers one value is pushed to.
-pub const FANOUT: usize = 9;
 
 /// The most values that one round pushes. The rest wait for the next round.
 pub const VALUES_PER_ROUND: usize = 4_096;

@@ -4,10 +4,13 @@
 //! leaders. This one is a stratified sample. It ranks the stake from the most central to the most remote, cuts it into
 //! one slice for each leader window, and draws a leader from each slice.
 
-use crate::{Cluster, Plan, sample::ROOTING_WINDOWS};
+use crate::{Cluster, Plan};
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 use sundog_types::schedule::LEADER_WINDOW_SLOTS;
+
+/// A Tower roots a block once this many more leaders have built on it.
+pub(crate) const ROOTING_WINDOWS: usize = 8;
 
 /// The leader of each slot, from genesis on.
 pub(crate) fn stratified(plan: &Plan, cluster: &Cluster, slots: u64) -> Vec<usize> {

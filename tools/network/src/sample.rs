@@ -2,12 +2,10 @@
 //!
 //! The blocks of one leader window take nearly the same time, so the sample size is the number of windows.
 
-use crate::{calendar::Ms, world::World};
+use crate::{calendar::Ms, leaders::ROOTING_WINDOWS, world::World};
 use serde::{Deserialize, Serialize};
 use sundog_types::{Slot, schedule::LEADER_WINDOW_SLOTS};
 
-/// A Tower roots a block once this many more leaders have built on it.
-pub(crate) const ROOTING_WINDOWS: usize = 8;
 /// Student's t at 95%, for the fewest leaders that can root a block.
 const STUDENT_T: f64 = 2.31;
 /// The standard error of a median, relative to that of a mean.

@@ -24,7 +24,8 @@ pub mod block {
 }
 
 pub mod checks {
-    pub use crate::sigverify::{CHECKS_MAX, VERIFIED_MAX, WAITING_MAX};
+    pub use crate::config::WAITING_MAX;
+    pub use crate::sigverify::{CHECKS_MAX, VERIFIED_MAX};
 }
 
 pub mod decoding {

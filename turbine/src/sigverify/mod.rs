@@ -10,6 +10,7 @@ pub(crate) mod shares;
 #[cfg(test)]
 mod tests;
 
+use crate::config::WAITING_MAX;
 use crate::{DropReason, Effect, How, Metrics, Refusal, VerifyItem};
 use crate::{cluster_nodes::ClusterNodesCache, context::Context, set_id::SetId};
 use queue::{Admission, Unverified, VerifyQueue};
@@ -19,8 +20,6 @@ use sundog_types::{
     shred::{DropReason as ShredDrop, Gate, Parsed, Shred, Signed, VerifiedRoot},
 };
 
-/// The most shreds that wait for a check of their leader's signature: about 12 MB, or a second of a busy cluster.
-pub const WAITING_MAX: usize = 8_192;
 /// The most checks of leaders' signatures in flight. They take 50 ms of one core, which is therefore the longest that a
 /// flood can delay an honest shred.
 pub const CHECKS_MAX: usize = 1_024;

@@ -1,11 +1,11 @@
 //! What `sundog trace` needs and the ledger lacks: the votes that arrived, and the transactions that were forwarded.
 //!
-//! It is read from the node's effects, and decides nothing. Every view holds a copy, which shares nearly all its memory.
+//! It is read from the node's events, and decides nothing. Every view holds a copy, which shares nearly all its memory.
 
 use crate::{
     block_work::{is_produced, ticks_and_hashes},
+    event::Event,
     job::Done,
-    ports::{Effect, Event, Input},
 };
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -107,21 +107,13 @@ impl Activity {
         self.counters.families()
     }
 
-    pub(crate) fn begin_input(&mut self, input: &Input) {
-        self.is_gossip_input = matches!(input, Input::Done(done) if is_gossip_vote(done));
-    }
-
-    /// Records the effects of one input.
-    pub(crate) fn record_effects(&mut self, now: Now, effects: &[Effect]) {
-        for effect in effects {
-            if let Effect::Event(event) = effect {
-                self.record_event(now.unix_ms, event);
-            }
-        }
+    /// Notes where the next votes come from. `done` is the input, if that is the result of a job.
+    pub(crate) fn begin_input(&mut self, done: Option<&Done>) {
+        self.is_gossip_input = done.is_some_and(is_gossip_vote);
     }
 
     #[inline(never)]
-    fn record_event(&mut self, at: u64, event: &Event) {
+    pub(crate) fn record_event(&mut self, at: u64, event: &Event) {
         let reached = |slot: &Slot, milestone| Record::Reached { slot: slot.get(), milestone };
         let record = match event {
             Event::BlockComplete { block, .. } => return self.record_block(at, block),

@@ -34,6 +34,7 @@ mod cluster;
 mod compat;
 mod config;
 mod consensus;
+mod event;
 pub mod failover;
 mod fee_payer;
 #[cfg(test)]

@@ -12,7 +12,7 @@ mod table;
 
 use crate::{
     Ledger, LedgerError,
-    keys::{self, Family},
+    keys::{self, Family, Place},
 };
 use std::ops::RangeInclusive;
 use sundog_types::{
@@ -29,9 +29,6 @@ const POSITION_BITS: u32 = crate::TRANSACTIONS_PER_BLOCK_MAX.ilog2();
 const BUCKET_BITS: u32 = 10;
 /// Rows read at once.
 const PAGE_ROWS: usize = 32;
-
-/// The slot of a transaction, and its position in the block.
-pub(crate) type Place = (Slot, u32);
 
 /// Takes a place, and says whether to go on.
 pub(crate) type Visit<'a> = dyn FnMut(Place) -> Result<bool, LedgerError> + 'a;

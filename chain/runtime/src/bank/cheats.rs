@@ -64,7 +64,7 @@ impl State for CheatView<'_> {
         let BankState { features, epoch_stakes, .. } = self.state;
         let mut validators = epoch_stakes.values().flat_map(|stakes| stakes.by_vote_account.values());
         [self.authority, Some(ChainSettings::ADDRESS)].contains(&Some(*address))
-            || features.is_reserved(address)
+            || features.locks.is_reserved(address)
             || self.protected.accounts.contains(address)
             || features.rules.gate(address).is_some()
             || validators.any(|validator| validator.node == *address)

@@ -222,7 +222,7 @@ impl Bank {
         if matches!(message, VersionedMessage::V1(_)) && !self.state.features.accepts_v1 {
             return Err(TransactionError::UnsupportedVersion);
         }
-        TransactionView::new(transaction, self, &self.state.features)
+        TransactionView::new(transaction, self, &self.state.features.locks)
     }
 
     /// Checks its budget and age, and that it has not landed yet.

@@ -89,7 +89,7 @@ pub(super) fn scheduled_vote_account(state: &BankState) -> Option<Pubkey> {
 /// to `sum`.
 pub(super) fn may_collect(state: &BankState, key: &Pubkey, account: &AccountSharedData, sum: u64) -> bool {
     let has_collectors = state.features.has(&gates::custom_commission_collector::ID);
-    if !system_program::check_id(account.owner()) || (has_collectors && state.features.is_reserved(key)) {
+    if !system_program::check_id(account.owner()) || (has_collectors && state.features.locks.is_reserved(key)) {
         return false;
     }
     // An account below the rent-exempt minimum may not be created. Before the relaxed check, it may not grow either.

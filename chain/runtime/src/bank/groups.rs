@@ -9,6 +9,7 @@
 //! account with it.
 
 use super::{Bank, capture, clock_offset::ClockView, gates::upcoming_gates, svm_queue::SvmQueue};
+use crate::svm::recording::Verdict;
 use crate::{
     accounts::Stored,
     layers::Seeded,
@@ -244,9 +245,12 @@ impl<'a, 'b> Group<'a, 'b> {
             if let (Some(kind), Ok(outcome)) = (kind, &mut result)
                 && capture::is_traceable(tx, outcome, self)
             {
-                let subject = Subject { tx, checked: &queue.checks[position], message_hash: message_hashes[index] };
+                let checked = &queue.checks[position];
+                let subject =
+                    Subject { tx, checked, message_hash: message_hashes[index], blockhash: environment.blockhash };
+                let verdict = Verdict::of(&outcome.meta, environment.records);
                 let setting = capture::setting(bank, svm, environment);
-                let mut execution = Execution::new(kind, setting, environment, subject, &outcome.meta);
+                let mut execution = Execution::new(kind, setting, subject, verdict);
                 execution.read_inputs(self, tx, &outcome.writes);
                 outcome.retained = Some(Arc::new(execution));
             }

@@ -1,6 +1,6 @@
 //! The accounts that Alpenglow keeps, and a genesis that runs it from the start (protocol/alpenglow.md#accounts).
 
-use super::{GenesisConfig, builder::genesis_rent};
+use super::{GenesisConfig, rent::genesis_rent};
 use crate::rules::{Rules, SlotTime, activation};
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, ReadableAccount};

@@ -5,6 +5,7 @@
 //! address lookup tables, config and feature gates are no longer native (reference 11.5), and because wallets and SDKs
 //! expect the SPL programs everywhere.
 
+use super::rent::{genesis_rent, rent};
 use super::{BlsKey, ClusterType, FeeRateGovernor, GenesisConfig, GenesisError, GenesisRules, Inflation, PohConfig};
 use crate::rules::{Rules, Support};
 use solana_account::{Account, AccountSharedData};
@@ -249,18 +250,6 @@ impl LocalnetGenesis {
         accounts.extend(self.more_accounts.iter().map(|(key, account)| (*key, account.clone())));
         Ok(accounts)
     }
-}
-
-/// The rent parameters of Agave's genesis. A bank turns them into 6,960 lamports per byte without a threshold, which is
-/// the same minimum (protocol/banks.md#fees).
-pub(super) fn genesis_rent() -> Rent {
-    rent(3_480, 2.0)
-}
-
-/// The SDK deprecates the threshold and the burn percentage, but a genesis still encodes them.
-fn rent(lamports_per_byte: u64, threshold: f64) -> Rent {
-    let bytes = bincode::serialize(&(lamports_per_byte, threshold, 50_u8)).expect("plain numbers always encode");
-    bincode::deserialize(&bytes).expect("rent has three numbers")
 }
 
 fn owned(lamports: u64, data: Vec<u8>, owner: Pubkey) -> Account {

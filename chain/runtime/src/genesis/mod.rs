@@ -6,6 +6,7 @@ mod config;
 mod features;
 mod programs;
 mod release;
+mod rent;
 mod settings;
 
 pub use crate::svm::{LoadError, check_program, check_program_for};
@@ -16,7 +17,8 @@ pub use config::{
     leaders_ahead,
 };
 pub use features::{FEATURE_GATES, FeatureGate};
-pub use programs::{code_address, deployed_in_slot_zero, is_active_gate, minimum_lamports, program_accounts};
+pub use programs::{code_address, deployed_in_slot_zero, is_active_gate, program_accounts};
 pub use release::{BlsKey, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE, bls_key};
+pub use rent::minimum_lamports;
 pub use settings::ChainSettings;
 pub(crate) use settings::{BlockhashLifetime, ClockDrift};

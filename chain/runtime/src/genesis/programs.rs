@@ -1,6 +1,6 @@
 //! Programs that are there before the first block, as if they had been deployed in slot 0.
 
-use super::builder::genesis_rent;
+use super::rent::genesis_rent;
 use solana_account::Account;
 use solana_program_binaries::bpf_loader_upgradeable_program_accounts;
 use solana_sdk_ids::{bpf_loader_upgradeable, feature};
@@ -48,15 +48,10 @@ pub fn is_active_gate(account: &Account) -> bool {
     account.owner == feature::ID && account.data.first() == Some(&1)
 }
 
-/// The fewest lamports that an account with so many bytes of data must have.
-#[must_use]
-pub fn minimum_lamports(bytes: usize) -> u64 {
-    genesis_rent().minimum_balance(bytes)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::genesis::minimum_lamports;
 
     #[test]
     fn a_program_names_its_code_and_who_may_replace_it() {

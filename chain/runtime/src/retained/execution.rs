@@ -2,7 +2,7 @@
 
 use super::Setting;
 use crate::svm::{
-    Checked, Environment, Source, TransactionView,
+    Checked, Source, TransactionView,
     recording::{Recording, Verdict},
 };
 use serde::{Deserialize, Serialize};
@@ -10,7 +10,7 @@ use solana_account::{Account, AccountSharedData, ReadableAccount as _};
 use solana_message::v0::LoadedAddresses;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_cheats::program::data_address;
-use sundog_types::{Hash, Pubkey, Signature, Slot, executed::StatusMeta, transaction::encode_transaction};
+use sundog_types::{Hash, Pubkey, Signature, Slot, transaction::encode_transaction};
 
 /// Account data up to this size is copied. The SVM leaves 10 KiB of room behind data that it writes, which a handle would
 /// keep alive.
@@ -32,6 +32,8 @@ pub(crate) struct Subject<'a> {
     pub(crate) tx: &'a TransactionView<'a>,
     pub(crate) checked: &'a Checked,
     pub(crate) message_hash: Hash,
+    /// The bank's newest blockhash and its lamports per signature.
+    pub(crate) blockhash: (Hash, u64),
 }
 
 /// One execution of a transaction, with the state that it saw.
@@ -66,24 +68,18 @@ struct Input {
 
 impl Execution {
     /// An execution without its accounts, which [`Self::read_inputs`] adds.
-    pub(crate) fn new(
-        kind: Kind,
-        setting: Arc<Setting>,
-        environment: &Environment<'_>,
-        subject: Subject<'_>,
-        meta: &StatusMeta,
-    ) -> Self {
-        let Subject { tx, checked, message_hash } = subject;
+    pub(crate) fn new(kind: Kind, setting: Arc<Setting>, subject: Subject<'_>, verdict: Verdict) -> Self {
+        let Subject { tx, checked, message_hash, blockhash } = subject;
         Self {
             signature: tx.transaction().signatures[0],
             message_hash,
             kind,
-            verdict: Verdict::of(meta, environment.records),
+            verdict,
             setting,
             transaction: encode_transaction(tx.transaction()).into(),
             loaded: tx.loaded().clone(),
             nonce: checked.nonce,
-            blockhash: environment.blockhash,
+            blockhash,
             inputs: Vec::new(),
             copied: Vec::new(),
             shared: Vec::new(),

@@ -1,18 +1,22 @@
 //! What the bank needs from an SVM, in types that belong to neither release.
 
-use super::{Environment, TransactionView, forks::Forks, syscalls::Syscalls};
+use super::{Environment, TransactionView, forks::Forks};
 use solana_account::AccountSharedData;
 use solana_fee_structure::FeeDetails;
 use solana_message::compiled_instruction::CompiledInstruction;
 use solana_transaction_error::TransactionError;
 use std::{
     any::Any,
+    collections::BTreeMap,
     sync::{Arc, RwLock},
 };
 use sundog_types::{
     Pubkey,
     executed::{InnerInstruction, ReturnData, TokenBalance},
 };
+
+/// The hash of each syscall's name, and whether the chain has that syscall. The program's size bounds it.
+pub(crate) type Syscalls = BTreeMap<u32, bool>;
 
 /// One release's SVM, set up for one set of active gates.
 pub(crate) trait Engine: Send + Sync {

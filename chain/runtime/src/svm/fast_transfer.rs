@@ -80,7 +80,7 @@ impl FastTransfer {
             && (1..=written).contains(&signers)
             && header.num_readonly_signed_accounts == 0
             && transaction.signatures.len() == signers;
-        if !fits || !distinct(keys, written) || keys[..written].iter().any(|key| features.is_reserved(key)) {
+        if !fits || !distinct(keys, written) || keys[..written].iter().any(|key| features.locks.is_reserved(key)) {
             return None;
         }
         let mut budgeted = false;

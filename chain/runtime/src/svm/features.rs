@@ -1,6 +1,6 @@
 //! The active feature gates of a bank, and the settings that depend on them.
 
-use super::Engine;
+use super::{Engine, view::LockRules};
 use crate::{
     genesis::Inflation,
     precompiles,
@@ -23,12 +23,9 @@ pub(crate) struct Features {
     pub(crate) active: Active,
     /// The SVM of these rules, set up for these gates.
     pub(crate) engine: Arc<dyn Engine>,
-    /// The active reserved keys in ascending order, for faster lookups.
-    reserved_keys: Vec<Pubkey>,
+    pub(crate) locks: LockRules,
     /// Whether each loaded account counts with a base size (SIMD-0186). Every transfer asks, so it is looked up once.
     pub(crate) counts_account_overhead: bool,
-    /// The most accounts that a transaction may use.
-    pub(crate) account_locks_max: usize,
     /// Whether version 1 transactions are valid.
     pub(crate) accepts_v1: bool,
 }
@@ -53,9 +50,10 @@ impl Features {
 
         let counts_account_overhead = active.contains_key(&gates::formalize_loaded_transaction_data_size::ID);
         let has_more_locks = active.contains_key(&gates::increase_tx_account_lock_limit::ID);
-        let account_locks_max = if has_more_locks { ACCOUNT_LOCKS_MAX } else { ACCOUNT_LOCKS_BEFORE };
+        let accounts_max = if has_more_locks { ACCOUNT_LOCKS_MAX } else { ACCOUNT_LOCKS_BEFORE };
+        let locks = LockRules { accounts_max, reserved_keys };
         let accepts_v1 = active.contains_key(&gates::enable_tx_v1::ID);
-        Self { rules, active, engine, reserved_keys, counts_account_overhead, account_locks_max, accepts_v1 }
+        Self { rules, active, engine, locks, counts_account_overhead, accepts_v1 }
     }
 
     /// The slot in which a gate became active.
@@ -71,11 +69,6 @@ impl Features {
     pub(crate) fn unsupported(&self) -> Option<&'static str> {
         let mut unsupported = self.rules.gates().iter().filter(|gate| gate.support == Support::Unsupported);
         unsupported.find(|gate| self.has(&gate.id)).map(|gate| gate.name)
-    }
-
-    /// Whether an account is reserved, so that no transaction may write it.
-    pub(crate) fn is_reserved(&self, key: &Pubkey) -> bool {
-        self.reserved_keys.binary_search(key).is_ok()
     }
 
     /// Whether a transaction pays no fee, given the lamports per signature of its blockhash. Agave 3.1 waives the fee

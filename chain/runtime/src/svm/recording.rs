@@ -6,8 +6,8 @@ use super::{
     v4::tracer,
 };
 use crate::{
-    accounts::Stored,
     genesis::ChainSettings,
+    layers::Stored,
     rules::{Active, Rules},
 };
 use bincode::Options as _;
@@ -114,7 +114,8 @@ impl Recording {
         }
 
         let mut features = Features::new(Rules::V4_4, self.gates.clone());
-        let tx = TransactionView::new(&transaction, SimpleAddressLoader::Enabled(self.loaded.clone()), &features)?;
+        let tx =
+            TransactionView::new(&transaction, SimpleAddressLoader::Enabled(self.loaded.clone()), &features.locks)?;
         let checked =
             super::check(&tx, &features, self.settings.compute_unit_limit, || Ok((self.nonce, self.blockhash.1)))?;
         let (meta, invocations) = tracer::trace(&self.gates, sink, |engine| {

@@ -7,7 +7,6 @@ use solana_program_runtime::solana_sbpf::{
     ebpf::{CALL_IMM, HOST_ALIGN, INSN_SIZE, hash_symbol_name},
     elf_parser::Elf64,
 };
-use std::collections::BTreeMap;
 
 /// The most syscalls that one message names. Further ones are only counted.
 const NAMED_MAX: usize = 4;
@@ -33,9 +32,6 @@ pub(crate) const GATED: [(&str, &str); 15] = [
 /// Syscalls that are newer than our SVM. An SBPF v3 program has no symbols, so only these lists can name its syscalls.
 const NEWER: [&str; 3] = ["sol_get_leader", "sol_invoke_signed_v2", "sol_keccak_p1600"];
 const REMOVED: &str = "sol_get_fees_sysvar";
-
-/// The hash of each syscall's name, and whether the chain has that syscall. The program's size bounds it.
-pub(crate) type Syscalls = BTreeMap<u32, bool>;
 
 /// The source register and the immediate of each direct call in relocated code.
 pub(super) fn calls(code: &[u8]) -> impl Iterator<Item = (u8, u32)> {

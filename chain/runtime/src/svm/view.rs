@@ -3,7 +3,6 @@
 //! The SDK's `SanitizedTransaction` owns its message, and blocks keep the decoded transaction, so using it means a copy
 //! of every transaction. The SVM only asks for a trait, which this view implements. A test compares the two.
 
-use super::Features;
 use solana_message::{
     AccountKeys, AddressLoader, VersionedMessage, compiled_instruction::CompiledInstruction, v0::LoadedAddresses,
 };
@@ -17,6 +16,21 @@ use solana_svm_transaction::{
 use solana_transaction::versioned::{TransactionVersion, VersionedTransaction};
 use solana_transaction_error::TransactionError;
 use sundog_types::{Hash, Pubkey, Signature};
+
+/// Which accounts a transaction may lock under a bank's feature gates.
+pub(crate) struct LockRules {
+    /// The most accounts that a transaction may use.
+    pub(super) accounts_max: usize,
+    /// The active reserved keys in ascending order, for faster lookups.
+    pub(super) reserved_keys: Vec<Pubkey>,
+}
+
+impl LockRules {
+    /// Whether an account is reserved, so that no transaction may write it.
+    pub(crate) fn is_reserved(&self, key: &Pubkey) -> bool {
+        self.reserved_keys.binary_search(key).is_ok()
+    }
+}
 
 /// A well-formed transaction with its lookup tables resolved and its account locks validated.
 #[derive(Debug)]
@@ -32,7 +46,7 @@ impl<'a> TransactionView<'a> {
     pub(crate) fn new(
         transaction: &'a VersionedTransaction,
         tables: impl AddressLoader,
-        features: &Features,
+        rules: &LockRules,
     ) -> Result<Self, TransactionError> {
         transaction.sanitize().map_err(|_| TransactionError::SanitizeFailure)?;
         let loaded = match transaction.message.address_table_lookups() {
@@ -43,10 +57,10 @@ impl<'a> TransactionView<'a> {
         if view.has_duplicate_keys() {
             return Err(TransactionError::AccountLoadedTwice);
         }
-        if view.account_keys().len() > features.account_locks_max {
+        if view.account_keys().len() > rules.accounts_max {
             return Err(TransactionError::TooManyAccountLocks);
         }
-        view.writable = view.writable_accounts(features);
+        view.writable = view.writable_accounts(rules);
         Ok(view)
     }
 
@@ -63,12 +77,12 @@ impl<'a> TransactionView<'a> {
 
     /// The requested write locks, except those on reserved accounts. A program that is called is also read-only, unless
     /// the transaction could upgrade it.
-    fn writable_accounts(&self, features: &Features) -> u128 {
+    fn writable_accounts(&self, rules: &LockRules) -> u128 {
         let keys = self.account_keys();
         let may_upgrade = || keys.iter().any(bpf_loader_upgradeable::check_id);
         let mut writable = 0;
         for (index, key) in keys.iter().enumerate() {
-            if self.requests_write(index) && !features.is_reserved(key) && (!self.is_invoked(index) || may_upgrade()) {
+            if self.requests_write(index) && !rules.is_reserved(key) && (!self.is_invoked(index) || may_upgrade()) {
                 writable |= 1 << index;
             }
         }
@@ -218,6 +232,7 @@ impl SVMTransaction for TransactionView<'_> {
 mod tests {
     use super::*;
     use crate::rules::{Rules, gates};
+    use crate::svm::Features;
     use proptest::{collection::vec, prelude::*, strategy::ValueTree as _, test_runner::TestRunner};
     use solana_message::{Message, MessageHeader, v0, v0::MessageAddressTableLookup, v1};
     use solana_sdk_ids::{ed25519_program, system_program, sysvar};
@@ -300,7 +315,7 @@ mod tests {
         let sanitized = SanitizedVersionedTransaction::try_from(transaction.clone())?;
         let reserved = features.engine.reserved().into_iter().collect();
         let sanitized = SanitizedTransaction::try_new(sanitized, Hash::default(), false, Tables, &reserved)?;
-        SanitizedTransaction::validate_account_locks(sanitized.message(), features.account_locks_max)?;
+        SanitizedTransaction::validate_account_locks(sanitized.message(), features.locks.accounts_max)?;
         Ok(sanitized)
     }
 
@@ -326,7 +341,7 @@ mod tests {
         let mut outcomes = BTreeSet::new();
         for _ in 0..4_000 {
             let transaction = strategy.new_tree(&mut runner).unwrap().current();
-            let view = TransactionView::new(&transaction, Tables, &features).map(|view| describe(&view));
+            let view = TransactionView::new(&transaction, Tables, &features.locks).map(|view| describe(&view));
             assert_eq!(view, by_the_sdk(&transaction, &features).map(|sdk| describe(&sdk)), "{transaction:?}");
             outcomes.insert(format!("{:?}", view.err()));
         }

@@ -34,8 +34,6 @@ use std::{
 use sundog_net::places::Seat;
 use tokio::sync::watch;
 
-/// The longest response that is recorded. Longer ones are streamed to the app.
-pub(crate) const RECORDED_BYTES_MAX: usize = 256 * 1024;
 /// How long a request body may take to arrive.
 const BODY_WAIT: Duration = Duration::from_secs(30);
 /// How long a fee query may wait for congestion to show in its median. Apps rarely have a shorter timeout.

@@ -1,10 +1,10 @@
 //! Takes one request to a node, and keeps what the record needs to know about it.
 
-use super::{RECORDED_BYTES_MAX, provider};
+use super::provider;
 use crate::{
     call::Call,
     fault::BLOCK_ENGINE,
-    journal::{Exchange, Outcome, Traffic},
+    journal::{Exchange, Outcome, RECORDED_BYTES_MAX, Traffic},
     landing,
     shared::Shared,
 };

@@ -29,6 +29,9 @@ use std::{
 };
 use tokio::sync::{mpsc, oneshot};
 
+/// The longest response that is recorded. Longer ones are streamed to the app.
+pub(crate) const RECORDED_BYTES_MAX: usize = 256 * 1024;
+
 /// Traffic that waits to be parsed. When it is full, requests wait.
 const QUEUE_MAX: usize = 64;
 /// How often the chain is asked about open transactions. A node keeps at least 512 slots, which take longer.

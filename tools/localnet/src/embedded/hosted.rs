@@ -3,7 +3,7 @@
 use super::{stand_in::Spawn, temporary::await_ready};
 use crate::{
     Cluster, FlagLine, Interrupt, Layout, directory,
-    flags::{conceal, test_validator},
+    flags::{conceal, persona::PROGRAM_VARIABLE, test_validator},
     supervisor::control::{self, Request},
 };
 use anyhow::{Context as _, bail, ensure};
@@ -19,15 +19,8 @@ use sundog_platform::kernel::{
     process::{Signal, signal},
 };
 
-/// The program whose defaults apply. The process does not take that name, because suites run `pkill` on it.
-const PROGRAM: &str = "_SUNDOG_DEFAULTS_OF";
 /// How many unstaked nodes start together with the validators, which is faster than adding them.
 const UNSTAKED: &str = "_SUNDOG_UNSTAKED";
-
-/// Whether `sundog test` started this localnet in place of that program.
-pub(crate) fn replaces(program: &str) -> bool {
-    env::var(PROGRAM).is_ok_and(|name| name == program)
-}
 
 pub(crate) fn unstaked_nodes() -> usize {
     env::var(UNSTAKED).ok().and_then(|count| count.parse().ok()).unwrap_or(0)
@@ -64,7 +57,7 @@ impl HostedLocalnet {
         let mut command = Command::new(env::current_exe().context("cannot locate this executable")?);
         if let Some(spawn) = spawn {
             command.env_clear().envs(spawn.environment.iter().cloned());
-            command.env(PROGRAM, &spawn.program).current_dir(&spawn.directory);
+            command.env(PROGRAM_VARIABLE, &spawn.program).current_dir(&spawn.directory);
         }
         command.args(["localnet", "--rpc-port=0", "--faults", "--quiet"]).env(UNSTAKED, unstaked.to_string());
         conceal::pass(&mut command, flags.words().into_iter().map(Into::into));

@@ -3,6 +3,8 @@
 //! The process that the suite spawns only asks the runner for a cluster, which lasts while their connection is open.
 //! The runner can thus still read the chain after the suite has sent SIGKILL.
 
+pub use crate::flags::persona::SURFPOOL;
+
 use crate::{FlagLine, StartArgs, flags::test_validator};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
@@ -19,8 +21,6 @@ use sundog_net::client::Client;
 use sundog_platform::signals::BlockingSignals;
 use sundog_terminal::say;
 
-/// The name under which Anchor looks for Surfpool.
-pub const SURFPOOL: &str = "surfpool";
 /// The programs that Sundog stands in for.
 pub const PROGRAMS: [&str; 2] = [test_validator::NAME, SURFPOOL];
 /// The variable with the path of the runner's socket.

@@ -1,10 +1,8 @@
 //! Keeps API keys out of the process list, where every user of the machine can read a command line.
 
-use super::{Persona, StartArgs, table::Value};
+use super::{Persona, StartArgs, cluster_url::ENV_PREFIX, table::Value};
 use std::{env, ffi::OsString, process::Command};
 
-/// How a URL flag names an environment variable instead.
-pub const ENV_PREFIX: &str = "env:";
 /// How the names of the variables that [`pass_arguments`] sets begin.
 const PASSED_PREFIX: &str = "SUNDOG_URL_";
 /// Short flags without a value, which may precede `u` in one word.

@@ -1,16 +1,12 @@
 //! What a new localnet takes from the cluster that it forks or imitates: its rent and its genesis hash.
 
-use crate::flags::feature_choice::rent_of;
+use crate::{flags::feature_choice::rent_of, genesis::LAMPORTS_PER_BYTE};
 use clap::Args;
 use solana_account::Account;
 use solana_sdk_ids::sysvar;
-use std::ops::RangeInclusive;
 use sundog_rpc::genesis_alias;
 use sundog_runtime::genesis::{GenesisConfig, minimum_lamports};
 use sundog_types::Hash;
-
-/// The rents that a localnet can have. Without rent, its programs would have no lamports, and so would not exist.
-pub const LAMPORTS_PER_BYTE: RangeInclusive<u64> = 1..=1_000_000;
 
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Imitating another cluster")]

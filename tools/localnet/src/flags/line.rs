@@ -1,7 +1,6 @@
 //! The options of a start as they were given, so that they can be compared, combined and passed on.
 
-use super::{Flag, table::Value};
-use crate::genesis::accounts;
+use super::{Flag, cluster_url, table::Value};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::{
@@ -133,7 +132,7 @@ pub fn fingerprint(flag: Flag, values: &[&str]) -> String {
     for &value in if values.is_empty() { &["true"] } else { values } {
         hasher.update(match flag.row().value {
             // A localnet in the background gets its URLs through the environment.
-            Value::Secret => accounts::resolved(value).unwrap_or_else(|_| value.to_owned()),
+            Value::Secret => cluster_url::resolved(value).unwrap_or_else(|_| value.to_owned()),
             Value::NewPath => absolute(Path::new(value)),
             Value::Profile => profile_name(value),
             _ => value.to_owned(),

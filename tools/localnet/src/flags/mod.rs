@@ -1,6 +1,7 @@
 //! The options of a start: how they are written, and the [`table`] that describes them.
 
 pub mod chain_settings;
+pub(crate) mod cluster_url;
 pub mod conceal;
 pub mod environment;
 pub mod feature_choice;
@@ -11,7 +12,7 @@ mod localnet;
 pub mod no_op;
 pub(crate) mod notation;
 mod parsing;
-mod persona;
+pub(crate) mod persona;
 pub mod table;
 pub mod test_validator;
 

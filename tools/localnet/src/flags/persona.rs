@@ -1,8 +1,14 @@
 //! The program that a localnet stands in for.
 
 use super::{table::Flag, test_validator};
-use crate::{directory::search::USUAL_DIR, hosted, stand_in::SURFPOOL};
-use std::path::Path;
+use crate::directory::search::USUAL_DIR;
+use std::{env, path::Path};
+
+/// The name under which Anchor looks for Surfpool.
+pub const SURFPOOL: &str = "surfpool";
+/// Names the program that `sundog test` replaces with this localnet. The process does not take that name, because suites
+/// run `pkill` on it.
+pub(crate) const PROGRAM_VARIABLE: &str = "_SUNDOG_DEFAULTS_OF";
 
 /// Whose defaults and flag names apply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,9 +22,10 @@ pub enum Persona {
 
 impl Persona {
     pub(super) fn of_this_process() -> Self {
-        if hosted::replaces(SURFPOOL) {
+        let replaced = env::var(PROGRAM_VARIABLE).unwrap_or_default();
+        if replaced == SURFPOOL {
             Self::Surfpool
-        } else if hosted::replaces(test_validator::NAME) || test_validator::is_called_as_test_validator() {
+        } else if replaced == test_validator::NAME || test_validator::is_called_as_test_validator() {
             Self::TestValidator
         } else {
             Self::Sundog

@@ -19,6 +19,7 @@ use solana_address::Address;
 use solana_epoch_schedule::EpochSchedule;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
+use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use sundog_runtime::{
     Rules,
@@ -26,6 +27,9 @@ use sundog_runtime::{
         BuildError, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, leaders_ahead,
     },
 };
+
+/// The rents that a localnet can have. Without rent, its programs would have no lamports, and so would not exist.
+pub const LAMPORTS_PER_BYTE: RangeInclusive<u64> = 1..=1_000_000;
 
 pub const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
 /// Decimal places of an amount in SOL.

@@ -24,7 +24,7 @@ use crate::{
 };
 use anyhow::{Context as _, ensure};
 use chain::ChainResolver;
-use remembered::RunSettings;
+use remembered::run_settings::RunSettings;
 use std::{
     cell::RefCell,
     path::Path,

@@ -1,6 +1,6 @@
 //! Finds the options that an existing chain or a running localnet lacks, so that none is ignored in silence.
 
-use super::remembered::RunSettings;
+use super::remembered::run_settings::RunSettings;
 use crate::{
     Cluster, FlagLine, Layout, StartArgs,
     directory::urls::Urls,

@@ -2,10 +2,11 @@
 
 mod tables;
 
-use crate::{Consensus, Deed, Rule};
+use crate::{Consensus, Deed, Protocol, Rule};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
 use sundog_faults::{Order, Refusal, Span, Verb, in_words};
+use sundog_types::ConsensusKind;
 use tables::{RulesTable, ScenarioFile};
 
 /// A cluster, what happens to it, and what must hold.
@@ -131,6 +132,24 @@ impl Step {
 }
 
 impl Scenario {
+    /// The protocol that it runs under.
+    #[must_use]
+    pub fn consensus_kind(&self) -> ConsensusKind {
+        self.rules.protocol().map_or(ConsensusKind::Tower, ConsensusKind::from)
+    }
+
+    /// Whether it runs under Alpenglow instead of Tower BFT.
+    #[must_use]
+    pub fn is_alpenglow(&self) -> bool {
+        self.rules.protocol() == Some(Protocol::Alpenglow)
+    }
+
+    /// The only protocol that it applies to. A `[consensus]` table describes Tower BFT unless the file says otherwise.
+    #[must_use]
+    pub fn only_under(&self) -> Option<Protocol> {
+        self.rules.protocol().or(self.consensus.as_ref().map(|_| Protocol::Tower))
+    }
+
     /// The length of a slot.
     #[must_use]
     pub const fn slot(&self) -> Duration {

@@ -137,7 +137,7 @@ impl Machine for Node {
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
         self.set_time(now);
-        self.publisher.activity.begin_input(&input);
+        self.publisher.activity.begin_input(if let Input::Done(done) = &input { Some(done) } else { None });
         self.route_input(input);
         self.finish(out);
     }

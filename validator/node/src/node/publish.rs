@@ -14,7 +14,11 @@ impl Node {
     pub(super) fn publish(&mut self) {
         // Blocks from the ledger would get the time of the restart.
         if !self.ledger_replay.is_running() {
-            self.publisher.activity.record_effects(self.now, &self.out);
+            for effect in &self.out {
+                if let Effect::Event(event) = effect {
+                    self.publisher.activity.record_event(self.now.unix_ms, event);
+                }
+            }
         }
         if !self.publisher.begin_view(self.now, self.config.identity, &self.gossip) {
             return;

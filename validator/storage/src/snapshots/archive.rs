@@ -1,11 +1,12 @@
 //! Packs a bank into an archive, and unpacks archives.
 
+pub use super::genesis::{pack_genesis, unpack_genesis};
+
 use super::{
-    Name,
+    Name, append,
     root::{self, Root},
 };
 use crate::disk;
-use bzip2::{Compression, bufread::BzDecoder, write::BzEncoder};
 use std::{
     fs::{self, File},
     io::{self, Read, Write as _},
@@ -13,12 +14,9 @@ use std::{
 };
 use sundog_runtime::{
     Bank,
-    genesis::MAX_GENESIS_BYTES,
     snapshot::{self, Import, PART_BYTES, Parts, SnapshotError, Subtotal, VERSION, VERSION_FILE, files},
 };
 
-/// The name of the genesis in its archive.
-const GENESIS: &str = "genesis.bin";
 /// Files in an archive begin at multiples of this, and two empty blocks end it.
 const TAR_BLOCK: u64 = 512;
 
@@ -62,13 +60,6 @@ pub fn publish(name: &Name, directory: &Path) -> io::Result<()> {
     disk::rename(&unnamed, &directory.join(name.to_string()))
 }
 
-fn append(tar: &mut tar::Builder<impl io::Write>, name: &str, content: impl Read, length: u64) -> io::Result<()> {
-    let mut header = tar::Header::new_gnu();
-    header.set_size(length);
-    header.set_mode(0o644);
-    tar.append_data(&mut header, name, content)
-}
-
 /// Hands the files of a compressed archive to an import.
 pub fn unpack(archive: impl Read, into: &mut Import) -> Result<(), SnapshotError> {
     let mut tar = tar::Archive::new(zstd::Decoder::new(archive)?);
@@ -81,42 +72,4 @@ pub fn unpack(archive: impl Read, into: &mut Import) -> Result<(), SnapshotError
         into.file(&name, &mut entry, length)?;
     }
     Ok(())
-}
-
-/// A genesis as the archive that nodes fetch.
-pub fn pack_genesis(genesis: &[u8]) -> io::Result<Vec<u8>> {
-    let mut tar = tar::Builder::new(BzEncoder::new(Vec::new(), Compression::fast()));
-    append(&mut tar, GENESIS, genesis, genesis.len() as u64)?;
-    tar.into_inner()?.finish()
-}
-
-/// The genesis in such an archive.
-pub fn unpack_genesis(archive: &[u8]) -> io::Result<Vec<u8>> {
-    let mut tar = tar::Archive::new(BzDecoder::new(archive));
-    for entry in tar.entries()? {
-        let entry = entry?;
-        if *entry.path()? == *Path::new(GENESIS) {
-            let mut genesis = Vec::new();
-            entry.take(MAX_GENESIS_BYTES as u64 + 1).read_to_end(&mut genesis)?;
-            return Ok(genesis);
-        }
-    }
-    Err(io::Error::new(io::ErrorKind::InvalidData, "there is no genesis.bin in it"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_genesis_comes_out_of_its_archive_as_it_went_in() {
-        let genesis: Vec<u8> = (0..100_000_u32).flat_map(u32::to_le_bytes).collect();
-        let packed = pack_genesis(&genesis).expect("memory");
-        assert_eq!(unpack_genesis(&packed).expect("it is whole"), genesis);
-        assert!(unpack_genesis(&packed[..packed.len() / 2]).is_err());
-        let mut other = tar::Builder::new(BzEncoder::new(Vec::new(), Compression::fast()));
-        append(&mut other, "rocksdb/CURRENT", &b"x"[..], 1).expect("memory");
-        let other = other.into_inner().and_then(BzEncoder::finish).expect("memory");
-        assert!(unpack_genesis(&other).is_err_and(|error| error.to_string().contains("no genesis.bin")));
-    }
 }

@@ -7,11 +7,15 @@
 //! ```
 
 pub mod archive;
+mod genesis;
 pub mod root;
 
-pub use archive::{pack_genesis, unpack_genesis};
+pub use genesis::{pack_genesis, unpack_genesis};
 
-use std::path::{Path, PathBuf};
+use std::{
+    io::{self, Read},
+    path::{Path, PathBuf},
+};
 use sundog_runtime::{Bank, snapshot::SnapshotError};
 use sundog_types::Hash;
 
@@ -64,6 +68,13 @@ impl std::fmt::Display for Name {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "snapshot-{}-{}.tar.zst", self.slot, self.hash)
     }
+}
+
+fn append(tar: &mut tar::Builder<impl io::Write>, name: &str, content: impl Read, length: u64) -> io::Result<()> {
+    let mut header = tar::Header::new_gnu();
+    header.set_size(length);
+    header.set_mode(0o644);
+    tar.append_data(&mut header, name, content)
 }
 
 #[cfg(test)]

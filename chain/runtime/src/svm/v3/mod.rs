@@ -7,9 +7,9 @@ mod processor;
 
 use super::{
     TransactionView,
-    engine::{Budget, Engine, Processor},
+    engine::{Budget, Engine, Processor, Syscalls},
     forks::Forks,
-    syscalls::{self, Syscalls},
+    syscalls,
 };
 use crate::rules::Active;
 use adapter::Lent;

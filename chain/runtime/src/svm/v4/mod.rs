@@ -6,9 +6,9 @@ pub(super) mod tracer;
 
 use super::{
     TransactionView,
-    engine::{Budget, Engine, Processor},
+    engine::{Budget, Engine, Processor, Syscalls},
     forks::Forks,
-    syscalls::{self, Syscalls},
+    syscalls,
 };
 use crate::rules::Active;
 use agave_feature_set::{self as gates, FeatureSet};

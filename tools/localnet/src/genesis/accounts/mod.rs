@@ -14,7 +14,6 @@ mod snapshot;
 
 pub use address::{address, wallet};
 pub use brought::Brought;
-pub use clone::resolved;
 pub use dump::decode;
 pub use fork::{Fork, ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};

@@ -92,6 +92,11 @@ pub struct Failure {
     reason: String,
 }
 
+/// Whether a call failed because nothing responded.
+pub(super) fn is_unreachable(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<Failure>().is_some_and(Failure::is_unreachable)
+}
+
 impl Failure {
     pub fn is_unreachable(&self) -> bool {
         self.status.is_none() && self.recovery == Recovery::Nothing

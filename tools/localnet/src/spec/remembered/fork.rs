@@ -4,10 +4,10 @@ use crate::{
     StartArgs,
     flags::{
         Flag,
+        cluster_url::resolved,
         conceal::is_users_variable,
         line::{absolute, fingerprint},
     },
-    genesis::accounts::resolved,
 };
 use serde::{Deserialize, Serialize};
 use url::{Position, Url};

@@ -1,9 +1,10 @@
-use super::*;
+use super::{run_settings::RunSettings, *};
 use crate::{
+    Layout, directory,
     flags::environment::Environment,
     genesis::plan::{Plan, tests::parsed},
 };
-use std::fs;
+use std::{fs, path::Path};
 
 /// A localnet's directory with nothing but its plan.
 struct Directory(tempfile::TempDir);

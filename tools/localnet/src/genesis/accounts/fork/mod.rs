@@ -12,13 +12,11 @@ mod survey;
 
 pub use {source::Source, survey::SourceFacts};
 
-use super::{
-    clone::resolved,
-    remote::{Connection, Progress},
-};
+use super::remote::{Connection, Progress, is_unreachable};
 use crate::{
     Layout,
     events::{Code, Problem},
+    flags::cluster_url::resolved,
     supervisor::control,
 };
 use anyhow::{Context as _, anyhow, ensure};
@@ -81,7 +79,7 @@ impl Fork {
     fn new(connection: Connection, mut cache: Cache, notify: &dyn Fn(&str)) -> anyhow::Result<Self> {
         let (live, failure) = survey::ask(&connection);
         let recorded = cache.source();
-        if let Some(why) = failure.as_ref().filter(|why| source::is_unreachable(why) && !cache.is_empty()) {
+        if let Some(why) = failure.as_ref().filter(|why| is_unreachable(why) && !cache.is_empty()) {
             notify(&format!(
                 "{}; running offline from {}, where any other account reads as absent",
                 reworded(why),

@@ -8,7 +8,7 @@ use super::{
 };
 use crate::genesis::accounts::{
     download::{BATCH_MAX, Download, context_slot, decode_remote},
-    remote::{Connection, Failure, Recovery, Remote},
+    remote::{Connection, Failure, Recovery, Remote, is_unreachable},
 };
 use anyhow::{anyhow, bail, ensure};
 use serde_json::{Map, Value, json};
@@ -225,11 +225,6 @@ impl Upstream for Source {
         }
         Ok(())
     }
-}
-
-/// Whether a call failed because nothing responded.
-pub(super) fn is_unreachable(error: &anyhow::Error) -> bool {
-    error.downcast_ref::<Failure>().is_some_and(Failure::is_unreachable)
 }
 
 fn forked(account: &Account) -> Forked {

@@ -1,11 +1,11 @@
 //! Which cluster a fork's source is, and where it stands.
 
-use super::{Deadline, source::is_unreachable};
-use crate::flags::likeness::LAMPORTS_PER_BYTE;
+use super::Deadline;
 use crate::genesis::{
+    LAMPORTS_PER_BYTE,
     accounts::{
         download::decode_remote,
-        remote::{Connection, Remote},
+        remote::{Connection, Remote, is_unreachable},
     },
     epoch_slots,
 };

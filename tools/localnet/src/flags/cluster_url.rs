@@ -1,0 +1,51 @@
+//! The ways in which a flag can name a cluster's RPC endpoint.
+
+use anyhow::Context as _;
+
+/// How a URL flag names an environment variable instead.
+pub const ENV_PREFIX: &str = "env:";
+
+/// The names of public clusters, and their first letters, as in Solana's tools.
+const CLUSTERS: [(&str, &str, &str); 4] = [
+    ("mainnet-beta", "m", "https://api.mainnet-beta.solana.com"),
+    ("testnet", "t", "https://api.testnet.solana.com"),
+    ("devnet", "d", "https://api.devnet.solana.com"),
+    ("localhost", "l", "http://127.0.0.1:8899"),
+];
+
+/// The URL that a flag's value stands for, which may name an environment variable.
+pub fn resolved(given: &str) -> anyhow::Result<String> {
+    let Some(name) = given.trim().strip_prefix(ENV_PREFIX) else { return Ok(located(given)) };
+    let url = std::env::var(name).ok().filter(|url| !url.trim().is_empty());
+    // A mistyped value may be a key, so it is not quoted.
+    url.map(|url| located(&url)).context("the environment variable that --url names is not set; export it")
+}
+
+/// The URL that a name or an address without `http://` stands for.
+fn located(url: &str) -> String {
+    let url = url.trim();
+    let known = CLUSTERS.iter().find(|(name, letter, _)| url == *name || url == *letter);
+    match known {
+        Some((_, _, known)) => (*known).to_owned(),
+        None if url.contains("://") => url.to_owned(),
+        None => format!("http://{url}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_is_named_as_in_solanas_tools() {
+        for (given, url) in [
+            ("m", "https://api.mainnet-beta.solana.com"),
+            ("devnet", "https://api.devnet.solana.com"),
+            ("localhost", "http://127.0.0.1:8899"),
+            (" http://10.0.0.1:8899 ", "http://10.0.0.1:8899"),
+            ("127.0.0.1:8909", "http://127.0.0.1:8909"),
+        ] {
+            assert_eq!(located(given), url);
+        }
+    }
+}

@@ -6,7 +6,7 @@ use super::{
     source::{self, Use},
     tree::{self, File, Kind},
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The most re-exports that are followed for one name. Globs can form a loop.
 const HOPS_MAX: usize = 6;
@@ -14,21 +14,40 @@ const HOPS_MAX: usize = 6;
 /// The path of a module below its crate's root.
 type Module<'a> = Vec<&'a str>;
 
-/// No two files import each other, apart from a module and those below it.
+/// The modules that each module imports.
+type Imports<'a> = BTreeMap<Module<'a>, BTreeSet<Module<'a>>>;
+
+/// No files import each other, directly or through others. A module's imports from those above it do not count.
 pub fn cycles(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for (folder, ..) in tree::CRATES {
         let modules = Modules::of(folder, files);
         let imports = modules.imports();
-        for (first, second) in &imports {
-            // A module sorts before those below it.
-            if first < second && !second.starts_with(first) && imports.contains(&(second.clone(), first.clone())) {
-                let (first, second) = (&modules.0[first].path, &modules.0[second].path);
-                wrong.push(format!("{first} and {second} import each other; move what both need into a third file"));
-            }
+        for first in modules.0.keys() {
+            let Some(circle) = shortest_circle(first, &imports) else { continue };
+            let paths: Vec<&str> = circle.iter().map(|module| modules.0[*module].path.as_str()).collect();
+            wrong.push(format!("{} import each other; move what they need into another file", paths.join(" and ")));
         }
     }
     wrong
+}
+
+/// The shortest chain of imports from `first` back to itself. It passes only through modules that sort after `first`, so
+/// that a circle is reported once.
+fn shortest_circle<'a, 'b>(first: &'b Module<'a>, imports: &'b Imports<'a>) -> Option<Vec<&'b Module<'a>>> {
+    let mut seen = BTreeSet::new();
+    let mut chains = VecDeque::from([vec![first]]);
+    while let Some(chain) = chains.pop_front() {
+        for next in &imports[chain[chain.len() - 1]] {
+            if next == first {
+                return Some(chain);
+            }
+            if next > first && seen.insert(next) {
+                chains.push_back([chain.as_slice(), &[next]].concat());
+            }
+        }
+    }
+    None
 }
 
 /// A file must re-export what moved from it into `compat`. It depends on such an item only if its code names it too.
@@ -54,9 +73,9 @@ impl<'a> Modules<'a> {
         Self(modules)
     }
 
-    /// Each module with each one that it names, in a `use` or in its code.
-    fn imports(&self) -> BTreeSet<(Module<'a>, Module<'a>)> {
-        let mut imports = BTreeSet::new();
+    /// The modules that each one names, in a `use` or in its code, apart from itself and those above it.
+    fn imports(&self) -> Imports<'a> {
+        let mut imports = Imports::new();
         for (module, file) in &self.0 {
             let code = file.production().unwrap_or_default();
             let statements = code.split(';').map(without_use);
@@ -70,9 +89,11 @@ impl<'a> Modules<'a> {
                 .filter(|import| !keeps_released_path(import))
                 .map(|import| import.path.as_str());
 
+            let mut targets = BTreeSet::new();
             for path in BTreeSet::from_iter(used.chain(in_code)) {
-                imports.extend(self.resolve(module, path, HOPS_MAX).map(|target| (module.clone(), target)));
+                targets.extend(self.resolve(module, path, HOPS_MAX).filter(|target| !module.starts_with(target)));
             }
+            imports.insert(module.clone(), targets);
         }
         imports
     }

@@ -87,7 +87,7 @@ fn a_scattered_type_is_found_and_told_apart_from_others_of_its_name() {
 }
 
 #[test]
-fn no_two_files_of_a_crate_import_each_other() {
+fn no_files_of_a_crate_import_each_other() {
     holds(&imports::cycles(tree::files()));
 }
 
@@ -113,6 +113,21 @@ fn files_that_import_each_other_are_found_however_they_spell_it() {
     for fine in ["/// See [`crate::A`].\npub struct B;", "#[cfg(test)] use crate::A;", "use other::a::A;"] {
         finds(&with(fine), &[]);
     }
+}
+
+#[test]
+fn a_circle_through_other_files_is_reported_once() {
+    let with = |last| {
+        imports::cycles(&[
+            File::new("poh/src/a/mod.rs", "use child::Child; pub struct A;"),
+            File::new("poh/src/a/child.rs", "use {super::A, crate::b::B}; pub struct Child;"),
+            File::new("poh/src/b.rs", "use crate::c::C; pub struct B;"),
+            File::new("poh/src/c.rs", last),
+        ])
+    };
+    let circle = "poh/src/a/mod.rs and poh/src/a/child.rs and poh/src/b.rs and poh/src/c.rs import each other";
+    finds(&with("use crate::a::A; pub struct C;"), &[circle]);
+    finds(&with("pub struct C;"), &[]);
 }
 
 #[test]

@@ -14,7 +14,7 @@ const PARAMETERS_MAX: usize = 5;
 /// The most files that hold one type's methods, not counting trait implementations.
 const TYPE_FILES_MAX: usize = 5;
 /// The types that exceed it, each with its crate and the files that it may span. Only ever lower or remove an entry.
-const SCATTERED_TYPES: &[(&str, &str, usize)] = &[("chain/ledger", "Ledger", 8), ("tools/scenario", "Scenario", 8)];
+const SCATTERED_TYPES: &[(&str, &str, usize)] = &[("chain/ledger", "Ledger", 8), ("tools/scenario", "Scenario", 7)];
 
 /// Names that protocol code must not use, and what to do instead.
 const IMPURE: &[(&str, &str)] = &[

@@ -209,7 +209,7 @@ impl ById {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Shredder, repair::wire::Packet, serve_repair::prove};
+    use crate::{Shredder, repair::wire::Packet, serve_repair::merkle_proof};
     use sundog_types::{
         peer::{Addresses, Peer},
         sign::Identity,
@@ -266,7 +266,7 @@ mod tests {
                 let answer = match ask {
                     Ask::WindowById { index, .. } => shreds[index as usize].clone(),
                     _ => {
-                        crate::repair::wire::split_shred_response(&prove(outline, ask).unwrap().encode(nonce))
+                        crate::repair::wire::split_shred_response(&merkle_proof(outline, ask).unwrap().encode(nonce))
                             .unwrap()
                             .0
                     }

@@ -1,8 +1,10 @@
 //! Serves other nodes' repair requests from our ledger (protocol/repair.md#requests). Agave: `ServeRepair`.
 //!
 //! A request passes four steps, from cheapest to most expensive: its header, its signature, the ping check of its
-//! address, and the ledger read. Signature checks and response bytes are rate limited. Addresses that have not answered
-//! a ping may be spoofed, so they have a separate, small quota. Unstaked peers together get at most half of the others.
+//! address, and the ledger read. Signature checks and response bytes are rate limited.
+//!
+//! An address is *verified* once it has answered a ping. Any other address may be spoofed, so those share a separate,
+//! small quota. Among verified peers, the unstaked ones together may use at most half of each quota.
 
 mod quota;
 
@@ -27,14 +29,14 @@ use sundog_types::{
 pub const SERVED_BYTES_PER_SECOND: u32 = 12_000_000;
 /// Bytes served to one peer in a second.
 pub const SERVED_BYTES_EACH: u32 = SERVED_BYTES_PER_SECOND / 4;
-/// Signature checks in a second for requests of peers that have answered a ping: a fifth of a core. Requests beyond
-/// that are dropped unread.
+/// Signature checks in a second for requests of verified peers: a fifth of a core. Requests beyond that are
+/// dropped unread.
 pub const CHECKS_PER_SECOND: u32 = 4_000;
-/// Signature checks in a second for requests of one such peer.
+/// Signature checks in a second for requests of one verified peer.
 pub const CHECKS_EACH: u32 = CHECKS_PER_SECOND / 2;
-/// Signature checks in a second for requests from addresses that have not answered a ping. These get at most a ping.
+/// Signature checks in a second for requests from unverified addresses. These get at most a ping.
 pub const STRANGERS_PER_SECOND: u32 = 500;
-/// Signature checks in a second for one such address.
+/// Signature checks in a second for one unverified address.
 pub const STRANGERS_EACH: u32 = 20;
 /// The most peers that count as staked. When full, those with the least stake are treated as unstaked.
 pub const STAKED_MAX: usize = crate::repair::peers::PEERS_MAX;
@@ -43,11 +45,11 @@ pub const READS_MAX: usize = 2 * (ANCESTORS_MAX + 2);
 const _: () = assert!(READS_MAX >= 2 * ORPHAN_ANSWERS as usize, "a shred and a parent for each slot of an ancestry");
 
 /// The most verified addresses: about four times the largest cluster. When full, the oldest is evicted.
-const PROVEN_MAX: usize = 16_384;
+const VERIFIED_MAX: usize = 16_384;
 /// Time between two pings to the same identity and address.
 const PING_PAUSE: PingPause = PingPause { first: Duration::from_secs(2), longest: Duration::from_secs(2) };
 /// A data shred and its nonce.
-const SHRED_ANSWER_BYTES: u32 = DATA_SHRED_SIZE as u32 + 4;
+const SHRED_RESPONSE_BYTES: u32 = DATA_SHRED_SIZE as u32 + 4;
 
 /// Reads shreds from the ledger. Calls must be quick: they are made on the protocol's thread, up to [`READS_MAX`] for a
 /// request, within the allowances above.
@@ -64,7 +66,7 @@ pub trait ShredSource: Send + Sync {
         let _ = slot;
         None
     }
-    /// The outline of the block with this id, if all of it is held. Only Alpenglow's blocks have one.
+    /// The parent and FEC set roots of the block with this id, if all of it is held. Only Alpenglow asks for them.
     fn outline(&self, _block: BlockRef) -> Option<Outline> {
         None
     }
@@ -87,7 +89,7 @@ pub enum ServedKind {
     Proof,
 }
 
-type Answers = Vec<(Bytes, ServedKind)>;
+type Responses = Vec<(Bytes, ServedKind)>;
 
 /// A limit with a burst of a tenth of a second's worth.
 const fn rate(per_second: u32) -> Rate {
@@ -103,7 +105,7 @@ pub struct Serve {
     staked: BTreeSet<Pubkey>,
     /// Response bytes, by identity and address.
     byte_quota: Quota<Place>,
-    /// Signature checks for peers that have answered a ping.
+    /// Signature checks for verified peers.
     verified_quota: Quota<Place>,
     /// Signature checks for everyone else.
     unverified_quota: Quota<SocketAddr>,
@@ -116,8 +118,9 @@ impl Serve {
         Self {
             signer,
             source,
-            ping_cache: AddressProofs::new(secret, PING_PAUSE, PROVEN_MAX),
+            ping_cache: AddressProofs::new(secret, PING_PAUSE, VERIFIED_MAX),
             staked: BTreeSet::new(),
+            // Each quota has three rates: in total, for all unstaked peers, and for one peer.
             byte_quota: Quota::new([SERVED_BYTES_PER_SECOND, SERVED_BYTES_PER_SECOND / 2, SERVED_BYTES_EACH].map(rate)),
             verified_quota: Quota::new([CHECKS_PER_SECOND, CHECKS_PER_SECOND / 2, CHECKS_EACH].map(rate)),
             unverified_quota: Quota::new([STRANGERS_PER_SECOND, STRANGERS_PER_SECOND, STRANGERS_EACH].map(rate)),
@@ -139,7 +142,7 @@ impl Serve {
     /// # Errors
     /// Why there is no answer. An address that has not answered a ping gets at most a ping, which is shorter than its
     /// request.
-    pub fn answer(&mut self, now: Now, from: SocketAddr, bytes: &[u8]) -> Result<Answers, DropReason> {
+    pub fn answer(&mut self, now: Now, from: SocketAddr, bytes: &[u8]) -> Result<Responses, DropReason> {
         let packet = Packet::decode(bytes)?;
         packet.check_header(&self.signer.identity(), now.unix_ms)?;
 
@@ -169,14 +172,21 @@ impl Serve {
                 self.ping_cache.prove(now, peer);
                 Ok(Vec::new())
             }
-            Packet::Request(request, _) => self.serve(now, peer, staked, &request),
+            Packet::Request(request, _) => self.serve_and_ping(now, peer, staked, &request),
         }
     }
 
-    fn serve(&mut self, now: Now, peer: Place, staked: bool, request: &Request) -> Result<Answers, DropReason> {
-        let AddressStatus { proven, due } = self.ping_cache.status(now, &peer);
-        let responses = if proven { self.respond(now, peer, staked, request) } else { Err(DropReason::Unproven) };
-        if !due {
+    fn serve_and_ping(
+        &mut self,
+        now: Now,
+        peer: Place,
+        staked: bool,
+        request: &Request,
+    ) -> Result<Responses, DropReason> {
+        let AddressStatus { proven: is_verified, due: is_ping_due } = self.ping_cache.status(now, &peer);
+        let responses =
+            if is_verified { self.serve_within_quota(now, peer, staked, request) } else { Err(DropReason::Unproven) };
+        if !is_ping_due {
             return responses;
         }
 
@@ -189,20 +199,26 @@ impl Serve {
 
     /// Serves a verified peer. We charge for the largest possible response before reading, and refund the difference.
     /// Even a miss costs one shred, to pay for the lookup.
-    fn respond(&mut self, now: Now, peer: Place, staked: bool, request: &Request) -> Result<Answers, DropReason> {
-        let charged = u32::from(request.ask.answers()) * SHRED_ANSWER_BYTES;
+    fn serve_within_quota(
+        &mut self,
+        now: Now,
+        peer: Place,
+        staked: bool,
+        request: &Request,
+    ) -> Result<Responses, DropReason> {
+        let charged = u32::from(request.ask.answers()) * SHRED_RESPONSE_BYTES;
         if !self.byte_quota.take(now, peer, staked, charged) {
             return Err(DropReason::AnswerBudget);
         }
 
-        let responses = self.read(request);
+        let responses = self.read_responses(request);
         let size: usize = responses.iter().map(|(bytes, _)| bytes.len()).sum();
-        let used = (size as u32).max(SHRED_ANSWER_BYTES);
+        let used = (size as u32).max(SHRED_RESPONSE_BYTES);
         self.byte_quota.give_back(now, peer, staked, charged.saturating_sub(used));
         if responses.is_empty() { Err(DropReason::NotHeld) } else { Ok(responses) }
     }
 
-    fn read(&self, request: &Request) -> Answers {
+    fn read_responses(&self, request: &Request) -> Responses {
         let shreds: Vec<Bytes> = match request.ask {
             Ask::Window { slot, index } => {
                 let index = u32::try_from(index).ok().map(ShredIndex::new);
@@ -215,8 +231,8 @@ impl Serve {
             Ask::Orphan { slot } => self.ancestry(slot),
             Ask::WindowById { block, index } => Vec::from_iter(self.source.shred_by_id(block, ShredIndex::new(index))),
             Ask::Parent { block } | Ask::SetRoot { block, .. } => {
-                let proven = self.source.outline(block).and_then(|outline| prove(&outline, request.ask));
-                return Vec::from_iter(proven.map(|proven| (proven.encode(request.nonce), ServedKind::Proof)));
+                let proof = self.source.outline(block).and_then(|outline| merkle_proof(&outline, request.ask));
+                return Vec::from_iter(proof.map(|proof| (proof.encode(request.nonce), ServedKind::Proof)));
             }
             Ask::AncestorHashes { slot } => {
                 let mut hashes = self.source.ancestor_hashes(slot).unwrap_or_default();
@@ -243,8 +259,8 @@ impl Serve {
     }
 }
 
-/// The Merkle proof that ties a parent or an FEC set to an Alpenglow block id.
-pub(crate) fn prove(outline: &Outline, ask: Ask) -> Option<Proven> {
+/// The Merkle proof that ties an FEC set to an Alpenglow block id, or for any other `ask`, the block's parent.
+pub(crate) fn merkle_proof(outline: &Outline, ask: Ask) -> Option<Proven> {
     let Ask::SetRoot { index, .. } = ask else {
         let sets = outline.roots.len();
         return Some(Proven::Parent { sets: sets as u32, parent: outline.parent, proof: outline.proof(sets) });
@@ -463,6 +479,12 @@ mod tests {
             asked += 1;
         }
         assert_eq!(asked, CHECKS_EACH / 10 - 1, "the signature checks run out first");
+
+        let peer = (pair.asker.identity(), pair.from);
+        let bytes_left = SERVED_BYTES_EACH / 10 - asked * SHRED_RESPONSE_BYTES;
+        assert!(!pair.server.byte_quota.take(pair.now, peer, false, bytes_left + 1));
+        assert!(pair.server.byte_quota.take(pair.now, peer, false, bytes_left));
+
         pair.now = pair.now.after(std::time::Duration::from_millis(100));
         assert!(!pair.indexes(Ask::Orphan { slot: Slot::new(2) }).is_empty());
     }

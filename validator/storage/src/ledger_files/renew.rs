@@ -11,7 +11,7 @@
 
 use super::{
     LOCK_FILE, Problem, hold, look,
-    swap::{COMMITTED, OUTGOING, aside, files, last_aside, swap},
+    swap::{OUTGOING, READY, backup_dir, database_files, last_backup_number, swap},
 };
 use crate::{
     disk,
@@ -50,12 +50,12 @@ pub enum RenewError {
 pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> {
     // A ledger that was moved aside earlier has left its lock file, and can still take a copy.
     let takes_copy = from.is_some() && ledger.join(LOCK_FILE).is_file();
-    if !(has_files(ledger) || takes_copy || ledger.join(COMMITTED).exists()) {
+    if !(has_files(ledger) || takes_copy || ledger.join(READY).exists()) {
         return Err(RenewError::Nothing(ledger.into()));
     }
     let _held = held(ledger)?;
     if swap(ledger).map_err(failed(ledger))? && from.is_none() && !has_files(ledger) {
-        return Ok(aside(ledger, last_aside(ledger)));
+        return Ok(backup_dir(ledger, last_backup_number(ledger)));
     }
 
     // The copy is complete before any file moves, so a full disk changes nothing.
@@ -71,8 +71,8 @@ pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> 
         return Err(error);
     }
 
-    disk::rename(&incoming, &ledger.join(COMMITTED)).and_then(|()| swap(ledger)).map_err(failed(ledger))?;
-    Ok(aside(ledger, last_aside(ledger)))
+    disk::rename(&incoming, &ledger.join(READY)).and_then(|()| swap(ledger)).map_err(failed(ledger))?;
+    Ok(backup_dir(ledger, last_backup_number(ledger)))
 }
 
 /// Finishes a renewal that was interrupted after its commit, if there is one.
@@ -80,7 +80,7 @@ pub fn renew(ledger: &Path, from: Option<&Path>) -> Result<PathBuf, RenewError> 
 /// # Errors
 /// If the directory is in use, or the system refuses.
 pub fn finish(ledger: &Path) -> Result<(), RenewError> {
-    if ledger.join(COMMITTED).exists() {
+    if ledger.join(READY).exists() {
         let _held = held(ledger)?;
         swap(ledger).map_err(failed(ledger))?;
     }
@@ -108,7 +108,7 @@ fn copy_ledger(other: &Path, to: &Path) -> Result<(), RenewError> {
 /// Whether a directory has any of a database's files, damaged or not.
 #[must_use]
 pub fn has_files(ledger: &Path) -> bool {
-    files(ledger).is_ok_and(|files| !files.is_empty())
+    database_files(ledger).is_ok_and(|files| !files.is_empty())
 }
 
 /// Removes the database's files in a ledger directory.
@@ -116,7 +116,7 @@ pub fn has_files(ledger: &Path) -> bool {
 /// # Errors
 /// If the system refuses.
 pub fn remove(ledger: &Path) -> Result<(), RenewError> {
-    let files = files(ledger).map_err(|problem| RenewError::Other { path: ledger.into(), problem })?;
+    let files = database_files(ledger).map_err(|problem| RenewError::Other { path: ledger.into(), problem })?;
     for path in files.into_iter().map(|name| ledger.join(name)) {
         let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
         removed.map_err(failed(&path))?;
@@ -127,7 +127,7 @@ pub fn remove(ledger: &Path) -> Result<(), RenewError> {
 /// A ledger to copy, its lock, which is held while it is copied, and the names of its files.
 fn intact(other: &Path) -> Result<(&Path, fs::File, Vec<String>), RenewError> {
     let wrong = |problem| RenewError::Other { path: other.into(), problem };
-    let names = files(other).map_err(wrong)?;
+    let names = database_files(other).map_err(wrong)?;
     if names.is_empty() {
         return Err(RenewError::Nothing(other.into()));
     }
@@ -189,7 +189,7 @@ mod tests {
                 break;
             }
             let found = content(&ours);
-            assert!(found == 1 || content(&aside(&ours, 1)) == 1);
+            assert!(found == 1 || content(&backup_dir(&ours, 1)) == 1);
             outcomes.insert(found);
         }
         assert_eq!(outcomes, [1, 2].into());

@@ -59,3 +59,6 @@ pub use world::{
     stage::SimStage,
     wire::{Sent, Wire},
 };
+
+/// The faults that [`World::act`] injects. They are the same as on a localnet.
+pub use sundog_faults as faults;

@@ -12,7 +12,10 @@ use std::{sync::Arc, time::Duration};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_net::page::Subject;
 use sundog_node::View;
-use sundog_sim::{Fault, Setup, World, WorldConfig};
+use sundog_sim::{
+    Setup, World, WorldConfig,
+    faults::{Fault, Flaw},
+};
 use sundog_telemetry::{
     Answer, Member, Who,
     trace::{Journey, Status, rank_poh_answers},
@@ -214,17 +217,18 @@ fn a_trace_reaches_the_root_on_an_instant_chain_and_under_alpenglow() {
 
 #[test]
 fn every_flaw_makes_a_block_invalid_and_a_flawed_entry_is_named() {
-    for (fault, why, transactions) in [
-        (Fault::WrongEntryHash, "entry 0 does not follow", Some(0)),
-        (Fault::WrongTickCount, "", None),
-        (Fault::InvalidTransaction, "a transaction is not valid", Some(1)),
+    for (how, why, transactions) in [
+        (Flaw::Hash, "entry 0 does not follow", Some(0)),
+        (Flaw::Ticks, "", None),
+        (Flaw::Transaction, "a transaction is not valid", Some(1)),
     ] {
         let mut cluster = Cluster::start(&[1_000, 600, 400], Setup::default());
-        cluster.0.hosts[1].fault = Some((fault, Slot::new(12)));
-        assert!(cluster.0.run_until(Duration::from_secs(60), |world| world.hosts[1].lied_in().is_some()));
+        cluster.0.act(&Fault::Spoil { how }.of(1)).unwrap();
+        let spoiled = |world: &World| world.hosts[1].byzantine_slots().first().copied();
+        assert!(cluster.0.run_until(Duration::from_secs(60), |world| spoiled(world).is_some()));
         cluster.run(1_500);
 
-        let block = cluster.poh(cluster.0.hosts[1].lied_in().unwrap());
+        let block = cluster.poh(spoiled(&cluster.0).unwrap());
         assert!(block["invalid"]["why"].as_str().unwrap().contains(why), "{block}");
         assert_eq!(block["rejected_by"].as_array().unwrap().len(), 2);
         if let Some(transactions) = transactions {

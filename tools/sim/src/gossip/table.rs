@@ -1,7 +1,8 @@
 //! The table of measurements.
 
 use super::Row;
-use crate::page::{Column, Place, grouped, percent};
+use crate::page::{Column, Place, percent};
+use sundog_watch::trace::grouped;
 
 /// Where the table goes in a document.
 pub const PLACE: Place = Place { begin: "<!-- sundog sim gossip: begin -->", end: "<!-- sundog sim gossip: end -->" };

@@ -25,7 +25,11 @@ impl Votor {
     pub fn wants_vote(&self, rank: Rank, vote: Vote) -> Result<(), Refusal> {
         let slot = vote.slot();
         let earns_reward = matches!(vote, Vote::Notarize(_) | Vote::Skip(_));
-        let decided = if earns_reward { self.proven.saturating_sub(REWARD_DELAY_SLOTS) } else { self.proven };
+        let decided = if earns_reward {
+            self.last_proven_final.saturating_sub(REWARD_DELAY_SLOTS)
+        } else {
+            self.last_proven_final
+        };
         if slot <= decided.max(self.current.saturating_sub(VOTES_BEHIND_SLOTS)) {
             return Err(Refusal::Stale);
         }
@@ -41,7 +45,7 @@ impl Votor {
     /// Why it is not.
     pub fn wants_certificate(&self, claim: Claim) -> Result<(), Refusal> {
         let slot = claim.slot();
-        if slot <= self.proven {
+        if slot <= self.last_proven_final {
             Err(Refusal::Stale)
         } else if slot > self.finalized.slot.saturating_add(CERTIFICATES_AHEAD_SLOTS) {
             Err(Refusal::Early)
@@ -52,7 +56,7 @@ impl Votor {
         }
     }
 
-    pub(crate) fn count(&mut self, now: Now, ballot: (Rank, Vote, Signature), out: &mut Vec<Effect>) {
+    pub(crate) fn tally(&mut self, now: Now, ballot: (Rank, Vote, Signature), out: &mut Vec<Effect>) {
         let (rank, vote, signature) = ballot;
         let slot = vote.slot();
         let ranks = self.epoch(slot).map(|epoch| epoch.ranks.clone());
@@ -87,7 +91,7 @@ impl Votor {
     }
 
     fn finalize(&mut self, now: Now, block: BlockRef, fast: bool, out: &mut Vec<Effect>) {
-        self.proven = block.slot;
+        self.last_proven_final = block.slot;
         let forgotten = block.slot.saturating_sub(REWARD_DELAY_SLOTS);
         self.history.forget_through(forgotten);
         self.outbox.forget_through(forgotten);
@@ -118,7 +122,7 @@ impl Votor {
                 self.advance(now, next);
                 self.review(next, out);
             }
-            if !self.has(Claim::Skip(next)) {
+            if !self.has_certificate(Claim::Skip(next)) {
                 break;
             }
             next = next.next();
@@ -131,7 +135,7 @@ impl Votor {
         let mut slot = last;
         while slot > self.finalized.slot {
             parents.extend(self.pools.get(&slot).into_iter().flat_map(Pool::certified));
-            if !self.has(Claim::Skip(slot)) {
+            if !self.has_certificate(Claim::Skip(slot)) {
                 return parents;
             }
             slot = slot.saturating_sub(1);
@@ -150,7 +154,7 @@ impl Votor {
         self.current = slot;
         if self.is_started {
             self.timers.open(now, slot, self.slot_time(slot));
-            self.repeat_later(now);
+            self.postpone_repeats(now);
         }
     }
 
@@ -158,7 +162,7 @@ impl Votor {
         window_of(slot).start == slot || slot == self.config.first_slot.next()
     }
 
-    pub(crate) fn has(&self, claim: Claim) -> bool {
+    pub(crate) fn has_certificate(&self, claim: Claim) -> bool {
         self.pools.get(&claim.slot()).is_some_and(|pool| pool.has(claim))
     }
 
@@ -174,7 +178,7 @@ impl Votor {
     }
 
     /// The certificates from the latest finalization on.
-    pub(crate) fn open_certificates(&self) -> impl Iterator<Item = &Certificate> {
-        self.pools.range(self.proven..).flat_map(|(_, pool)| pool.certificates.values())
+    pub(crate) fn recent_certificates(&self) -> impl Iterator<Item = &Certificate> {
+        self.pools.range(self.last_proven_final..).flat_map(|(_, pool)| pool.certificates.values())
     }
 }

@@ -50,7 +50,7 @@ pub struct Votor {
     pub(crate) finalized: BlockRef,
     /// The latest slot whose finalization the pool can prove. After a restart the root may be ahead of it, and peers
     /// may still need the votes in between.
-    pub(crate) proven: Slot,
+    pub(crate) last_proven_final: Slot,
     /// The newest slot that has a ready parent or follows a final block.
     pub(crate) current: Slot,
     pub(crate) is_started: bool,
@@ -71,7 +71,7 @@ impl Votor {
             timers: Timers::new(now),
             expired: BTreeSet::new(),
             finalized: root,
-            proven: Slot::ZERO,
+            last_proven_final: Slot::ZERO,
             current: root.slot.next(),
             is_started: false,
         };
@@ -125,7 +125,7 @@ impl Votor {
     /// Proof of the latest finalization.
     #[must_use]
     pub fn finality(&self) -> Option<Finality> {
-        let pool = self.pools.get(&self.proven)?;
+        let pool = self.pools.get(&self.last_proven_final)?;
         let (block, fast) = pool.finalized()?;
         let votes = |claim: Claim| Aggregate::of(&pool.certificates[&claim], self.config.scheme);
         let finalize = votes(if fast { Claim::FastFinalize(block) } else { Claim::Finalize(block.slot) });
@@ -196,10 +196,10 @@ impl Machine for Votor {
             Input::AbstainThrough(slot) => self.history.floor = self.history.floor.max(slot),
             Input::Block { block, parent } => self.learn(block, Known { parent, is_replayed: true }, out),
             Input::Parent { block, parent } => self.learn(block, Known { parent, is_replayed: false }, out),
-            Input::Vote { rank, vote, signature } => self.count(now, (rank, vote, signature), out),
+            Input::Vote { rank, vote, signature } => self.tally(now, (rank, vote, signature), out),
             Input::Certificate { certificate, relay } => self.certify(now, certificate, relay, out),
-            Input::Signed { vote, signature } => self.signed(now, vote, signature, out),
-            Input::Saved { id } => self.saved(now, id, out),
+            Input::Signed { vote, signature } => self.on_signed(now, vote, signature, out),
+            Input::Saved { id } => self.on_saved(now, id, out),
         }
         self.save(out);
     }
@@ -222,10 +222,16 @@ impl Machine for Votor {
     fn check_invariants(&self) {
         self.history.check_invariants();
         self.outbox.check_invariants(&self.history);
-        assert!(self.proven <= self.finalized.slot, "votor: a slot with a finalization proof must be finalized");
+        assert!(
+            self.last_proven_final <= self.finalized.slot,
+            "votor: a slot with a finalization proof must be finalized"
+        );
         assert!(self.finalized.slot < self.current, "votor: the current slot must be above the finalized one");
-        assert!(self.expired.first().is_none_or(|slot| *slot > self.proven), "votor: a final slot cannot time out");
-        let forgotten = self.proven.saturating_sub(REWARD_DELAY_SLOTS);
+        assert!(
+            self.expired.first().is_none_or(|slot| *slot > self.last_proven_final),
+            "votor: a final slot cannot time out"
+        );
+        let forgotten = self.last_proven_final.saturating_sub(REWARD_DELAY_SLOTS);
         assert!(self.history.floor >= forgotten, "votor: no vote may be cast in a forgotten slot");
         if let Some((oldest, _)) = self.pools.first_key_value() {
             assert!(*oldest > forgotten, "votor: the pool of a forgotten slot must be dropped");

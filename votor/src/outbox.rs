@@ -19,7 +19,7 @@ struct Own {
 pub(crate) struct Outbox {
     votes: BTreeMap<(Slot, Vote), Own>,
     /// The end of the last window in which a vote was forgotten before it was sent.
-    broken_until: Slot,
+    unsent_window_end: Slot,
     requested: u64,
     saved: u64,
     is_dirty: bool,
@@ -34,8 +34,8 @@ impl Outbox {
     }
 
     /// Whether a vote in this slot may rest on one that was forgotten before it was sent.
-    pub(crate) fn is_broken_at(&self, slot: Slot) -> bool {
-        slot < self.broken_until
+    pub(crate) fn follows_unsent_vote(&self, slot: Slot) -> bool {
+        slot < self.unsent_window_end
     }
 
     /// Holds a new vote until it is signed and the next save is complete.
@@ -104,7 +104,7 @@ impl Outbox {
     pub(crate) fn forget_through(&mut self, slot: Slot) {
         let unsent = self.votes.iter().rev().find(|((voted, _), own)| *voted <= slot && !own.is_sent);
         let keep_from = unsent.map_or(slot.next(), |((voted, _), _)| window_of(*voted).end.max(slot.next()));
-        self.broken_until = self.broken_until.max(keep_from);
+        self.unsent_window_end = self.unsent_window_end.max(keep_from);
         self.votes.retain(|(voted, _), _| *voted >= keep_from);
     }
 

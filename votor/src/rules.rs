@@ -68,11 +68,11 @@ impl Votor {
             parent.slot.next() == block.slot && is_trusted
         };
         // A node that replays late still votes for what the others chose, so that it earns its reward.
-        follows || self.has(Claim::Notarize(block)) || self.is_final(block)
+        follows || self.has_certificate(Claim::Notarize(block)) || self.is_final(block)
     }
 
     fn try_finalize(&mut self, slot: Slot, out: &mut Vec<Effect>) {
-        if self.history.notarized(slot).is_some_and(|block| self.has(Claim::Notarize(block))) {
+        if self.history.notarized(slot).is_some_and(|block| self.has_certificate(Claim::Notarize(block))) {
             self.cast(Vote::Finalize(slot), out);
         }
     }

@@ -14,15 +14,15 @@ pub trait History: Send + Sync {
     fn block(&self, slot: Slot) -> Option<Block>;
     /// The time of the block of `slot`, in seconds since the Unix epoch. Slot 0 has the genesis time.
     fn block_time(&self, slot: Slot) -> Option<i64>;
-    /// The number of blocks that pay stake rewards after the block of `slot`, if it is the first of its epoch.
+    /// If the block of `slot` is the first of its epoch: how many of the following blocks pay stake rewards.
     fn reward_partitions(&self, _slot: Slot) -> Option<u64> {
         None
     }
-    /// The slots within `range` whose blocks the bank of this commitment includes, ascending, at most `limit`.
+    /// Up to `limit` slots in `range` whose blocks have at least this commitment, in ascending order.
     fn slots(&self, range: RangeInclusive<u64>, at_least: Commitment, limit: usize) -> Vec<Slot>;
     /// The first slot from which everything is still stored.
     fn first_available(&self) -> Slot;
-    /// A transaction by its first signature.
+    /// A transaction with its slot and position, by its first signature.
     fn transaction(&self, signature: &Signature) -> Option<Located>;
     /// Transactions that name `address`, newest first.
     fn signatures_of(&self, address: &Pubkey, window: &AddressWindow) -> Vec<AddressRecord>;

@@ -11,7 +11,8 @@ use crate::{health::Trouble, table::Table, wire::contact::ContactInfo};
 use std::{net::SocketAddr, time::Duration};
 use sundog_types::{Now, Pubkey};
 
-/// How many known peers we keep, which is enough that some still have their old address. Later ones are ignored.
+/// How many known peers we keep, which is enough that some still have their old address. Any beyond this
+/// limit are ignored.
 pub const KNOWN_MAX: usize = 512;
 
 /// The retry interval starts here, and doubles up to [`RETRY_MAX`].
@@ -20,9 +21,9 @@ const RETRY_MIN: Duration = Duration::from_millis(200);
 const RETRY_MAX: Duration = Duration::from_millis(7_500);
 /// How many requests an entrypoint gets before the interval starts to double.
 const ATTEMPTS_BEFORE_BACKOFF: u32 = 25;
-/// The retry interval while a test cluster starts, when the entrypoint is just about to bind its port.
+/// The wait after [`Entrypoints::retry_soon`]. While a test cluster starts, its entrypoint is just about to bind its port.
 const FAST_START_RETRY: Duration = Duration::from_millis(15);
-/// How often we probe a missing peer if our votes must reach every validator directly.
+/// How often we probe a missing peer under Alpenglow. Votes go directly to each validator, so that peer misses ours.
 const EAGER_PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When an entrypoint's node counts as gone. It publishes every 7.5 s, so this allows for a lost value.

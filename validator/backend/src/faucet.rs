@@ -1,7 +1,8 @@
 //! The faucet, which pays airdrops.
 //!
 //! An airdrop is a plain system transfer, as in Agave. Equal transfers with the same blockhash are one transaction, so
-//! a repeated request takes another recent blockhash. A compute budget instruction tells it apart only when none is left.
+//! a repeated request takes another recent blockhash. Once all of those are used, we add a compute budget instruction
+//! to make the transaction unique.
 
 use crate::node::NodeHandle;
 use solana_account::ReadableAccount as _;
@@ -20,10 +21,10 @@ use sundog_types::{
 
 /// The largest airdrop: a million SOL, which is enough for any test.
 const AIRDROP_LAMPORTS_MAX: u64 = 1_000_000_000_000_000;
-/// How many of the newest blockhashes are used. The oldest leaves an airdrop over 100 blocks to land.
+/// How many of the newest blockhashes are used. Even the oldest of them is valid for over 100 more blocks.
 const BLOCKHASHES_MAX: usize = 32;
-/// Airdrops that are remembered: a full block. Those with the oldest blockhash are evicted, and the bank's status cache
-/// knows them once they have landed.
+/// How many airdrops we remember: about as many as fit in a block. Those with the oldest blockhash are evicted, and the
+/// bank's status cache knows them once they have landed.
 const ISSUED_MAX: usize = 16_384;
 
 /// What a client asks the faucet for.
@@ -33,7 +34,7 @@ pub(crate) struct Request {
 }
 
 pub(crate) struct Faucet {
-    /// On a chain with cheatcodes, this is also the cheat authority.
+    /// On a chain with cheatcodes, this key also signs the transactions that carry them.
     pub(crate) keypair: Keypair,
     airdrops: Mutex<Airdrops>,
 }
@@ -62,10 +63,10 @@ impl Faucet {
             return Err(AirdropRefusal::Refused(format!("The faucet holds only {held} lamports; reset the localnet")));
         }
 
-        let rank = view.peers.iter().filter(|peer| peer.identity < view.identity()).count();
+        let node_index = view.peers.iter().filter(|peer| peer.identity < view.identity()).count();
         let candidates = match blockhash {
             Some(requested) if bank.is_blockhash_valid(&requested) => vec![requested],
-            _ => blockhashes(bank, rank, view.peers.len()),
+            _ => blockhashes(bank, node_index, view.peers.len()),
         };
         let transaction = lock(&self.airdrops).sign(&self.keypair, request, bank, &candidates);
 
@@ -82,12 +83,12 @@ struct Airdrops {
     /// By the blockhash's last valid block height, recipient and lamports.
     issued: BoundedMap<(Option<u64>, Pubkey, u64), ()>,
     /// Makes a transaction unique once every blockhash is used up.
-    number: u32,
+    counter: u32,
 }
 
 impl Airdrops {
     fn new() -> Self {
-        Self { issued: BoundedMap::new(ISSUED_MAX, Evict::Lowest), number: rand::random() }
+        Self { issued: BoundedMap::new(ISSUED_MAX, Evict::Lowest), counter: rand::random() }
     }
 
     /// Signs a transaction that differs from all earlier ones, with the first of `blockhashes` that allows it.
@@ -110,25 +111,27 @@ impl Airdrops {
             }
         }
 
-        self.number = self.number.wrapping_add(1);
+        self.counter = self.counter.wrapping_add(1);
         let blockhash = blockhashes.first().copied().unwrap_or_else(|| bank.last_blockhash());
-        numbered_transfer(faucet, &request.to, request.lamports, (blockhash, self.number))
+        numbered_transfer(faucet, &request.to, request.lamports, (blockhash, self.counter))
     }
 }
 
-/// A bank's recent blockhashes, in the order in which the node with this `rank` among all `nodes` tries them.
+/// A bank's recent blockhashes, in the order in which the node with this `node_index` among all `nodes` tries them.
 ///
-/// All nodes share the faucet's key. Each prefers different blockhashes, so that equal requests to two nodes both pay.
-fn blockhashes(bank: &Bank, rank: usize, nodes: usize) -> Vec<Hash> {
+/// All nodes share the faucet's key. Each prefers different blockhashes, so that equal requests to two nodes rarely
+/// become the same transaction.
+fn blockhashes(bank: &Bank, node_index: usize, nodes: usize) -> Vec<Hash> {
     let sysvar = bank.account(&solana_sdk_ids::sysvar::recent_blockhashes::ID).unwrap_or_default();
     let recent: Vec<(Hash, u64)> = bincode::deserialize(sysvar.data()).unwrap_or_default();
 
     // The genesis blockhashes charge no fee, which would make an airdrop's balances unlike any other transfer's.
-    let usual = recent.iter().take(BLOCKHASHES_MAX).filter(|(_, price)| *price > 0 || recent[0].1 == 0);
-    let mut hashes: Vec<Hash> = usual.map(|(hash, _)| *hash).collect();
+    // We use them only while there are no others.
+    let with_fee = recent.iter().take(BLOCKHASHES_MAX).filter(|(_, price)| *price > 0 || recent[0].1 == 0);
+    let mut hashes: Vec<Hash> = with_fee.map(|(hash, _)| *hash).collect();
 
     let owner = |hash: &Hash| bank.last_valid_block_height(hash).unwrap_or_default() as usize % nodes.max(1);
-    hashes.sort_by_key(|hash| owner(hash) != rank);
+    hashes.sort_by_key(|hash| owner(hash) != node_index);
     hashes
 }
 
@@ -173,8 +176,8 @@ mod tests {
         })
     }
 
-    fn request(airdrops: &mut Airdrops, bank: &Bank, rank: usize) -> VersionedTransaction {
-        airdrops.sign(&faucet(), &Request { to: PAYEE, lamports: SOL }, bank, &blockhashes(bank, rank, 3))
+    fn request(airdrops: &mut Airdrops, bank: &Bank, node_index: usize) -> VersionedTransaction {
+        airdrops.sign(&faucet(), &Request { to: PAYEE, lamports: SOL }, bank, &blockhashes(bank, node_index, 3))
     }
 
     #[test]
@@ -192,7 +195,7 @@ mod tests {
     fn different_nodes_sign_different_transactions_for_the_same_request() {
         let bank = bank();
         let signatures: BTreeSet<_> =
-            (0..3).map(|rank| request(&mut Airdrops::new(), &bank, rank).signatures).collect();
+            (0..3).map(|node_index| request(&mut Airdrops::new(), &bank, node_index).signatures).collect();
         assert_eq!(signatures.len(), 3);
     }
 

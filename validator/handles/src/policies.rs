@@ -1,4 +1,4 @@
-//! How the code around the node adapts to the kind of chain, which the genesis fixes.
+//! Settings for RPC, snapshots and tracing that depend on whether the genesis selects instant mode.
 //!
 //! Only this file knows what instant mode means outside the node (protocol/poh.md#instant-slots).
 
@@ -7,7 +7,8 @@ use sundog_runtime::Bank;
 /// For how many blocks a blockhash is valid on Solana.
 const STANDARD_BLOCKHASH_BLOCKS: u64 = 150;
 
-/// The choices that differ between a standard chain and an instant one, which produces a block for each write.
+/// The choices that differ between a standard chain and an instant one, which ends a block as soon as it has executed
+/// the waiting transactions.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct Policies {
@@ -17,11 +18,11 @@ pub struct Policies {
     pub awaits_sent_transactions: bool,
     /// Leaders can be asked to finalize at once.
     pub may_request_finality: bool,
-    /// RPC threads run at a lower priority than the node, which delays responses on a busy machine.
-    pub readers_yield: bool,
+    /// RPC threads run at a lower priority, so that they cannot starve consensus. This delays responses on a busy machine.
+    pub lowers_rpc_priority: bool,
     /// Snapshots wait while slots pass faster than the slot time.
     pub defers_snapshots: bool,
-    /// The record of each block's writes includes SlotHashes and SlotHistory, at the cost of hashing 150 KB.
+    /// The record of the accounts that each block changed includes SlotHashes and SlotHistory, at the cost of hashing 150 KB.
     pub traces_slot_sysvars: bool,
 }
 
@@ -31,7 +32,7 @@ impl Policies {
         always_searches_history: false,
         awaits_sent_transactions: false,
         may_request_finality: false,
-        readers_yield: true,
+        lowers_rpc_priority: true,
         defers_snapshots: false,
         traces_slot_sysvars: true,
     };
@@ -41,7 +42,7 @@ impl Policies {
         always_searches_history: true,
         awaits_sent_transactions: true,
         may_request_finality: true,
-        readers_yield: false,
+        lowers_rpc_priority: false,
         defers_snapshots: true,
         traces_slot_sysvars: false,
     };
@@ -51,7 +52,8 @@ impl Policies {
         if bank.is_instant() {
             return Self::INSTANT;
         }
-        // A client polls for a status for as long as its blockhash is valid.
+        // A client polls for a status for as long as its blockhash is valid. If that is longer than usual, the status
+        // cache may have dropped the transaction by then.
         Self { always_searches_history: bank.blockhash_age_max() > STANDARD_BLOCKHASH_BLOCKS, ..Self::STANDARD }
     }
 }

@@ -7,8 +7,11 @@ use sundog_node::{Effect, Observer};
 use sundog_types::Now;
 use sundog_watch::{Journal, Member};
 
+/// The recording of one run.
 pub(super) struct Film {
+    /// The blocks, votes and faults over time, which the dashboard plays back.
     pub(super) journal: Journal,
+    /// The steps that each transaction took on each node, which the explorer shows.
     pub(super) marks: Marks,
     /// Each host's observer turns its effects into notes for the journal, as on a real node.
     observers: Vec<Observer>,
@@ -36,7 +39,7 @@ impl Film {
 
     /// Records the faults in force, and which hosts are down or paused.
     pub(super) fn record_network(&mut self, now: Now, hosts: &[Host], faults: &sundog_faults::Network, cuts: &Cuts) {
-        // A test can cut links without a command, and then only the engine knows of them.
+        // `faults` has what commands such as `partition` have broken. Links that a test cuts directly are only in `cuts`.
         let count = hosts.len();
         let mut network = if faults.is_whole() { cuts.shown(count) } else { faults.shown(count, Vec::new()) };
 

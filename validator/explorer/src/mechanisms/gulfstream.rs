@@ -6,21 +6,24 @@ use sundog_node::View;
 use sundog_types::{Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS};
 
 /// The leader schedule is reported this far back, which covers the time that a transaction takes to be finalized.
-const PAST_SLOTS: u64 = 52;
-const UPCOMING_SLOTS: u64 = 12;
+const PAST_SLOTS: u64 = 13 * LEADER_WINDOW_SLOTS;
+const UPCOMING_SLOTS: u64 = 3 * LEADER_WINDOW_SLOTS;
 /// How far ahead the schedule is searched for the slot of a leader that got a transaction.
 const LOOKAHEAD_SLOTS: u64 = 256;
 
 /// The leader schedule around the current slot, the recent forwards, and the totals since the node started.
 ///
-/// Keys that start with `ledger_` hold the ledger's slots, and the others hold the numbers that apps see.
+/// After time travel, apps see higher slot numbers than the ledger has. Keys that start with `ledger_` hold the ledger's
+/// numbers, and the others hold the apps'.
 pub(super) fn describe(view: &View) -> Value {
     let numbering = numbers::numbering(view);
-    let clock = view.clock_slot.get();
-    let window = clock - clock % LEADER_WINDOW_SLOTS;
+    let current_slot = view.clock_slot.get();
+    let window_start = current_slot - current_slot % LEADER_WINDOW_SLOTS;
 
     let mut schedule = Vec::new();
-    for first in (window.saturating_sub(PAST_SLOTS)..window + UPCOMING_SLOTS).step_by(LEADER_WINDOW_SLOTS as usize) {
+    for first in
+        (window_start.saturating_sub(PAST_SLOTS)..window_start + UPCOMING_SLOTS).step_by(LEADER_WINDOW_SLOTS as usize)
+    {
         if let Some(leader) = view.leaders.leader(Slot::new(first)) {
             schedule.push(json!({
                 "first_slot": numbering.number(first),
@@ -56,8 +59,8 @@ pub(super) fn describe(view: &View) -> Value {
     });
 
     json!({
-        "slot": numbering.number(clock),
-        "ledger_slot": clock,
+        "slot": numbering.number(current_slot),
+        "ledger_slot": current_slot,
         "confirmed_height": view.confirmed.block_height(),
         "numbering": numbering,
         "schedule": schedule,
@@ -66,8 +69,8 @@ pub(super) fn describe(view: &View) -> Value {
     })
 }
 
-/// The next slot of a leader, as of the time at which the node forwarded something to it.
-pub(crate) fn leader_slot(view: &View, leader: &Pubkey, unix_ms: u64) -> Option<Slot> {
+/// Finds the last forward to `leader` at or before `unix_ms`, and returns that leader's next slot from then on.
+pub(crate) fn leader_slot_at_forward(view: &View, leader: &Pubkey, unix_ms: u64) -> Option<Slot> {
     let forward = view.activity().forwards().iter().rfind(|forward| forward.to == *leader && forward.at <= unix_ms)?;
     view.leaders.next_slot_of(leader, forward.slot, LOOKAHEAD_SLOTS)
 }

@@ -1,6 +1,6 @@
 //! Puts Gulf Stream's record of a transaction into words: received, forwarded, executed or dropped.
 
-use crate::{forks::Forks, mechanisms::gulfstream::leader_slot};
+use crate::{forks::Forks, mechanisms::gulfstream::leader_slot_at_forward};
 use serde::Serialize;
 use sundog_gulfstream::{DropReason, Mark, Source, Step};
 use sundog_telemetry::{Failure, Who};
@@ -68,7 +68,7 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
         Step::Received(Source::Client(Some(peer))) if is_node(*peer) => received_from(peer),
         Step::Received(_) => step("received", "received it from a client"),
         Step::Forwarded(leader) => {
-            let slot = leader_slot(forks.view, leader, mark.unix_ms).map(|slot| forks.number(slot));
+            let slot = leader_slot_at_forward(forks.view, leader, mark.unix_ms).map(|slot| forks.number(slot));
             TracedStep { slot, peer: Some(Who::of(leader)), ..step("forwarded", "forwarded it to the leader") }
         }
         Step::Held => step("held", "queued it for its own block"),

@@ -1,6 +1,6 @@
 //! A host's disk: how long a flush takes, when the power fails, and the small files that outlive a restart.
 //!
-//! The database and the tower file are public fields of the host, so that tests can damage them.
+//! The database and the tower file are not here. They are public fields of `Host`, so that tests can damage them.
 
 use crate::world::event::Event;
 use rand::Rng as _;
@@ -23,7 +23,7 @@ pub(crate) struct Disk {
     /// When a slow disk will have finished its queued flushes.
     busy_until: Now,
     /// When the node last started, in microseconds since the Unix epoch.
-    outset_us: u64,
+    started_at_us: u64,
     /// The staked peers of the node's earlier runs.
     known_peers: BTreeSet<KnownPeer>,
 }
@@ -31,7 +31,7 @@ pub(crate) struct Disk {
 pub(crate) enum WriteOutcome {
     /// The node does not wait for this write, and a crash may still lose it.
     Buffered,
-    /// The event tells the node after this delay that the write is durable.
+    /// The write is durable after this delay, and the event then tells the node.
     Flushing(Duration, Box<Event>),
     /// The power failed during the write.
     PowerCut,
@@ -57,22 +57,22 @@ impl Disk {
     }
 
     /// Saves a new start time and the staked peers of the previous run. Returns what gossip starts from.
-    pub(super) fn update_gossip_files(&mut self, last_view: Option<&View>, now: Now) -> GossipSettings {
-        self.outset_us = GossipSettings::outset_after(self.outset_us, now.unix_ms);
+    pub(super) fn prepare_gossip_start(&mut self, last_view: Option<&View>, now: Now) -> GossipSettings {
+        self.started_at_us = GossipSettings::outset_after(self.started_at_us, now.unix_ms);
         for peer in last_view.iter().flat_map(|view| view.peers.iter()).filter(|peer| peer.stake > 0) {
             self.known_peers.extend(peer.addresses.gossip.map(|gossip| KnownPeer { identity: peer.identity, gossip }));
         }
 
         let known = self.known_peers.iter().copied().collect();
-        GossipSettings { known, outset_us: Some(self.outset_us), ..GossipSettings::default() }
+        GossipSettings { known, outset_us: Some(self.started_at_us), ..GossipSettings::default() }
     }
 }
 
 /// The writes that store a block. Every 32nd block also merges the indexes, which a real node does in the background.
 pub(super) fn block_batch(ledger: &Ledger, block: &FrozenBlock) -> Batch {
-    let mut batch = ledger.block_batch(block).expect("memory does not fail");
+    let mut batch = ledger.block_batch(block).expect("the in-memory store cannot fail");
     if block.meta.block_height.is_multiple_of(32) {
-        batch.writes.extend(ledger.merge_indexes().expect("memory does not fail").writes);
+        batch.writes.extend(ledger.merge_indexes().expect("the in-memory store cannot fail").writes);
     }
     batch
 }

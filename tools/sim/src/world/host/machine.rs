@@ -51,7 +51,7 @@ impl Host {
             entrypoints: if entrypoint == index { Vec::new() } else { vec![Port::Gossip.address(entrypoint)] },
             allow_private: true,
             fanout: None,
-            gossip: self.disk.update_gossip_files(self.view.as_deref(), self.faults.clock.read(now)),
+            gossip: self.disk.prepare_gossip_start(self.view.as_deref(), self.faults.clock.read(now)),
             sync: SyncBounds::default(),
             retention: Retention::default(),
             health_distance_slots: 32,

@@ -49,7 +49,7 @@ pub(crate) fn runtime_for(policies: Policies) -> io::Result<Runtime> {
         .max_blocking_threads(2 * cores.rpc_calls() + 1)
         .thread_name("readers")
         .on_thread_start(move || {
-            if policies.readers_yield {
+            if policies.lowers_rpc_priority {
                 priority::give_way();
             }
         })

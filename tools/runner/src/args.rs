@@ -14,8 +14,8 @@ const DEFAULT_SEEDS: Range<u64> = 0..6;
 #[derive(Args)]
 #[command(after_help = "\
 It also takes the flags of `sundog localnet`, such as --alpenglow and --bpf-program. Each run gets a
-fresh cluster, with SOLANA_RPC_URL, SOLANA_WS_URL and ANCHOR_PROVIDER_URL set. The exit code is 0 if
-every run passed, 1 if one failed under conditions, and 2 if the calm run failed or nothing ran.
+fresh cluster, with SOLANA_RPC_URL, SOLANA_WS_URL and ANCHOR_PROVIDER_URL set. The exit code is 1 for a
+finding or a script that failed under conditions, 2 if the calm run failed or nothing ran, and else 0.
 
 Examples:
   sundog test -- npm test
@@ -75,7 +75,7 @@ pub struct TestArgs {
     /// The time to spend on reducing each failure, or beyond the budget on confirming a suite's first finding.
     #[arg(long, value_name = "SECONDS", default_value_t = 90, value_parser = clap::value_parser!(u64).range(..=1_000_000))]
     pub(crate) reduce_seconds: u64,
-    /// A fixed RPC port, such as 8899. Default: a free one.
+    /// A fixed RPC port. Default: a free one, and also 8899 if that is free.
     #[arg(long, value_name = "PORT")]
     pub(crate) rpc_port: Option<u16>,
     /// The command that runs the tests.

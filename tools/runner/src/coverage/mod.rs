@@ -58,7 +58,7 @@ pub struct CoverageArgs {
     /// The time limit of the tests. Default: none.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=TIMEOUT_SECONDS_MAX))]
     timeout: Option<u64>,
-    /// A fixed RPC port, such as 8899. Default: a free one.
+    /// A fixed RPC port. Default: a free one, and also 8899 if that is free.
     #[arg(long, value_name = "PORT")]
     rpc_port: Option<u16>,
     /// The command that runs the tests.

@@ -175,7 +175,7 @@ settings! {
     workers: usize as "COUNT" = 0;
     /// Maximum concurrent JSON-RPC connections; at the limit, idle connections are evicted to admit new ones.
     rpc_connections_max: usize as "COUNT" = CONNECTIONS_MAX;
-    /// Maximum concurrent WebSocket connections; further ones are closed.
+    /// Maximum concurrent WebSocket connections; at the limit, an idle one without a subscription is evicted.
     websockets_max: usize as "COUNT" = CONNECTIONS_MAX;
     /// Maximum bulk sync connections per IP address; further ones are refused. A localnet needs more, because its nodes
     /// share an address.

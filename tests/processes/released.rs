@@ -1,5 +1,5 @@
 //! Compatibility with releases: `tests/released/COMMIT/` holds a localnet that a release wrote, its commands and its
-//! answers.
+//! answers. From 6fc0530b on, a folder holds only what that release added or changed.
 
 use crate::program::{Localnet, integer, metric_page, run, until};
 use serde_json::{Value, json};
@@ -18,6 +18,7 @@ use sundog_shell::config::Settings;
 use sundog_storage::snapshots::archive;
 use sundog_types::Pubkey;
 
+/// The releases that are recorded whole.
 const RELEASES: [&str; 5] = ["66ceb08", "d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"];
 
 fn released(release: &str, file: &str) -> PathBuf {
@@ -306,6 +307,27 @@ fn the_flags_and_the_failover_that_e25bbc3b_remembered_are_still_in_force() {
     localnet.down();
 }
 
+#[test]
+fn the_retention_that_6fc0530b_remembered_is_in_force_and_its_new_fields_remain() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = open("6fc0530b", "retention", directory.path());
+    let cluster = localnet.cluster();
+    let flags = command_line(&cluster["nodes"][0]["pid"]);
+    assert!(flags.contains("--ledger-slots 50000 ") && flags.contains("--ledger-mib 700 "), "{flags}");
+
+    let promised = facts("6fc0530b", "answers.json");
+    assert_eq!(missing(&promised["cluster.json"], &keys(&cluster, "")), [""; 0]);
+    let params = json!([Pubkey::new_from_array([9; 32]).to_string(), 1_000_000_000]);
+    let signature = localnet.call(0, "requestAirdrop", &params).expect("the faucet pays");
+    until("the airdrop lands", || {
+        localnet.call(0, "getSignatureStatuses", &json!([[signature]])).is_some_and(|all| all["value"][0].is_object())
+    });
+    let signature = signature.as_str().expect("base58").to_owned();
+    let variables = [("$DIR", directory.path().display().to_string()), ("$SIGNATURE", signature)];
+    prints_every_key(&promised["while running"], &variables);
+    localnet.down();
+}
+
 /// The arguments of a process, with a space after each flag and each value.
 fn command_line(pid: &Value) -> String {
     // A slim Linux image has no `ps`, and macOS has no /proc.
@@ -390,15 +412,18 @@ fn loads_its_snapshot(release: &str) {
 
 #[test]
 fn the_recordings_that_releases_made_replay_to_their_end() {
-    ["d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"].into_iter().for_each(replays_its_recording);
+    for release in ["d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b", "6fc0530b"] {
+        replays_its_recording(release, "recording");
+    }
+    replays_its_recording("6fc0530b", "recording-alpenglow");
 }
 
-fn replays_its_recording(release: &str) {
-    let file = released(release, "recording.bin").display().to_string();
+fn replays_its_recording(release: &str, name: &str) {
+    let file = released(release, &format!("{name}.bin")).display().to_string();
     let ended = run(&["replay", &file, "--json"].map(str::to_owned));
     assert!(ended.status.success(), "{}", ended.stderr);
     let replayed: Value = serde_json::from_str(&ended.stdout).expect("JSON");
-    for (key, value) in facts(release, "data.json")["recording"].as_object().expect("by name") {
+    for (key, value) in facts(release, "data.json")[name].as_object().expect("by name") {
         assert_eq!(replayed[0][key], *value, "{key}");
     }
 }
@@ -513,8 +538,8 @@ fn knows_every_method(localnet: &Localnet, methods: &Value) {
 
 #[test]
 fn every_command_and_flag_of_a_release_is_still_taken() {
-    let commands =
-        RELEASES.map(|release| fs::read_to_string(released(release, "commands.txt")).expect("a file")).concat();
+    let read = |release| fs::read_to_string(released(release, "commands.txt")).expect("a file");
+    let commands = RELEASES.map(read).concat() + &read("6fc0530b");
     assert!(commands.lines().count() > 200);
     for command in commands.lines() {
         // `--help` ends the command after all arguments before it were parsed.

@@ -58,6 +58,10 @@ pub struct Recorder {
 }
 
 impl Recorder {
+    /// How long a validator lets ticks pile up while nothing is recorded. Waking two threads for a tick costs more than
+    /// its hashes.
+    pub const IDLE_SLACK: Duration = Duration::from_millis(25);
+
     /// A recorder that sleeps until it is started.
     ///
     /// # Panics

@@ -11,7 +11,7 @@ use solana_sdk_ids::{
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::create_account;
 use solana_transaction::versioned::VersionedTransaction;
-use sundog_types::{Hash, Pubkey};
+use sundog_types::{Hash, Pubkey, sbpf};
 
 /// More than the rent of any account here.
 const LAMPORTS: u64 = 1_000_000_000;
@@ -20,17 +20,9 @@ const BUFFER_BYTES: u64 = 37;
 const PROGRAM_BYTES: u64 = 36;
 
 /// The smallest SBPF v3 program. It returns `code`.
-///
-/// # Panics
-/// Never: plain numbers always encode.
 #[must_use]
 pub fn sbpf_v3(code: u8) -> Vec<u8> {
-    let start = 1_u64 << 32;
-    let ident = *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0";
-    let header = (ident, 3_u16, 247_u16, 1_u32, start, 64_u64, 0_u64, 3_u32, [64_u16, 56, 1, 64, 0, 0]);
-    let segment = (1_u32, 1_u32, [120, start, start, 16, 16, 8]);
-    let mov_and_exit = [0xb7_u8, 0, 0, 0, code, 0, 0, 0, 0x95, 0, 0, 0, 0, 0, 0, 0];
-    bincode::serialize(&(header, segment, mov_and_exit)).expect("plain numbers always encode")
+    sbpf::elf(&[sbpf::set(0, code.into()), sbpf::EXIT])
 }
 
 /// The accounts of a deployment. The payer is also the upgrade authority.

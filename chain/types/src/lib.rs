@@ -42,6 +42,7 @@ pub mod position;
 pub mod rate;
 pub mod read;
 pub mod reasons;
+pub mod sbpf;
 pub mod schedule;
 pub mod shred;
 pub mod stages;

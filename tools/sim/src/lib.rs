@@ -7,9 +7,9 @@
 //!                 every delivered event --> running hash: the witness that a seed gives one history
 //! ```
 //!
-//! Five simulations share that engine, each in its own folder. `world/` runs full validators, and [`chaos`] draws faults
-//! for it. The others run one protocol alone: [`votes`] for Tower BFT, [`votor`] for Alpenglow, [`gossip`], and
-//! [`spread`] for Turbine.
+//! Five simulations share that engine, each in its own folder. `world/` runs full validators, for which [`chaos`] draws
+//! faults, and [`stress`] draws heavy load and slow hosts. The others run one protocol alone: [`votes`] for Tower BFT,
+//! [`votor`] for Alpenglow, [`gossip`], and [`spread`] for Turbine.
 //!
 //! # Invariants
 //! - A seed gives one history, on every machine.
@@ -37,6 +37,7 @@ pub mod search;
 pub mod spread;
 mod stakes;
 mod stamps;
+pub mod stress;
 mod tree;
 pub mod votes;
 pub mod votor;

@@ -78,6 +78,11 @@ impl World {
         self.reset_timer(host);
     }
 
+    /// Makes every job of a host take `factor` times as long. A factor of 1 restores its speed.
+    pub fn slow_down(&mut self, host: usize, factor: u32) {
+        self.hosts[host].cpu.slowdown = factor.max(1);
+    }
+
     /// Pauses a node's process, as `sundog localnet pause` does.
     pub fn pause(&mut self, host: usize) {
         self.hosts[host].faults.pause.get_or_insert_default();

@@ -26,7 +26,7 @@ pub struct WorldConfig {
     pub fanout: Option<usize>,
     /// The delay and loss of every link.
     pub network: Network,
-    /// The longest virtual time that a job of the worker pool takes. Raise it to model an overloaded machine.
+    /// The longest virtual time that a job of the worker pool takes, apart from the programs that it runs.
     pub work_max: Duration,
     /// Extra time for each executed transaction.
     pub transaction: Duration,
@@ -52,7 +52,7 @@ impl Default for WorldConfig {
     }
 }
 
-/// The optional features of a world's genesis.
+/// The optional features of a world's genesis and hosts.
 #[derive(Clone, Copy, Debug, Default)]
 #[non_exhaustive]
 pub struct Setup {
@@ -62,13 +62,26 @@ pub struct Setup {
     pub instant: bool,
     /// Runs Alpenglow instead of Tower BFT, with this signature scheme for votes.
     pub alpenglow: Option<Scheme>,
+    /// Whether hosts sleep as long as a real validator does, which puts off repair checks and lets PoH ticks pile up.
+    pub real_timers: bool,
+    /// Whether the genesis has the programs of [`crate::stress::HeavyCall`].
+    pub heavy_programs: bool,
+    /// How many slots below its root each node keeps, instead of a validator's default.
+    pub ledger_slots: Option<u64>,
 }
 
 impl Setup {
     /// An Alpenglow chain.
     #[must_use]
     pub const fn alpenglow(scheme: Scheme) -> Self {
-        Self { cheatcodes: false, instant: false, alpenglow: Some(scheme) }
+        Self {
+            cheatcodes: false,
+            instant: false,
+            alpenglow: Some(scheme),
+            real_timers: false,
+            heavy_programs: false,
+            ledger_slots: None,
+        }
     }
 }
 

@@ -59,6 +59,9 @@ impl Play for World {
         }
 
         for effect in effects {
+            if let Some(clients) = &mut self.checkers.clients {
+                clients.check_effect(host, &effect);
+            }
             if let Some(film) = &mut self.film {
                 film.record_effect(now, host, &effect);
                 if matches!(effect, Effect::Publish(_)) {
@@ -114,7 +117,8 @@ impl World {
         let mut done = workers::run(job, &mut self.work);
         self.hosts[host].compat_spoil(&mut done);
 
-        let duration = workers::draw_duration(&done, &self.config, &mut self.rng);
+        let base = workers::draw_duration(&done, &self.config, &mut self.rng);
+        let duration = self.hosts[host].cpu.time(&done, base);
         self.deliver(host, duration, Input::Done(done));
     }
 

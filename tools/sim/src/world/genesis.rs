@@ -29,6 +29,10 @@ pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> Genes
     let rules = if setup.alpenglow.is_some() { rules.with_alpenglow() } else { rules };
     let mut genesis = localnet.build_under(&rules).expect("a world's genesis is consistent");
 
+    if setup.heavy_programs {
+        genesis.accounts.extend(super::heavy_call::programs());
+    }
+
     // Nodes learn of cheatcodes and instant slots from accounts in the genesis.
     if setup.cheatcodes {
         genesis.accounts.extend(sundog_cheats::genesis_accounts(&faucet));

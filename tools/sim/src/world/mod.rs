@@ -12,7 +12,7 @@
 //! of them. `effects.rs` routes between the parts, `commands.rs` injects faults, and `recovery.rs` waits for the cluster
 //! to recover from them.
 
-mod checkers;
+pub(crate) mod checkers;
 mod commands;
 pub(crate) mod config;
 mod effects;
@@ -21,6 +21,7 @@ mod faults;
 mod film;
 mod genesis;
 mod hard_fork;
+pub(crate) mod heavy_call;
 pub(crate) mod host;
 pub(crate) mod marks;
 pub(crate) mod outcome;
@@ -89,7 +90,7 @@ impl World {
         let start = Now { mono_us: 0, unix_ms: UNIX_START_MS };
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
         let nodes = config.stakes.len();
-        let hosts: Vec<Host> = config.stakes.iter().map(|stake| Host::new(*stake, nodes, &mut rng)).collect();
+        let hosts: Vec<Host> = config.stakes.iter().map(|stake| Host::new(*stake, nodes, setup, &mut rng)).collect();
         let genesis = Arc::new(genesis::build(&config, setup, &hosts));
         let cheat_authority = setup.cheatcodes.then(|| Self::faucet(config.seed).pubkey());
 

@@ -45,6 +45,7 @@ impl SimStage {
             cheatcodes: scenario.cheats(),
             alpenglow: scenario.consensus_kind().has_certificates().then_some(Scheme::StandIn),
             instant: scenario.is_instant(),
+            ..Setup::default()
         };
         let slots_per_epoch = scenario.cluster.slots_per_epoch;
         let config = WorldConfig {

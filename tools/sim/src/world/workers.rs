@@ -19,7 +19,7 @@ pub(super) fn run(job: Job, work: &mut Work) -> Done {
     }
 }
 
-/// Draws how long a finished job took: a random time, plus a fixed time for each transaction that it executed.
+/// Draws how long a finished job took apart from its programs: a random time, plus a fixed time for each transaction.
 pub(super) fn draw_duration(done: &Done, config: &WorldConfig, rng: &mut ChaCha8Rng) -> Duration {
     let transactions = match done {
         Done::Executed { transactions, .. } => transactions.len(),

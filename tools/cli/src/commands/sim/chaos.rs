@@ -102,7 +102,7 @@ impl ChaosArgs {
     }
 }
 
-fn range(text: &str) -> anyhow::Result<Range<u64>> {
+pub(super) fn range(text: &str) -> anyhow::Result<Range<u64>> {
     let (from, to) = text.split_once("..").context("specify seeds as FROM..TO, for example 0..2000")?;
     let (from, to) = (from.parse()?, to.parse()?);
     ensure!(from < to, "{from}..{to} contains no seed; the second number must be larger than the first");

@@ -9,6 +9,7 @@ mod progress;
 mod report;
 mod search;
 mod shards;
+mod stress;
 mod summary;
 mod turbine;
 
@@ -23,7 +24,7 @@ use sundog_types::{Slot, alpenglow::Scheme};
 #[derive(Args)]
 #[command(
     args_conflicts_with_subcommands = true,
-    after_help = "Examples:\n  sundog sim --seed 7 --validators 3 --slots 40 --loss 10\n  sundog sim --chaos --seed 567 --save-dashboard out.html\n  sundog sim --chaos --validators 5 --seeds 0..2000\n  sundog sim --chaos --whole --seeds 0..100\n  sundog sim turbine --nodes 2000 --fanout 200 --loss 5\n  sundog sim gossip --nodes 1000 --loss 30"
+    after_help = "Examples:\n  sundog sim --seed 7 --validators 3 --slots 40 --loss 10\n  sundog sim --chaos --seed 567 --save-dashboard out.html\n  sundog sim --chaos --validators 5 --seeds 0..2000\n  sundog sim --chaos --whole --seeds 0..100\n  sundog sim stress --seeds 0..50\n  sundog sim turbine --nodes 2000 --fanout 200 --loss 5\n  sundog sim gossip --nodes 1000 --loss 30"
 )]
 pub struct SimArgs {
     #[command(subcommand)]
@@ -69,9 +70,11 @@ const USUAL_MEMORY_BYTES: u64 = 8_000_000_000;
 /// So many whole nodes run on any machine: scripts may count on it.
 const ALWAYS_NODES: usize = 64;
 
-/// What to simulate instead of full validators.
+/// The other simulations.
 #[derive(Subcommand)]
 enum Sim {
+    /// Search for halts under heavy load, slow hosts, short epochs and short retention.
+    Stress(stress::StressArgs),
     /// Measure propagation, confirmation and finality on a mainnet-sized cluster.
     Network(Box<network::NetworkArgs>),
     /// Run only Turbine and repair on up to 50,000 nodes, and measure block propagation.
@@ -94,6 +97,7 @@ fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
 
 pub fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     match &args.what {
+        Some(Sim::Stress(args)) => return stress::run(args),
         Some(Sim::Network(args)) => return network::run(args, version),
         Some(Sim::Turbine(args)) => return turbine::run(args),
         Some(Sim::Gossip(args)) => return gossip::run(args),

@@ -25,7 +25,7 @@ const ROUND_SEEDS_WHOLE: u64 = 128;
 /// At most one variation is played for so many seeds.
 const SEEDS_A_VARIATION: usize = 8;
 /// The exit code that a shell reports after Ctrl-C. Code 1 means that a rule was broken.
-const INTERRUPTED: i32 = 130;
+pub(super) const INTERRUPTED: i32 = 130;
 
 /// Plays the seeds until a rule is broken, or until a signal arrives.
 pub(super) fn run(args: &SimArgs, seeds: &Range<u64>, draw: impl Fn(u64) -> Scenario) -> anyhow::Result<()> {

@@ -5,6 +5,7 @@
 
 mod alpenglow;
 mod bundles;
+pub(crate) mod clients;
 mod tower;
 
 use super::{config::Setup, config::WorldConfig, host::Host};
@@ -21,6 +22,8 @@ pub(crate) struct Checkers {
     /// Checks votes and certificates, if the chain runs Alpenglow.
     votor: Option<votor::Checker>,
     pub(super) bundles: AtomicityChecker,
+    /// Set by the stress search, whose validators are all honest.
+    pub(crate) clients: Option<clients::ClientChecker>,
     /// Why the last recovery ended in a halt that the protocol permits, if it did.
     pub(crate) permitted_halt: Option<Standstill>,
     seed: u64,
@@ -30,7 +33,14 @@ impl Checkers {
     pub(super) fn new(config: &WorldConfig, setup: Setup, hosts: &[Host], genesis: &GenesisConfig) -> Self {
         let tower = tower::new_checker(hosts, &config.stakes, genesis);
         let votor = setup.alpenglow.map(|_| votor::Checker::new(&config.stakes, Slot::new(config.first_slot)));
-        Self { tower, votor, bundles: AtomicityChecker::default(), permitted_halt: None, seed: config.seed }
+        Self {
+            tower,
+            votor,
+            bundles: AtomicityChecker::default(),
+            clients: None,
+            permitted_halt: None,
+            seed: config.seed,
+        }
     }
 
     /// Checks an event that the host at `index` has just observed.
@@ -64,6 +74,9 @@ impl Checkers {
     /// Tells the checkers the state that a node has started from.
     pub(super) fn node_started(&mut self, index: usize, host: &mut Host) {
         let Some(node) = &host.node else { return };
+        if let Some(clients) = &mut self.clients {
+            clients.node_started(index);
+        }
 
         // A coordinated restart voids earlier votes, and its hard fork gives the root a new bank hash.
         if host.restart != RestartOrder::default() {

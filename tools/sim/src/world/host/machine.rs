@@ -4,11 +4,15 @@
 //! and effects pass through the saboteur.
 
 use super::{Host, disk::WriteOutcome};
-use crate::{Port, stamps::RepairStamper, world::event::Event};
+use crate::{
+    Port,
+    stamps::RepairStamper,
+    world::{config::Setup, event::Event},
+};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use solana_signer::Signer as _;
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
 use sundog_node::{Boot, BootError, Effect, Input, Retention, Saboteur, SyncBounds, Voter};
 use sundog_poh::{Recorder, RecorderInput};
@@ -24,6 +28,9 @@ pub(crate) struct Process {
     pub(crate) submitted: u64,
     /// Why the node exited or refused to start, if it did.
     pub(crate) failure: Option<String>,
+    pub(crate) setup: Setup,
+    /// How long the recorder may let ticks pile up, with real timers.
+    pub(super) poh_slack: Duration,
 }
 
 impl Host {
@@ -39,6 +46,7 @@ impl Host {
     /// Collects the settings and files that the node starts from. The host's `index` determines its addresses.
     pub(crate) fn prepare_boot(&mut self, index: usize, genesis: Arc<GenesisConfig>, seed: [u8; 32], now: Now) -> Boot {
         let entrypoint = self.process.entrypoint;
+        let usual = Retention::default();
         Boot {
             genesis,
             identity: Arc::clone(&self.identity),
@@ -53,7 +61,7 @@ impl Host {
             fanout: None,
             gossip: self.disk.prepare_gossip_start(self.view.as_deref(), self.faults.clock.read(now)),
             sync: SyncBounds::default(),
-            retention: Retention::default(),
+            retention: Retention { slots: self.process.setup.ledger_slots.unwrap_or(usual.slots), ..usual },
             health_distance_slots: 32,
             seed,
         }
@@ -78,6 +86,7 @@ impl Host {
         self.node = None;
         self.recorder = None;
         self.faults.pause = None;
+        self.cpu.loaded.clear();
         self.store.crash();
         self.disk.power_off();
     }
@@ -91,13 +100,14 @@ impl Host {
         let Some(recorder) = &mut self.recorder else { return Vec::new() };
 
         let poh_now = clock.poh_time(clock.read(now));
-        let is_finishing = matches!(input, RecorderInput::Finish { .. });
+        let responds = matches!(input, RecorderInput::Finish { .. } | RecorderInput::Record { .. });
+        self.process.poh_slack = Duration::ZERO;
         let mut responses = Vec::new();
         recorder.handle(poh_now, input, &mut responses);
 
         // Ticks from `handle_timeout` reach the node at once, and would overtake these responses. A real recorder has
-        // a single queue, so we collect the block's last ticks here.
-        while is_finishing && recorder.poll_timeout().is_some_and(|due| poh_now.reached(due)) {
+        // a single queue, so we collect the ticks that are due here.
+        while responds && recorder.poll_timeout().is_some_and(|due| poh_now.reached(due)) {
             recorder.handle_timeout(poh_now, &mut responses);
         }
         responses.into_iter().map(Input::Poh).collect()
@@ -139,7 +149,14 @@ impl Machine for Host {
 
     fn handle(&mut self, now: Now, input: Input, out: &mut Effects<Effect>) {
         let Some(node) = &mut self.node else { return };
-        self.faults.saboteur.handle(node, self.faults.clock.read(now), input, out);
+        let local_now = self.faults.clock.read(now);
+        self.faults.saboteur.handle(node, local_now, input, out);
+        // A real node does what is due whenever it is awake, which is why it may sleep through some timeouts.
+        if self.process.setup.real_timers
+            && self.faults.saboteur.poll_timeout(node).is_some_and(|due| local_now.reached(due))
+        {
+            self.faults.saboteur.handle_timeout(node, local_now, out);
+        }
     }
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
@@ -148,9 +165,12 @@ impl Machine for Host {
 
         let mut ticks = Vec::new();
         if let Some(recorder) = &mut self.recorder
-            && recorder.poll_timeout().is_some_and(|due| poh_now.reached(due))
+            && recorder.poll_timeout_with_slack(self.process.poh_slack).is_some_and(|due| poh_now.reached(due))
         {
             recorder.handle_timeout(poh_now, &mut ticks);
+            if self.process.setup.real_timers {
+                self.process.poh_slack = Recorder::IDLE_SLACK;
+            }
         }
 
         let Some(node) = &mut self.node else { return };
@@ -161,8 +181,10 @@ impl Machine for Host {
     }
 
     fn poll_timeout(&self) -> Option<Now> {
-        let node = self.faults.saboteur.poll_timeout(self.node.as_ref()?);
-        let tick = self.recorder.as_ref().and_then(Recorder::poll_timeout).map(|due| self.faults.clock.poh_due(due));
+        let poll = if self.process.setup.real_timers { Saboteur::poll_wakeup } else { Saboteur::poll_timeout };
+        let node = poll(&self.faults.saboteur, self.node.as_ref()?);
+        let tick = self.recorder.as_ref().and_then(|recorder| recorder.poll_timeout_with_slack(self.process.poh_slack));
+        let tick = tick.map(|due| self.faults.clock.poh_due(due));
         earliest(node, tick).map(|due| self.faults.clock.world_time(due))
     }
 

@@ -4,6 +4,7 @@
 //! `observations.rs` records what the node reports, for tests and checkers to read.
 
 mod clock;
+pub(super) mod cpu;
 pub(super) mod disk;
 mod faults;
 mod machine;
@@ -44,6 +45,7 @@ pub struct Host {
     /// The node's settings for a coordinated restart.
     pub restart: RestartOrder,
     pub(super) process: Process,
+    pub(super) cpu: cpu::Cpu,
     pub(super) disk: Disk,
 
     // Its faults.
@@ -88,7 +90,7 @@ pub struct Host {
 
 impl Host {
     /// A host with new keys and an empty disk, in a cluster of this many `nodes`. Its node is not started yet.
-    pub(super) fn new(stake: u64, nodes: usize, rng: &mut ChaCha8Rng) -> Self {
+    pub(super) fn new(stake: u64, nodes: usize, setup: super::config::Setup, rng: &mut ChaCha8Rng) -> Self {
         Self {
             node: None,
             recorder: None,
@@ -99,7 +101,8 @@ impl Host {
             is_voter: stake > 0,
             tower_policy: TowerPolicy::default(),
             restart: RestartOrder::default(),
-            process: Process::default(),
+            process: Process { setup, ..Process::default() },
+            cpu: cpu::Cpu::default(),
             disk: Disk::default(),
 
             faults: HostFaults::default(),

@@ -14,8 +14,6 @@ use sundog_types::Machine as _;
 const COMMANDS_MAX: usize = 1_024;
 /// How long the thread waits for a command when no tick is due. It wakes at once when one comes, or when the node ends.
 const ASLEEP: Duration = Duration::from_secs(3_600);
-/// How long ticks may pile up while nothing is recorded. Waking two threads for a tick costs more than its hashes.
-const IDLE_SLACK: Duration = Duration::from_millis(25);
 
 /// Starts the thread; it ends when the returned sender is dropped.
 pub fn start(
@@ -45,7 +43,7 @@ fn run(recorder: &mut Recorder, clock: Clock, lanes: &Lanes, commands: &Receiver
             }
             Err(RecvTimeoutError::Timeout) => {
                 recorder.handle_timeout(clock.now(), &mut effects);
-                slack = IDLE_SLACK;
+                slack = Recorder::IDLE_SLACK;
             }
             Err(RecvTimeoutError::Disconnected) => return,
         }

@@ -19,6 +19,8 @@ pub const BUFFER_MAX: usize = 16_384;
 
 /// For how many slots a transaction is held: its blockhash lives for 150 blocks, and as many slots may have no block.
 pub const HELD_SLOTS: u32 = 300;
+/// The most that a slow chain adds to that time.
+const DELAY_MAX: Duration = Duration::from_secs(600);
 
 /// Price, then order of arrival.
 type Rank = (u64, Reverse<u64>);
@@ -26,6 +28,8 @@ type Rank = (u64, Reverse<u64>);
 /// A priority queue with a bounded size.
 pub(crate) struct TransactionContainer {
     held_for: Duration,
+    /// How long the chain has stood still since the buffer was last empty. Blockhashes do not age meanwhile.
+    delay: Duration,
     ranked: BoundedMap<Rank, VerifiedTransaction>,
     by_signature: BTreeMap<Signature, Rank>,
     by_age: BTreeSet<(Now, Rank)>,
@@ -50,6 +54,7 @@ impl TransactionContainer {
     pub(crate) fn new(slot: Duration) -> Self {
         Self {
             held_for: slot * HELD_SLOTS,
+            delay: Duration::ZERO,
             ranked: BoundedMap::new(BUFFER_MAX, Evict::Lowest),
             by_signature: BTreeMap::new(),
             by_age: BTreeSet::new(),
@@ -84,6 +89,9 @@ impl TransactionContainer {
             return Err(DropReason::Duplicate);
         }
 
+        if self.by_signature.is_empty() {
+            self.delay = Duration::ZERO;
+        }
         self.arrivals += 1;
         let rank = (transaction.price().priority(), Reverse(self.arrivals));
         transaction.held_since = Some(since);
@@ -97,12 +105,17 @@ impl TransactionContainer {
 
     /// Takes the next transaction if it fits in `bytes_max`, alternating between the best and the oldest overdue.
     pub(crate) fn pop(&mut self, bytes_max: usize) -> Option<VerifiedTransaction> {
+        self.pop_if(&mut |next| next.packet().len() <= bytes_max)
+    }
+
+    /// The same with any condition.
+    pub(crate) fn pop_if(&mut self, fits: &mut dyn FnMut(&VerifiedTransaction) -> bool) -> Option<VerifiedTransaction> {
         while self.overdue.pop_if(|rank| !self.ranked.contains_key(rank)).is_some() {}
         let (rank, transaction) = match self.overdue.last() {
             Some(rank) if self.is_turn_of_overdue => self.ranked.get_key_value(rank)?,
             _ => self.ranked.last_key_value()?,
         };
-        if transaction.packet().len() > bytes_max {
+        if !fits(transaction) {
             return None;
         }
 
@@ -155,7 +168,11 @@ impl TransactionContainer {
 
     /// When the oldest one expires.
     pub(crate) fn next_expiry(&self) -> Option<Now> {
-        self.oldest().map(|since| since.after(self.held_for))
+        self.oldest().map(|since| since.after(self.held_for + self.delay))
+    }
+
+    pub(crate) fn postpone_expiry(&mut self, delay: Duration) {
+        self.delay = DELAY_MAX.min(self.delay + delay);
     }
 
     /// Calls `forward` with the best `count` transactions that no other leader has yet. It returns whether it sent one.

@@ -127,7 +127,23 @@ impl Gulfstream {
         batch
     }
 
-    /// Like [`Self::take`], for a vote-only block: one so far beyond the root that it may hold nothing else.
+    /// How many transactions other than votes are waiting for our blocks.
+    #[must_use]
+    pub fn held_transactions(&self) -> usize {
+        self.transactions.len()
+    }
+
+    /// Takes the transaction that is next by price, if it `fits`. No other is considered, and no vote.
+    pub fn take_if(&mut self, mut fits: impl FnMut(&VerifiedTransaction) -> bool) -> Option<VerifiedTransaction> {
+        self.transactions.pop_if(&mut fits)
+    }
+
+    /// Holds the waiting transactions this much longer, because the chain's clock has stood still.
+    pub fn postpone_expiry(&mut self, delay: Duration) {
+        self.transactions.postpone_expiry(delay);
+    }
+
+    /// Like [`Self::take`], for a batch of only votes.
     pub fn take_votes(&mut self, max: usize, bytes_max: usize) -> Vec<VerifiedTransaction> {
         self.votes.drain(bytes_max).take(max).collect()
     }

@@ -34,10 +34,12 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("api/rpc", Io::No, "chain/types chain/cheats chain/idl chain/ledger chain/light"),
     ("api/geyser", Io::Yes, "chain/types chain/cheats chain/ledger api/rpc"),
     ("api/export", Io::Yes, "chain/types"),
+    ("validator/scheduler", Io::No, "chain/types"),
     (
         "validator/node",
         Io::No,
-        "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/telemetry",
+        "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/scheduler \
+         validator/telemetry",
     ),
     ("validator/os", Io::Yes, "chain/types validator/telemetry"),
     ("validator/storage", Io::Yes, "chain/ gossip validator/os"),

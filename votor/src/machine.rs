@@ -157,6 +157,17 @@ impl Votor {
         self.timers.expire_early(end, at);
     }
 
+    /// When the block of a slot is due, which is a margin before its timeout. `None` unless its timer is running.
+    #[must_use]
+    pub fn slot_end(&self, slot: Slot) -> Option<Now> {
+        self.timers.slot_end(slot)
+    }
+
+    /// Delays the running timeouts, because a block is slow rather than missing.
+    pub fn postpone(&mut self, delay: Duration) {
+        self.timers.postpone(delay);
+    }
+
     fn start(&mut self, now: Now, out: &mut Vec<Effect>) {
         if std::mem::replace(&mut self.is_started, true) {
             return;

@@ -1,7 +1,7 @@
 //! When a node gives up waiting for a slot's block (protocol/alpenglow.md#time).
 
 use std::{collections::BTreeMap, ops::Range, time::Duration};
-use sundog_types::{Now, Slot, schedule::LEADER_WINDOW_SLOTS};
+use sundog_types::{Now, Slot, bounded::before, schedule::LEADER_WINDOW_SLOTS};
 
 /// How long after its slot's end a block may still arrive.
 pub const TIMEOUT_MARGIN: Duration = Duration::from_millis(400);
@@ -64,6 +64,17 @@ impl Timers {
         self.early = Some((end, at));
         for (_, deadline) in self.deadlines.range_mut(..end) {
             *deadline = at.min(*deadline);
+        }
+    }
+
+    /// When the block of a slot is due, if the slot has yet to time out.
+    pub(crate) fn slot_end(&self, slot: Slot) -> Option<Now> {
+        self.deadlines.get(&slot).map(|deadline| before(*deadline, self.margin))
+    }
+
+    pub(crate) fn postpone(&mut self, delay: Duration) {
+        for deadline in self.deadlines.values_mut() {
+            *deadline = deadline.after(delay);
         }
     }
 

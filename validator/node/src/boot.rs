@@ -211,6 +211,7 @@ impl Boot {
         gossip.set_direct_votes(root.consensus().sends_votes_directly());
         Ok(Node {
             now,
+            running_time: Default::default(),
             maintained: now,
             queue: Default::default(),
             out: Vec::new(),

@@ -53,6 +53,7 @@ mod restart;
 mod rig;
 mod roots;
 mod saboteur;
+mod stalls;
 mod storage;
 mod survey;
 mod sync;

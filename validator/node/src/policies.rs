@@ -29,6 +29,10 @@ pub(crate) struct ProductionPolicy {
     pub(crate) coalesces_batches: bool,
     /// Transactions that a rejected one had crowded out compete for the same block again.
     pub(crate) requeues_displaced: bool,
+    /// The scheduler chooses each batch.
+    pub(crate) schedules_by_time: bool,
+    /// A block stays open after its time until its last batch is recorded.
+    pub(crate) allows_overtime: bool,
 }
 
 /// How votes travel.
@@ -60,7 +64,7 @@ pub(crate) struct StartupPolicy {
     pub(crate) skips_interrupted_slots: bool,
 }
 
-/// How a node under Tower BFT keeps the cluster moving after a fault.
+/// How a node keeps the cluster moving after a fault, or on a slow machine.
 #[derive(Clone, Copy)]
 pub(crate) struct LivenessPolicy {
     /// A node that trails the cluster's votes stops waiting for their fork once it no longer advances.
@@ -69,6 +73,10 @@ pub(crate) struct LivenessPolicy {
     pub(crate) must_vote_to_keep_leading: bool,
     /// Gulf Stream is told when the block to build on changes, so that it can pass on what it held for our slot.
     pub(crate) forwards_when_overtaken: bool,
+    /// The slot clock stands still while this node is stalled, or a block is slow.
+    pub(crate) waits_for_slow_blocks: bool,
+    /// The last slots of the known leader schedule are saved for when the cluster can confirm them.
+    pub(crate) reserves_schedule: bool,
 }
 
 /// When the rooted bank is written to disk.
@@ -87,6 +95,8 @@ impl Policies {
             discards_saved_time: false,
             coalesces_batches: true,
             requeues_displaced: true,
+            schedules_by_time: true,
+            allows_overtime: true,
         },
         votes: VotePolicy { broadcasts: false, throttles_gossip: false, verifies_fast_path_first: false },
         network: NetworkPolicy { forwarding: ForwardingPolicy::NEXT_LEADERS, broadcasts_shreds_directly: false },
@@ -95,6 +105,8 @@ impl Policies {
             stops_waiting_for_stalled_forks: true,
             must_vote_to_keep_leading: true,
             forwards_when_overtaken: true,
+            waits_for_slow_blocks: true,
+            reserves_schedule: true,
         },
         roots: RootPolicy { writes_early_when_busy: true },
     };
@@ -106,7 +118,7 @@ impl Policies {
             adapts_pause: true,
             discards_saved_time: true,
             coalesces_batches: false,
-            requeues_displaced: true,
+            ..Self::STANDARD.production
         },
         votes: VotePolicy { broadcasts: true, throttles_gossip: true, verifies_fast_path_first: true },
         network: NetworkPolicy { forwarding: ForwardingPolicy::ALL_LEADERS, broadcasts_shreds_directly: true },

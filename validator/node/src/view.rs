@@ -56,7 +56,7 @@ pub struct Sample {
 /// A node at one moment.
 #[derive(Clone)]
 pub struct View {
-    /// The bank that the next block builds on.
+    /// The bank that the next block builds on, or that of the node's last vote if the former does not include it.
     pub processed: Arc<Bank>,
     /// The newest bank that two thirds of the stake voted for.
     pub confirmed: Arc<Bank>,
@@ -68,7 +68,7 @@ pub struct View {
     pub root: Slot,
     /// Finalized slots that the ledger has not marked yet, ascending.
     pub unwritten_roots: Arc<Vec<Slot>>,
-    /// The slots of the fork that the next block builds on, above the finalized one, ascending.
+    /// The slots of the processed bank's fork, above the finalized one, ascending.
     pub fork: Arc<Vec<Slot>>,
     /// The highest slot for which a shred or a vote has been seen.
     pub highest_seen: Slot,

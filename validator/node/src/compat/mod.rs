@@ -1,5 +1,6 @@
 //! What exists only for released versions: their recordings and their Rust items.
 
+pub(crate) mod batches;
 pub(crate) mod inactive;
 mod recordings;
 pub(crate) mod wait;

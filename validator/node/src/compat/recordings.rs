@@ -25,6 +25,13 @@ impl Boot {
 pub(super) const fn use_rules_of(node: &mut Node, version: u8) {
     let policies = &mut node.config.policies;
 
+    if version <= 6 {
+        policies.production.schedules_by_time = false;
+        policies.production.allows_overtime = false;
+        policies.liveness.waits_for_slow_blocks = false;
+        policies.liveness.reserves_schedule = false;
+    }
+
     if version <= 5
         && let Consensus::Tower(running) = &mut node.consensus
     {

@@ -12,6 +12,10 @@ use sundog_runtime::Bank;
 use sundog_turbine::Turbine;
 use sundog_types::{Hash, Now, Slot, alpenglow::BlockRef, schedule::Leaders};
 
+/// The end of the leader schedule that is spent with care (protocol/epochs.md#the-reserve). It outlasts the 256 slots of
+/// lockout that a validator can gather on a minority fork. With short epochs, it is the whole schedule.
+const RESERVE_SLOTS: u64 = 384;
+
 /// What consensus starts from.
 pub(crate) struct Origin<'a> {
     pub(crate) config: &'a Config,
@@ -52,6 +56,18 @@ pub(super) struct Orphan {
 }
 
 impl ChainView<'_> {
+    /// Whether our next block must wait for the ones before it.
+    pub(super) fn is_producing(&self) -> bool {
+        let waits = self.config.policies.liveness.waits_for_slow_blocks;
+        self.producer.is_busy() || waits && self.producer.broadcast().is_behind()
+    }
+
+    /// How far a slot lies within the last [`RESERVE_SLOTS`] of the known leader schedule, if it does.
+    pub(super) fn depth_in_reserve(&self, slot: Slot) -> Option<u64> {
+        let left = self.leaders.known_end().get().saturating_sub(slot.get());
+        RESERVE_SLOTS.checked_sub(left).filter(|_| self.config.policies.liveness.reserves_schedule)
+    }
+
     pub(super) fn is_leader(&self, slot: Slot) -> bool {
         self.leaders.leader(slot) == Some(self.config.identity)
     }

@@ -14,6 +14,7 @@ pub(crate) mod chain_view;
 pub(crate) mod cluster_votes;
 mod eligibility;
 pub(crate) mod obstacle;
+mod patience;
 pub(crate) mod ports;
 pub(crate) mod report;
 #[cfg(test)]
@@ -70,6 +71,14 @@ impl Consensus {
     }
 
     /// The slot of the block that RPC calls `processed`.
+    pub(crate) fn processed(&self, chain: &ChainView<'_>) -> Slot {
+        match self {
+            Self::Tower(tower) => tower.processed(chain),
+            Self::Alpenglow(alpenglow) => alpenglow.tip(chain),
+        }
+    }
+
+    /// The slot of the block that this node builds on.
     pub(crate) fn tip(&self, chain: &ChainView<'_>) -> Slot {
         either!(self, protocol => protocol.tip(chain))
     }
@@ -82,7 +91,7 @@ impl Consensus {
     /// The slot by elapsed time alone, against which RPC clients measure a stall.
     pub(crate) fn elapsed_slot(&self, chain: &ChainView<'_>) -> Slot {
         match self {
-            Self::Tower(tower) => tower.clock_slot(chain.now, chain),
+            Self::Tower(tower) => tower.elapsed_slot(chain),
             Self::Alpenglow(alpenglow) => alpenglow.elapsed_slot(chain.now),
         }
     }

@@ -12,7 +12,7 @@ use crate::{
 use bytes::Bytes;
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_poh::RecorderEffect;
 use sundog_runtime::Bank;
 use sundog_types::{
@@ -88,6 +88,12 @@ pub(crate) enum Input<'a> {
     Poh(RecorderEffect),
     OurBlock(Progress),
 
+    /// This precedes the input that woke the node. For `stalled`, the node should have run and did not.
+    TimePassed {
+        stalled: Duration,
+    },
+    /// A batch of transactions took this long to execute or replay.
+    Timed(Duration),
     Timeout,
     LeaderTimeout,
     /// Do the periodic work that no input triggers.
@@ -127,6 +133,10 @@ pub(crate) enum Effect {
     Finalized(Slot),
     /// The clock has jumped to this slot.
     ClockMoved(Slot),
+    /// The clock has stood still for this long.
+    ClockHeld(Duration),
+    /// Take the leader schedules from this bank, although it is not rooted yet.
+    FixSchedule(Arc<Bank>),
     Produce(producer::Input),
     Replay(replay::Input),
     /// The block that bulk sync offered contradicts the cluster's votes.

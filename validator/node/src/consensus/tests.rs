@@ -118,7 +118,7 @@ impl Bench {
 
     fn take_begun(&mut self) -> Vec<(u64, u64)> {
         self.take(|effect| match effect {
-            Effect::Produce(Produce::Begin { slot, parent }) => Some((slot.get(), parent.get())),
+            Effect::Produce(Produce::Begin { slot, parent, .. }) => Some((slot.get(), parent.get())),
             _ => None,
         })
     }

@@ -33,6 +33,7 @@ macro_rules! producer_view {
     ($node:ident) => {
         &$crate::producer::ports::ProducerView {
             now: $node.now,
+            running_time: $node.running_time,
             config: &$node.config,
             forks: $node.replayer.forks(),
             root: $node.roots.local,
@@ -71,6 +72,7 @@ use crate::{
     },
     roots::{Roots, schedules::Schedules},
     saboteur::omissions::Omissions,
+    stalls,
     storage::Storage,
     sync::BulkSync,
     view::{Counters, Publisher},
@@ -105,6 +107,8 @@ pub struct Node {
     pub(crate) config: Config,
     /// The time of the current input.
     pub(crate) now: Now,
+    /// The time since the start, less the stalls.
+    pub(crate) running_time: Duration,
     pub(crate) maintained: Now,
     /// Both are empty between inputs, so they hold no more than one input causes.
     pub(crate) queue: VecDeque<Queued>,
@@ -258,7 +262,7 @@ impl Node {
         timeouts.into_iter().fold(None, earliest)
     }
 
-    /// The slot of the block that RPC calls `processed`.
+    /// The slot of the block that this node builds on.
     pub(crate) fn tip(&self) -> Slot {
         self.consensus.tip(chain_view!(self))
     }
@@ -370,7 +374,14 @@ impl Node {
     }
 
     fn set_time(&mut self, now: Now) {
+        let elapsed = now.since(self.now);
+        let stalled = stalls::between(self.now, now, || self.poll_other_timeouts());
         self.now = now;
+        self.running_time += elapsed - stalled;
         self.gulfstream.trail.unix_ms = now.unix_ms;
+
+        if !elapsed.is_zero() {
+            self.consensus(consensus::Input::TimePassed { stalled });
+        }
     }
 }

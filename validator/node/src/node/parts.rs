@@ -59,6 +59,11 @@ impl Node {
             E::Rooted(slot) => self.commit(Roots::Rooted(slot)),
             E::Finalized(slot) => self.commit(Roots::Finalized(slot)),
             E::ClockMoved(slot) => self.announce_leaders(slot),
+            E::ClockHeld(delay) => {
+                self.gulfstream.postpone_expiry(delay);
+                self.announce_leaders(self.clock_slot(self.now));
+            }
+            E::FixSchedule(bank) => self.route_roots(roots::Effect::Rooted(bank)),
             E::Produce(input) => self.produce(input),
             E::Replay(input) => self.replay(input),
             E::Rejected(slot) => self.blame_sync_peer(slot),
@@ -86,6 +91,7 @@ impl Node {
                 self.consensus(Consensus::Record { id, slot, mixin });
             }
             E::Progress(progress) => self.consensus(Consensus::OurBlock(progress)),
+            E::Timed(took) => self.consensus(Consensus::Timed(took)),
             E::Completed(block) => self.complete_our_block(block),
             E::Invalid { slot, why } => self.replay(Replay::Invalid { slot, why }),
             E::Abandoned => {
@@ -98,6 +104,7 @@ impl Node {
     pub(crate) fn replay(&mut self, input: Replay) {
         let view = ReplayView {
             now: self.now,
+            running_time: self.running_time,
             root: self.roots.local,
             leaders: &self.schedules.leaders,
             turbine: &self.turbine,
@@ -125,6 +132,10 @@ impl Node {
                 self.replay(Replay::ResumeChildren(slot));
                 let out = Outbox::of(|out| self.sync.block_frozen(slot, self.replayer.forks(), out));
                 self.route(out, Self::route_catch_up);
+            }
+            E::Timed(slot, took) => {
+                self.producer.batcher.scheduler.replayed(self.now, slot, took);
+                self.consensus(Consensus::Timed(took));
             }
             E::Dead(slot) => {
                 self.consensus(Consensus::Dead(slot));

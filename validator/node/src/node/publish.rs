@@ -33,7 +33,7 @@ impl Node {
         let forks = self.replayer.forks();
         let root = forks.root_bank();
         let at = |slot: Slot| Arc::clone(forks.get(slot).map_or(root, |frozen| &frozen.bank));
-        let processed = at(self.consensus.tip(chain));
+        let processed = at(self.consensus.processed(chain));
         let confirmed = at(self.roots.confirmed);
         let vote_view = VoteView {
             identity: self.config.identity,

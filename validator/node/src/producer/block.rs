@@ -1,5 +1,6 @@
 //! The block in production: its bank, and the one batch of transactions that is being executed or recorded.
 
+use super::batch::{BATCH_TRANSACTIONS, Batch};
 use super::bundle::{self, Winner};
 use super::ports::{Effect, ExecutedBatch, Out, ProducerView, Progress, Tick};
 use crate::{
@@ -17,13 +18,6 @@ use sundog_types::{
     stages::{Stage, Stages},
 };
 
-/// Transactions executed at a time: few enough that a batch is recorded within a tick or two.
-const BATCH_TRANSACTIONS: usize = 64;
-/// Bytes of transactions executed at a time: they fill one FEC set.
-const BATCH_BYTES: usize = 28_000;
-/// The most bytes in an entry: the batch and its header.
-pub(super) const ENTRY_BYTES_MAX: usize = BATCH_BYTES + 48;
-const _: () = assert!(sundog_gulfstream::bundles::MESSAGE_BYTES_MAX <= BATCH_BYTES, "a bundle fits into one entry");
 /// The most rejections in a batch that name their fee payer, so that a flood of unfunded payers does not slow the leader.
 const DETAILED_MAX: usize = 16;
 /// The most transactions in a block: what other nodes can replay in a slot. Long transactions run out of shreds sooner.
@@ -45,8 +39,8 @@ pub(crate) struct WorkingBlock {
     pub(super) bundle: Option<Candidate>,
     /// The bundle that is being recorded.
     winner: Option<Winner>,
-    /// Whether the last batch was a bundle.
-    follows_bundle: bool,
+    /// The ticks that were added while a job had the bank, so fewer than the block has.
+    unregistered_ticks: Vec<Hash>,
     /// Transactions that exceeded the cost limits, and wait for the next block.
     pub(crate) left: Vec<VerifiedTransaction>,
     /// The recorder refused a batch, so the next one waits for a tick.
@@ -97,10 +91,14 @@ impl WorkingBlock {
     }
 
     pub(super) fn add_tick(&mut self, tick: &Tick, ticks_per_slot: u64) -> Entry {
-        self.bank.as_mut().expect("ticks wait for the bank").register_tick(&tick.hash);
+        match &mut self.bank {
+            Some(bank) => bank.register_tick(&tick.hash),
+            None => self.unregistered_ticks.push(tick.hash),
+        }
         let end = TickHeight::end_of(self.slot, ticks_per_slot);
         self.pass_tick(tick.height.get().saturating_sub(end.saturating_sub(ticks_per_slot).get()));
         self.has_last_tick = tick.height == end;
+        assert!(self.bank.is_some() || !self.has_last_tick, "the last tick changes the bank, so it must wait for it");
         let entry = Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() };
         self.contents.entries.push((&entry).into());
         entry
@@ -114,18 +112,26 @@ impl WorkingBlock {
         if is_full || waits || self.has_last_tick || self.recording.is_some() { None } else { self.bank.as_deref() }
     }
 
-    /// Bundles go first, but alternate with other batches, so that they cannot starve votes.
-    pub(super) fn execute_next(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
-        let yields = std::mem::take(&mut self.follows_bundle) && pool.held() > 0;
-        if !yields && self.slot <= view.vote_only_above {
-            self.bundle = pool.bundles.auction.take(self.slot);
+    pub(super) fn execute(&mut self, batch: Batch, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+        let transactions = match batch {
+            Batch::Singles(transactions) => transactions,
+            Batch::Bundle(candidate) => self.bundle.insert(candidate).transactions.clone(),
+        };
+        for since in transactions.iter().filter(|each| !each.is_vote()).filter_map(VerifiedTransaction::held_since) {
+            pool.stages.note(Stage::Queue, view.now.since(since), 1);
+            self.is_coalescing = view.config.policies.production.coalesces_batches;
         }
-        let Some(candidate) = &self.bundle else { return self.execute_batch(view, pool, out) };
 
         let bank = self.bank.take().expect("the block is ready for a batch");
-        self.follows_bundle = true;
         self.taken = view.now;
-        out.run(Job::Execute { bank, transactions: candidate.transactions.clone() });
+        out.run(Job::Execute { bank, transactions });
+    }
+
+    /// Brings a bank that returns from its job up to the block's ticks.
+    pub(super) fn register_ticks(&mut self, bank: &mut Bank) {
+        for hash in self.unregistered_ticks.drain(..) {
+            bank.register_tick(&hash);
+        }
     }
 
     /// Asks for an entry for all of an executed bundle, or drops its result.
@@ -142,24 +148,6 @@ impl WorkingBlock {
         }
         self.bank = Some(batch.bank);
         out.push(Effect::Progress(Progress::Idle));
-    }
-
-    fn execute_batch(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
-        let transactions = if self.slot > view.vote_only_above {
-            pool.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)
-        } else {
-            pool.take(BATCH_TRANSACTIONS, BATCH_BYTES)
-        };
-        if transactions.is_empty() {
-            return;
-        }
-        let bank = self.bank.take().expect("the block is ready for a batch");
-        for since in transactions.iter().filter(|each| !each.is_vote()).filter_map(VerifiedTransaction::held_since) {
-            pool.stages.note(Stage::Queue, view.now.since(since), 1);
-            self.is_coalescing = view.config.policies.production.coalesces_batches;
-        }
-        self.taken = view.now;
-        out.run(Job::Execute { bank, transactions });
     }
 
     /// Reports the rejected transactions of an executed batch, and asks for an entry for the others.

@@ -181,7 +181,7 @@ impl Broadcast {
     }
 
     /// Whether two slots are on their way: a third would have to wait, and must not begin.
-    pub(super) fn is_behind(&self) -> bool {
+    pub(crate) fn is_behind(&self) -> bool {
         self.under_way().next() != self.under_way().last()
     }
 
@@ -297,7 +297,7 @@ fn slot_of(set: &FecSet) -> Option<Slot> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Done, consensus::tower::timeline::MISSING_SLOTS_MAX};
+    use crate::{Done, consensus::tower::entries::MISSING_SLOTS_MAX};
     use proptest::prelude::*;
     use solana_keypair::Keypair;
     use solana_message::{Message, VersionedMessage, compiled_instruction::CompiledInstruction};

@@ -1,11 +1,13 @@
 //! Block production: fills our block from Gulf Stream, and broadcasts it. Consensus decides when a block begins, on
-//! which parent, and when it ends.
+//! which parent, and when its time is up. [`sundog_scheduler`] decides what goes into each batch.
 //!
 //! ```text
 //!   Begin -> execute a batch -> Record -> commit -> ... -> last tick, or Seal -> freeze -> Complete
 //!                                           +--> entries --> broadcast --> Turbine
 //! ```
 
+pub(crate) mod batch;
+mod batcher;
 pub(crate) mod block;
 pub(crate) mod broadcast;
 mod bundle;
@@ -22,12 +24,15 @@ use crate::{
         slots::SLOTS_MAX,
     },
 };
-use block::{ENTRY_BYTES_MAX, WorkingBlock};
+use batch::ENTRY_BYTES_MAX;
+use batcher::Batcher;
+use block::WorkingBlock;
 use broadcast::{Broadcast, Position};
 use early_end::EarlyEnd;
 use ports::{Effect, ExecutedBatch, Input, Out, ProducerView, Progress, Tick};
 use sundog_gulfstream::Gulfstream;
 use sundog_runtime::Bank;
+use sundog_scheduler::SlotPlan;
 use sundog_turbine::Turbine;
 use sundog_types::{
     Hash, Now, Slot,
@@ -53,6 +58,7 @@ pub(crate) struct BlockProducer {
     marking: Option<Slot>,
     /// Slots in which another version takes the place of any block of ours.
     disowned: BoundedMap<Slot, ()>,
+    pub(crate) batcher: Batcher,
     broadcast: Broadcast,
     early_end: EarlyEnd,
     /// Set by fault injection.
@@ -69,6 +75,7 @@ impl BlockProducer {
             marked: led_before,
             marking: led_before,
             disowned: BoundedMap::new(SLOTS_MAX, Evict::Highest),
+            batcher: Batcher::default(),
             broadcast: Broadcast::default(),
             early_end: EarlyEnd::default(),
             is_disabled: false,
@@ -138,7 +145,12 @@ impl BlockProducer {
                 self.marked = self.marked.max(Some(slot));
                 self.flush(view, out);
             }
-            Input::Begin { slot, parent } => self.begin(slot, parent, view, out),
+            Input::Begin { slot, parent, ends } => {
+                let frozen = view.forks.get(parent).expect("consensus builds on a frozen block");
+                let length = frozen.bank.slot_time(slot).duration;
+                self.batcher.begin_block(slot, SlotPlan { parent, ends, length }, pool);
+                self.begin(slot, frozen, view, out);
+            }
             Input::Header(parent) => {
                 self.broadcast.push_marker(Marker::Header(parent), 0);
                 self.flush(view, out);
@@ -146,6 +158,7 @@ impl BlockProducer {
             Input::Ticks(ticks) => self.add_ticks(&ticks, view, pool, out),
             Input::VirtualTick(ticks) => self.block.iter_mut().for_each(|block| block.pass_tick(ticks)),
             Input::Fill => self.fill(view, pool, out),
+            Input::TimeUp => self.time_up(view, pool, out),
             Input::Executed(batch) => self.executed(*batch, view, pool, out),
             Input::Recorded { num_hashes, hash } => self.recorded((num_hashes, hash), view, pool, out),
             Input::Refused => self.refused(view.now, pool, out),
@@ -198,9 +211,9 @@ impl BlockProducer {
         }
     }
 
-    fn begin(&mut self, slot: Slot, parent: Slot, view: &ProducerView<'_>, out: &mut Out) {
+    fn begin(&mut self, slot: Slot, frozen: &Frozen, view: &ProducerView<'_>, out: &mut Out) {
         let leader = view.config.identity;
-        let frozen = view.forks.get(parent).expect("consensus builds on a frozen block");
+        let parent = frozen.bank.slot();
         self.begun = Some(slot);
         let block = self.block.insert(WorkingBlock::new(view.now, Box::new(Bank::child(&frozen.bank, slot, leader))));
         block.contents = Contents::after(frozen);
@@ -226,16 +239,34 @@ impl BlockProducer {
         let Some(block) = &mut self.block else { return };
         let Some(bank) = block.bank_for_batch(pool) else { return };
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
-        if self.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max()) {
-            block.execute_next(view, pool, out);
+        if self.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max())
+            && let Some(batch) = self.batcher.next(block.slot, view, pool)
+        {
+            block.execute(batch, view, pool, out);
+        }
+    }
+
+    fn time_up(&mut self, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
+        let Some(block) = &mut self.block else { return };
+        // No more ticks follow that a batch could wait for.
+        block.pass_tick(block.ticks);
+        self.batcher.scheduler.time_up();
+
+        self.fill(view, pool, out);
+        if self.block.as_ref().is_some_and(WorkingBlock::is_idle) {
+            out.push(Effect::Progress(Progress::Filled));
         }
     }
 
     fn executed(&mut self, mut batch: ExecutedBatch, view: &ProducerView<'_>, pool: &mut Gulfstream, out: &mut Out) {
-        if let Some(block) = self.block.as_mut().filter(|block| block.slot == batch.bank.slot())
-            && let Some(candidate) = block.bundle.take()
-        {
-            return block.record_bundle(candidate, batch, pool, out);
+        if let Some(took) = self.batcher.executed(&batch, view) {
+            out.push(Effect::Timed(took));
+        }
+        if let Some(block) = self.block.as_mut().filter(|block| block.slot == batch.bank.slot()) {
+            block.register_ticks(&mut batch.bank);
+            if let Some(candidate) = block.bundle.take() {
+                return block.record_bundle(candidate, batch, pool, out);
+            }
         }
 
         // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.

@@ -5,6 +5,7 @@ use crate::{
     outbox::Outbox,
     replay::{progress::NewBlock, slots::Slots},
 };
+use std::time::Duration;
 use sundog_gulfstream::VerifiedTransaction;
 use sundog_runtime::{Bank, Executed};
 use sundog_turbine::{FecSet, Shredder};
@@ -16,6 +17,8 @@ use sundog_types::{
 /// What block production reads.
 pub(crate) struct ProducerView<'a> {
     pub(crate) now: Now,
+    /// A clock for timing jobs, which stands still while the node is stalled.
+    pub(crate) running_time: Duration,
     pub(crate) config: &'a Config,
     pub(crate) forks: &'a Slots,
     /// The root of this node's consensus, which events report.
@@ -50,6 +53,8 @@ pub(crate) enum Input {
     Begin {
         slot: Slot,
         parent: Slot,
+        /// When the block should end.
+        ends: Now,
     },
     /// Open the block with a header that names its parent.
     Header(BlockRef),
@@ -59,6 +64,8 @@ pub(crate) enum Input {
     VirtualTick(u64),
     /// Take a batch, if the block is ready for one.
     Fill,
+    /// The slot is over. Take a batch only if the scheduler still owes one, and otherwise answer [`Progress::Filled`].
+    TimeUp,
     Executed(Box<ExecutedBatch>),
     /// The answer to [`Effect::Record`], with the new entry's hashes.
     Recorded {
@@ -102,6 +109,8 @@ pub(crate) enum Effect {
         mixin: Hash,
     },
     Progress(Progress),
+    /// A batch took this long to execute.
+    Timed(Duration),
     /// Add our block to the forks, then answer [`Input::Release`].
     Completed(Box<NewBlock>),
     Invalid {
@@ -116,6 +125,8 @@ pub(crate) enum Effect {
 pub(crate) enum Progress {
     /// No batch is being executed or recorded any more.
     Idle,
+    /// The block is idle and takes no more batches, so it can end.
+    Filled,
     /// The block should end now, before its slot is over.
     EndEarly(Slot),
     /// A batch became FEC sets with these Merkle roots.

@@ -26,8 +26,13 @@ impl Bench {
         let pool = Gulfstream::new(GulfstreamConfig::default(), fixture.config.identity, [7; 32]);
         let mut bench = Self { fixture, producer: BlockProducer::new(None), pool, effects: Vec::new(), sets_sent: 0 };
         bench.give(Input::MarkLed(Slot::new(3)));
-        bench.give(Input::Begin { slot: Slot::new(2), parent: Slot::new(1) });
+        bench.begin(2, 1);
         bench
+    }
+
+    fn begin(&mut self, slot: u64, parent: u64) {
+        let ends = self.fixture.now.after(std::time::Duration::from_millis(400));
+        self.give(Input::Begin { slot: Slot::new(slot), parent: Slot::new(parent), ends });
     }
 
     fn step(&mut self, input: Input) -> Vec<Job> {
@@ -35,6 +40,7 @@ impl Bench {
         let root = forks.root();
         let view = ProducerView {
             now: *now,
+            running_time: Default::default(),
             config,
             forks,
             root,
@@ -118,7 +124,7 @@ fn a_block_whose_parent_is_pruned_is_abandoned_and_its_late_batch_stays_out_of_t
     bench.give(Input::Pruned);
     assert!(matches!(bench.effects[..], [_, Effect::Invalid { slot, .. }, Effect::Abandoned] if slot == Slot::new(2)));
 
-    bench.give(Input::Begin { slot: Slot::new(5), parent: Slot::new(4) });
+    bench.begin(5, 4);
     let executed = Box::new(bank.execute(&[]));
     bench.give(Input::Executed(Box::new(ExecutedBatch { bank, transactions: Vec::new(), executed, left: Vec::new() })));
     assert_eq!(
@@ -162,5 +168,5 @@ fn a_transaction_that_a_rejected_one_displaced_does_not_wait_for_the_next_block(
 fn leading_a_slot_of_an_earlier_run_violates_an_invariant() {
     let mut bench = Bench::new();
     bench.producer = BlockProducer::new(Some(Slot::new(3)));
-    bench.give(Input::Begin { slot: Slot::new(2), parent: Slot::new(1) });
+    bench.begin(2, 1);
 }

@@ -20,14 +20,16 @@ use crate::{
 use bytes::Bytes;
 use progress::{Arrival, Contents, Frozen, NewBlock, Replaying, Stage};
 use slots::{Block, Slots};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_ledger::{FrozenBlock, Ledger, SlotMeta};
 use sundog_turbine::Turbine;
-use sundog_types::{Hash, Now, Slot, schedule::Leaders};
+use sundog_types::{Hash, Now, Slot, schedule::Leaders, vote::is_simple_vote};
 
 /// What replay reads.
 pub(crate) struct ReplayView<'a> {
     pub(crate) now: Now,
+    /// A clock for timing jobs, which stands still while the node is stalled.
+    pub(crate) running_time: Duration,
     /// The root of this node's consensus, which events report.
     pub(crate) root: Slot,
     pub(crate) leaders: &'a Leaders,
@@ -85,6 +87,8 @@ pub(crate) enum Effect {
         replay_ms: u64,
         ended: Now,
     },
+    /// A part of this block that has more than votes took this long to replay.
+    Timed(Slot, Duration),
     Dead(Slot),
     Dumped {
         slot: Slot,
@@ -162,7 +166,10 @@ impl Replayer {
         let Some(Block::Replaying(block)) = self.forks.block(slot) else { return };
         let parent = self.forks.get(block.parent).map(|parent| Arc::clone(&parent.bank));
         let child = parent.zip(view.leaders.leader(slot)).map(|(parent, leader)| Start::Child { parent, leader });
-        let Some(job) = self.forks.update(slot, |block| block.next_job(slot, child)).flatten() else { return };
+        let Some(job) = self.forks.update(slot, |block| block.next_job(slot, child, view.running_time)).flatten()
+        else {
+            return;
+        };
         if let Start::Child { parent, .. } = &job.start {
             let contents = Contents::after(self.forks.get(parent.slot()).expect("the job starts from it"));
             self.forks.update(slot, |block| block.contents = contents);
@@ -173,9 +180,14 @@ impl Replayer {
 
     fn job_done(&mut self, replayed: Replayed, view: &ReplayView<'_>, out: &mut Out) {
         let Replayed { slot, attempt, outcome, committed, entries, frozen } = replayed;
-        if !matches!(self.forks.block(slot), Some(Block::Replaying(block)) if block.attempt == attempt) {
-            return;
+        let started = match self.forks.block(slot) {
+            Some(Block::Replaying(block)) if block.attempt == attempt => block.job_started,
+            _ => return,
+        };
+        if committed.iter().any(|each| !is_simple_vote(&each.transaction)) {
+            out.push(Effect::Timed(slot, view.running_time.saturating_sub(started)));
         }
+
         let (bank, chain) = match outcome {
             Ok(progress) => progress,
             Err(why) => return self.mark_dead(slot, why, view, out),

@@ -2,7 +2,7 @@
 
 use crate::job::replay::{ChainSoFar, Replay, Start, Tally};
 use bytes::Bytes;
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_runtime::Bank;
 use sundog_types::{Hash, Now, Slot, block::EntryOutline, executed::ExecutedTransaction};
 
@@ -70,18 +70,24 @@ pub(crate) struct Replaying {
     pub(super) has_last_batch: bool,
     pub(super) stage: Stage,
     pub(super) first_seen: Now,
+    /// The node's running time when the block's last job began.
+    pub(super) job_started: Duration,
     pub(super) arrival: Option<Arrival>,
     pub(super) contents: Contents,
 }
 
 impl Replaying {
+    pub(crate) const fn is_running(&self) -> bool {
+        matches!(self.stage, Stage::Running)
+    }
+
     pub(super) fn waiting_bytes(&self) -> usize {
         self.batches.iter().map(Bytes::len).sum()
     }
 
     /// The job for the waiting batches, unless another job has the bank. `child` starts the first job, and is `None`
     /// until the parent is frozen.
-    pub(super) fn next_job(&mut self, slot: Slot, child: Option<Start>) -> Option<Replay> {
+    pub(super) fn next_job(&mut self, slot: Slot, child: Option<Start>, running_time: Duration) -> Option<Replay> {
         if self.batches.is_empty() {
             return None;
         }
@@ -93,6 +99,7 @@ impl Replaying {
                 return None;
             }
         };
+        self.job_started = running_time;
         let batches = std::mem::take(&mut self.batches);
         Some(Replay { slot, attempt: self.attempt, start, batches, last: self.has_last_batch })
     }

@@ -31,7 +31,14 @@ impl Bench {
 
     fn give(&mut self, input: Input) -> Out {
         let Fixture { now, schedules, turbine, ledger, .. } = &self.fixture;
-        let view = ReplayView { now: *now, root: Slot::ZERO, leaders: &schedules.leaders, turbine, ledger };
+        let view = ReplayView {
+            now: *now,
+            running_time: Default::default(),
+            root: Slot::ZERO,
+            leaders: &schedules.leaders,
+            turbine,
+            ledger,
+        };
         let out = Outbox::of(|out| self.replayer.handle(input, &view, &mut self.ids, out));
         self.replayer.check_invariants();
         out

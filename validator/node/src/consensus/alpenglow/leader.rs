@@ -94,7 +94,7 @@ impl Leader {
     /// Begins the window's next block as soon as its parent is frozen.
     pub(super) fn try_begin(&mut self, slot_time: Duration, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
         let Some(window) = self.window else { return };
-        if chain.producer.is_busy() {
+        if chain.is_producing() {
             return;
         }
         let slot = window.next;
@@ -126,7 +126,7 @@ impl Leader {
         self.window = Some(Window { next: slot.next(), ..window });
         self.block =
             Some(Block { slot, ends, hash: bank.last_blockhash(), outline: Outline { parent, roots: Vec::new() } });
-        out.produce(Produce::Begin { slot, parent: parent.slot });
+        out.produce(Produce::Begin { slot, parent: parent.slot, ends });
         out.produce(Produce::Header(parent));
         // Even a block that begins late takes one batch.
         out.produce(Produce::Fill);
@@ -136,8 +136,12 @@ impl Leader {
     pub(super) fn pace(&self, tick: Duration, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
         let Some(block) = &self.block else { return };
         let Some(working) = chain.producer.block().filter(|block| block.is_idle()) else { return };
-        if chain.now.reached(block.ends) || votor.current() > block.slot {
+        let is_time_up = chain.now.reached(block.ends);
+        if votor.current() > block.slot || is_time_up && !chain.config.policies.production.allows_overtime {
             return self.seal(votor, chain, out);
+        }
+        if is_time_up {
+            return out.produce(Produce::TimeUp);
         }
         if working.coalescing_since().is_some_and(|taken| chain.now.reached(taken.after(tick))) {
             out.produce(Produce::VirtualTick(chain.now.since(working.began).div_duration_f64(tick) as u64));

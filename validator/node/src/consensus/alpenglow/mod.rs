@@ -13,6 +13,7 @@ pub(crate) use sundog_votor::Votor;
 use super::{
     chain_view::{ChainView, Origin},
     cluster_votes::{ClusterVotes, Lag},
+    patience::Patience,
     ports::{Effect, Input, OurVote, Out, Phase, Step},
     report::Report,
 };
@@ -34,6 +35,11 @@ use transport::{DropReason, Transport, nearest_ranks};
 
 /// After a whole cluster has restarted, the window that was open is skipped this soon. Its leader may not lead it again.
 const RESUME_TIMEOUT: Duration = Duration::from_millis(50);
+/// Offline leaders seldom account for this many slots in a row. Beyond them, the [`backoff`] doubles every two windows,
+/// up to about seven minutes.
+const BACKOFF_AFTER_SLOTS: u64 = 24;
+const BACKOFF_DOUBLING_SLOTS: u64 = 8;
+const BACKOFF_DOUBLINGS_MAX: u64 = 10;
 
 /// Votor, with blocks that are paced by the leader's own clock.
 pub(crate) struct Alpenglow {
@@ -45,6 +51,7 @@ pub(crate) struct Alpenglow {
     pub(super) blocks: BlockFetcher,
     leader: Leader,
     clock: Clock,
+    patience: Patience,
     votes: ClusterVotes,
     /// The last block that this node notarized, or replayed while it did not vote.
     tip: Slot,
@@ -65,6 +72,7 @@ impl Alpenglow {
             transport: Transport::default(),
             blocks: BlockFetcher::new(),
             leader: Leader::default(),
+            patience: Patience::default(),
             votes: ClusterVotes::default(),
             tip: origin.root.slot(),
             finalized_at: origin.config.started,
@@ -119,9 +127,11 @@ impl Alpenglow {
             Input::OurBlock(Progress::Idle) | Input::LeaderTimeout => {
                 self.leader.pace(self.clock.tick(chain), &self.votor, chain, out)
             }
-            Input::OurBlock(Progress::EndEarly(_)) => self.leader.seal(&self.votor, chain, out),
+            Input::OurBlock(Progress::EndEarly(_) | Progress::Filled) => self.leader.seal(&self.votor, chain, out),
             Input::OurBlock(Progress::Shredded { slot, roots }) => self.leader.shredded(slot, roots),
             Input::OurBlock(Progress::Abandoned) => self.leader.abandon(),
+            Input::TimePassed { stalled } => self.hold_clock(stalled, chain, out),
+            Input::Timed(took) => self.patience.note_batch(now, took),
             Input::Timeout => {
                 let mut effects = Vec::new();
                 self.votor.handle_timeout(now, &mut effects);
@@ -301,10 +311,26 @@ impl Alpenglow {
         }
     }
 
+    /// Postpones Votor's timeouts by the time that should not count against any leader.
+    fn hold_clock(&mut self, stalled: Duration, chain: &ChainView<'_>, out: &mut Out) {
+        if !chain.config.policies.liveness.waits_for_slow_blocks {
+            return;
+        }
+        let slot_end = |slot| Some(self.votor.slot_end(slot)?.after(stalled));
+        let held = self.patience.hold(self.tip(chain), self.clock.slot_time, slot_end, chain);
+        let delay = stalled + held.unwrap_or_default();
+        if !delay.is_zero() {
+            self.votor.postpone(delay);
+            self.clock.since = self.clock.since.after(delay).min(chain.now);
+            out.push(Effect::ClockHeld(delay));
+        }
+    }
+
     /// Moves the clock when certificates have moved the cluster on, and tells Turbine and Gulf Stream.
     fn follow_votor(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         let slot = self.votor.current();
         if slot != self.clock.slot {
+            self.votor.postpone(backoff(slot, self.votor.finalized().slot, chain));
             self.clock = Clock { slot, since: chain.now, slot_time: chain.forks.root_bank().slot_time(slot).duration };
             out.turbine(sundog_turbine::Input::Tip(slot));
             out.push(Effect::ClockMoved(slot));
@@ -345,6 +371,18 @@ impl Alpenglow {
     fn key_of(&self, ranks: &Ranks, rank: Rank, chain: &ChainView<'_>) -> Option<&Arc<Keypair>> {
         let member = ranks.get(rank).filter(|member| Some(member.vote_account) == chain.config.vote_account())?;
         self.keys.iter().find(|key| *key.key() == member.key)
+    }
+}
+
+/// The extra time for the window at `slot`. Skipped slots are gone for good, and only finality extends the leader
+/// schedule. Near its end, the timeouts must therefore outgrow a slow spell within a few windows.
+fn backoff(slot: Slot, finalized: Slot, chain: &ChainView<'_>) -> Duration {
+    let wasted = chain.depth_in_reserve(slot).unwrap_or_default().min(slot.get() - finalized.get());
+    match wasted.checked_sub(BACKOFF_AFTER_SLOTS) {
+        Some(slots) => {
+            sundog_votor::TIMEOUT_MARGIN * (1 << (slots / BACKOFF_DOUBLING_SLOTS).min(BACKOFF_DOUBLINGS_MAX))
+        }
+        None => Duration::ZERO,
     }
 }
 

@@ -13,6 +13,7 @@ use crate::{
     producer::ports::{Input as Produce, Progress},
     replay::Input as Replay,
 };
+use std::time::Duration;
 use sundog_types::Slot;
 
 impl TowerBft {
@@ -25,6 +26,7 @@ impl TowerBft {
         }
         let Some(frozen) = chain.forks.get(parent) else { return };
         self.timeline.reset(frozen, chain, out);
+        self.saved_time = Duration::ZERO;
         out.push(Effect::ClockMoved(self.clock_slot(chain.now, chain)));
         if chain.config.policies.liveness.forwards_when_overtaken {
             out.gulfstream(sundog_gulfstream::Input::Overtaken);
@@ -45,7 +47,15 @@ impl TowerBft {
 
     /// Begins our block if its time has come, or skips the slot if something is in the way.
     pub(super) fn try_lead(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        if self.is_saving_slots(chain) {
+            return;
+        }
         let Some(slot) = self.timeline.due_slot(chain, out) else { return };
+        if self.timeline.catch_up(slot, chain, out) {
+            tracing::info!(%slot, "skipped our leader slot: this node was late, and the cluster has moved on");
+            return self.timeline.plan(slot.next(), chain, out);
+        }
+
         let is_early = self.timeline.resumed_from.take() == Some(self.tip(chain));
         if Some(slot) > chain.producer.last_begun() {
             let obstacle = chain.producer.obstacle(slot, chain.turbine).map(str::to_owned);
@@ -69,6 +79,30 @@ impl TowerBft {
         self.timeline.plan(slot.next(), chain, out);
     }
 
+    /// Postpones the timeline by the time that should not count against any leader.
+    pub(super) fn hold_clock(&mut self, stalled: Duration, chain: &ChainView<'_>, out: &mut Out) {
+        let tip = self.tip(chain);
+        let slot_end = |slot| Some(self.timeline.slot_end(slot)?.after(stalled));
+        let overdue = slot_end(tip.next()).map_or(Duration::ZERO, |end| chain.now.since(end));
+
+        let mut delay = Duration::ZERO;
+        if overdue > self.slot_time() && self.is_saving_slots(chain) {
+            delay = stalled + overdue;
+            self.saved_time += overdue;
+        } else if chain.config.policies.liveness.waits_for_slow_blocks {
+            delay = stalled + self.patience.hold(tip, self.timeline.slot_time, slot_end, chain).unwrap_or_default();
+        }
+        if !delay.is_zero() {
+            self.timeline.postpone(delay);
+            out.push(Effect::ClockHeld(delay));
+        }
+    }
+
+    /// Whether this node leads no slot for now, so that the leader schedule lasts until the cluster is back.
+    pub(super) fn is_saving_slots(&self, chain: &ChainView<'_>) -> bool {
+        !chain.producer.is_busy() && self.reserve.holds(self.tip(chain), self.votes(), chain)
+    }
+
     /// Plans our next slot if none is planned, as after a dump.
     pub(super) fn replan(&mut self, chain: &ChainView<'_>, out: &mut Out) {
         let Some(parent) = self.timeline.parent() else { return };
@@ -81,6 +115,7 @@ impl TowerBft {
     pub(super) fn our_block(&mut self, progress: Progress, chain: &ChainView<'_>, out: &mut Out) {
         match progress {
             Progress::Idle => self.timeline.pass_ticks(chain, out),
+            Progress::Filled => self.timeline.entries.finish(out),
             Progress::EndEarly(slot) => self.timeline.finish_slot(slot, out),
             Progress::Shredded { slot, .. } => {
                 if let Some(id) = chain.producer.broadcast().last_root(slot) {

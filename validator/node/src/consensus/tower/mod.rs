@@ -1,11 +1,13 @@
 //! Tower BFT in the node: connects [`sundog_tower`] and the PoH recorder to blocks, gossip and the leaders.
 
 mod duplicate_blocks;
+pub(crate) mod entries;
 mod leader;
 pub(crate) mod leader_rules;
 mod observed_votes;
 mod obstacles;
 pub(crate) mod report;
+mod reserve;
 pub(crate) mod start;
 pub(crate) mod step;
 pub(crate) mod timeline;
@@ -17,6 +19,7 @@ pub(crate) use sundog_tower::Consensus as Tower;
 use super::{
     chain_view::{ChainView, Origin},
     cluster_votes::{ClusterVotes, Lag},
+    patience::Patience,
     ports::{Effect, Input, OurVote, Out, Phase, Step, TowerVote},
     report::Report,
 };
@@ -25,12 +28,13 @@ use duplicate_blocks::{DuplicateBlocks, Known};
 use leader_rules::FirstVote;
 use observed_votes::ObservedVotes;
 use report::TowerReport;
-use std::{collections::BTreeSet, time::Duration};
+use reserve::Reserve;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use step::TowerStep;
 use sundog_poh::RecorderConfig;
 use sundog_runtime::Bank;
 use sundog_tower::{Block, SavedError};
-use sundog_types::{Epoch, Machine as _, Now, Slot, StakeThreshold, machine::earliest};
+use sundog_types::{Epoch, Machine as _, Now, Pubkey, Slot, StakeThreshold, machine::earliest};
 use timeline::Timeline;
 use voting::Voting;
 
@@ -41,6 +45,10 @@ const RESENT_SHREDS_MAX: usize = 2_048;
 pub(crate) struct TowerBft {
     pub(crate) tower: Tower,
     pub(crate) timeline: Timeline,
+    patience: Patience,
+    reserve: Reserve,
+    /// How long the reserve has held the clock since the last block.
+    saved_time: Duration,
     pub(crate) observed: ObservedVotes,
     voting: Voting,
     pub(crate) duplicates: DuplicateBlocks,
@@ -60,6 +68,9 @@ impl TowerBft {
         let this = Self {
             tower: restored.tower,
             timeline: Timeline::new(pace, slot_time),
+            patience: Patience::default(),
+            reserve: Reserve::new(),
+            saved_time: Duration::ZERO,
             observed: ObservedVotes::default(),
             voting: Voting::default(),
             duplicates: DuplicateBlocks::new(),
@@ -107,16 +118,18 @@ impl TowerBft {
             Input::DirectVote(transaction) if chain.config.policies.votes.broadcasts => {
                 self.observed.count(transaction, chain, out)
             }
-            Input::Announced(node, slots) => {
-                for &slot in slots {
-                    self.feed(now, I::Announced { node, slot }, out);
-                }
-            }
+            Input::Announced(node, slots) => self.announced(node, slots, chain, out),
+
             Input::Cast(OurVote::Tower(vote)) => self.cast(&vote, chain, out),
             Input::Saved(id) => self.feed(now, I::Saved { id }, out),
-            Input::Record { id, slot, mixin } => self.timeline.record(id, slot, mixin, out),
+            Input::Record { id, slot, mixin } => {
+                self.timeline.record(id, slot, mixin, out);
+                self.timeline.pass_ticks(chain, out);
+            }
             Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
             Input::OurBlock(progress) => self.our_block(progress, chain, out),
+            Input::TimePassed { stalled } => self.hold_clock(stalled, chain, out),
+            Input::Timed(took) => self.patience.note_batch(now, took),
             Input::Timeout => self.timeout(chain, out),
             Input::LeaderTimeout => self.try_lead(chain, out),
             Input::Maintain => self.maintain(chain, out),
@@ -139,7 +152,8 @@ impl TowerBft {
     }
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        earliest(earliest(self.tower.poll_timeout(), self.voting.poll_timeout()), self.timeline.poll_timeout(chain))
+        let leading = self.timeline.poll_timeout(chain).filter(|_| !self.is_saving_slots(chain));
+        earliest(earliest(self.tower.poll_timeout(), self.voting.poll_timeout()), leading)
     }
 
     pub(super) fn check_invariants(&self, chain: &ChainView<'_>) {
@@ -150,6 +164,23 @@ impl TowerBft {
 
     pub(super) fn tip(&self, chain: &ChainView<'_>) -> Slot {
         self.timeline.parent().unwrap_or(chain.forks.root())
+    }
+
+    /// The tip stays where it is while we lead, but our votes move on and may confirm a later block. A client that sees
+    /// that confirmation must find the block at `processed` too, as it does in Agave.
+    pub(super) fn processed(&self, chain: &ChainView<'_>) -> Slot {
+        let is_frozen = |slot: &Slot| chain.forks.get(*slot).is_some();
+        let chosen = self.timeline.next_parent.filter(is_frozen).unwrap_or(self.tip(chain));
+        match self.voting.last_cast.filter(is_frozen) {
+            Some(voted) if chain.forks.ancestor_not_above(chosen, voted) != Some(voted) => voted,
+            Some(_) | None => chosen,
+        }
+    }
+
+    /// The slot that the clock would be in if the reserve had not held it.
+    pub(super) fn elapsed_slot(&self, chain: &ChainView<'_>) -> Slot {
+        let saved_slots = self.saved_time.div_duration_f64(self.slot_time()) as u64;
+        self.clock_slot(chain.now, chain).saturating_add(saved_slots)
     }
 
     pub(super) fn clock_slot(&self, now: Now, chain: &ChainView<'_>) -> Slot {
@@ -181,9 +212,18 @@ impl TowerBft {
         self.feed(now, sundog_tower::Input::Epoch { first, stakes }, out);
     }
 
+    fn announced(&mut self, node: Pubkey, slots: &[Slot], chain: &ChainView<'_>, out: &mut Out) {
+        self.reserve.note_announced(node, slots, chain);
+        for &slot in slots {
+            self.feed(chain.now, sundog_tower::Input::Announced { node, slot }, out);
+        }
+    }
+
     fn cast(&mut self, vote: &TowerVote, chain: &ChainView<'_>, out: &mut Out) {
         self.first_vote.cast.get_or_insert(vote.slot);
+        let processed = self.processed(chain);
         let transaction = self.voting.cast(vote, self.clock_slot(chain.now, chain), chain, out);
+        out.is_view_stale |= self.processed(chain) != processed;
         self.observed.count(&transaction, chain, out);
     }
 
@@ -244,7 +284,15 @@ impl TowerBft {
             }
             E::Root { slot } => out.push(Effect::Rooted(slot)),
             E::Reset { slot } => self.build_on(slot, chain, out),
-            E::Confirmed { slot, .. } => out.push(Effect::Confirmed(slot)),
+            E::Confirmed { slot, hash } => {
+                out.push(Effect::Confirmed(slot));
+                // A root may take more slots than a short schedule has left, and a confirmed block is not rolled back.
+                if let Some(Frozen { bank, .. }) = chain.forks.get(slot).filter(|block| block.bank.hash() == hash)
+                    && chain.depth_in_reserve(slot).is_some()
+                {
+                    out.push(Effect::FixSchedule(Arc::clone(bank)));
+                }
+            }
             E::Finalized { slot } => out.push(Effect::Finalized(slot)),
             E::OtherVersion { slot, hash } => {
                 self.duplicates.other_version(slot, hash, &Known { tower: &self.tower, chain }, out);

@@ -38,6 +38,8 @@ impl TowerBft {
             obstacle(Cause::NoProgress, "it has reached the limit on unrooted blocks")
         } else if !self.tower.may_build(self.tip(chain), slot) {
             obstacle(Cause::Propagation, "its last block has not propagated to more than a third of the stake")
+        } else if self.saved_time > self.slot_time() * STALLED_SLOTS as u32 && self.is_saving_slots(chain) {
+            obstacle(Cause::Propagation, "the leader schedule is short, and a third of the stake lacks the last blocks")
         } else if is_untried && self.first_vote.waits(chain.now, self.slot_time()) {
             obstacle(Cause::Starting, "none of its votes has landed since it started")
         } else {
@@ -48,7 +50,7 @@ impl TowerBft {
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>) -> Vec<Obstacle> {
         let clock = self.clock_slot(chain.now, chain);
         let mut obstacles = Vec::from_iter(self.tower.decision().and_then(|decision| abstention(decision, clock)));
-        if !obstacles.is_empty() || clock > chain.confirmed.saturating_add(STALLED_SLOTS) {
+        if !obstacles.is_empty() || self.elapsed_slot(chain) > chain.confirmed.saturating_add(STALLED_SLOTS) {
             obstacles.extend(self.bad_block(chain));
             obstacles.extend(self.absent_stake(chain));
         }

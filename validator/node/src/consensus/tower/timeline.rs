@@ -8,10 +8,13 @@
 //! `N` begins at `t + (N - R - 1) * slot`. The recorder hashes the ticks of the missing slots before that moment, fast,
 //! so that a slot after missing leaders still begins on time.
 //!
+//! The timeline is postponed while the node is stalled or a block is slow, so a slow machine skips no slots.
+//!
 //! A block can make up for a limited number of missing slots, and leaders are known for one epoch ahead. A cluster that
-//! stood still for longer, for example because all its processes were halted, goes on all the same: the timeline starts
-//! over at the slot after the parent, as often as needed, and on all nodes alike.
+//! had no block for longer goes on all the same: the timeline starts over at the slot after the parent, as often as
+//! needed, and on all nodes alike.
 
+use super::entries::{Entries, MISSING_SLOTS_MAX, Request};
 use super::leader_rules::{ROTATION_SLOTS, grace_halves};
 use crate::{
     consensus::{chain_view::ChainView, ports::Out},
@@ -19,19 +22,12 @@ use crate::{
     producer::ports::{Input as Produce, Tick},
     replay::progress::Frozen,
 };
-use std::{collections::VecDeque, time::Duration};
+use std::time::Duration;
 use sundog_poh::{RecorderConfig, RecorderEffect, RecorderInput};
-use sundog_types::{Hash, Now, Slot, TickHeight, schedule::LEADER_WINDOW_SLOTS};
+use sundog_types::{Hash, Now, Slot, TickHeight, bounded::before, schedule::LEADER_WINDOW_SLOTS};
 
 /// How far ahead the schedule is searched for our next slot.
 const LOOKAHEAD_SLOTS: u64 = 2_048;
-/// The most missing slots that a block makes up for: their ticks are entries of the block (48 bytes each, 64 a slot),
-/// and must leave space for a full block's transactions among the slot's 32,768 data shreds.
-pub(crate) const MISSING_SLOTS_MAX: u64 = 3_072;
-/// The most ticks that wait for a block: those of the missing slots and of the windows after them.
-const TICKS_MAX: usize = 64 * (MISSING_SLOTS_MAX + 4 * LEADER_WINDOW_SLOTS) as usize;
-// A block names its parent by a distance of 16 bits (protocol/shreds.md#headers).
-const _: () = assert!(MISSING_SLOTS_MAX < 65_535);
 /// The most leader slots in a row that are passed over because they already have shreds. The next reset looks further.
 const TAKEN_SLOTS_MAX: usize = 64;
 /// After a whole cluster has restarted, the leader that goes first gives the others this long to find their peers.
@@ -68,8 +64,11 @@ pub(crate) struct Timeline {
     pub(crate) generation: u64,
     /// The last slot that the recorder ticks to, while it runs.
     ticking_to: Option<Slot>,
-    /// Ticks that no block holds yet.
-    ticks: VecDeque<Tick>,
+    /// Whether the timeline was postponed after the recorder started.
+    is_recorder_ahead: bool,
+    /// By how much it was postponed since the last block of another leader.
+    postponed: Duration,
+    pub(super) entries: Entries,
     /// Our block that the recorder's chain runs through, so that the next block may use the ticks that follow.
     carried: Option<Slot>,
     /// The block that the whole cluster has restarted from, if we are to go first, until our first slot is due.
@@ -78,8 +77,20 @@ pub(crate) struct Timeline {
 
 impl Timeline {
     pub(super) fn new(pace: RecorderConfig, slot_time: Duration) -> Self {
-        let (reset, next_parent, plan, generation, ticking_to, ticks, carried) = Default::default();
-        Self { slot_time, reset, next_parent, plan, pace, generation, ticking_to, ticks, carried, resumed_from: None }
+        Self {
+            slot_time,
+            reset: None,
+            next_parent: None,
+            plan: None,
+            pace,
+            generation: 0,
+            ticking_to: None,
+            is_recorder_ahead: false,
+            postponed: Duration::ZERO,
+            entries: Entries::default(),
+            carried: None,
+            resumed_from: None,
+        }
     }
 
     pub(crate) fn parent(&self) -> Option<Slot> {
@@ -91,13 +102,13 @@ impl Timeline {
     }
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
-        let plan = if chain.producer.is_busy() { None } else { self.plan }?;
+        let plan = if chain.is_producing() { None } else { self.plan }?;
         Some(if self.ticking_to.is_some() { plan.start } else { plan.wake })
     }
 
     pub(super) fn check_invariants(&self) {
         assert!(self.plan.is_none_or(|plan| Some(plan.slot) > self.parent()), "our next slot precedes its parent");
-        assert!(self.ticking_to.is_some() || self.ticks.is_empty(), "ticks of a stopped recorder remain");
+        assert!(self.ticking_to.is_some() || !self.entries.has_ticks(), "ticks of a stopped recorder remain");
     }
 
     /// The slot that the clock is in.
@@ -108,19 +119,52 @@ impl Timeline {
         reset.slot.next().saturating_add(u64::try_from(elapsed).unwrap_or(u64::MAX))
     }
 
+    /// When the block of a slot after the parent is due.
+    pub(super) fn slot_end(&self, slot: Slot) -> Option<Now> {
+        let reset = self.reset?;
+        let steps = u32::try_from(slot.since(reset.slot)?.get()).ok()?;
+        Some(reset.at.after(self.slot_time * steps))
+    }
+
+    /// Moves every slot of this timeline later.
+    pub(super) fn postpone(&mut self, delay: Duration) {
+        let Some(reset) = &mut self.reset else { return };
+        reset.at = reset.at.after(delay);
+        if let Some(Plan { since, wake, start, .. }) = &mut self.plan {
+            [*since, *wake, *start] = [*since, *wake, *start].map(|time| time.after(delay));
+        }
+        self.postponed += delay;
+        self.is_recorder_ahead = self.ticking_to.is_some();
+    }
+
+    /// Takes postponements back if other leaders have passed our `slot` meanwhile, and returns whether it did. The
+    /// cluster has not waited for this node, so a block in that slot would only be a fork.
+    pub(super) fn catch_up(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) -> bool {
+        let passed = u32::try_from(chain.cluster.highest_shred.get().saturating_sub(slot.get())).unwrap_or(u32::MAX);
+        let behind = self.postponed.min(self.slot_time * passed);
+        let Some(reset) = self.reset.as_mut().filter(|_| behind >= self.slot_time) else { return false };
+        reset.at = before(reset.at, behind);
+        self.postponed -= behind;
+        self.stop_recorder(out);
+        true
+    }
+
     /// Starts the timeline of a new parent, and plans our next slot on it.
     pub(super) fn reset(&mut self, parent: &Frozen, chain: &ChainView<'_>, out: &mut Out) {
         let slot = parent.bank.slot();
-        let at = if parent.mine && self.ticking_to.is_some() && self.carried == Some(slot) {
+        let is_recorder_usable = self.ticking_to.is_some() && !self.is_recorder_ahead && !self.entries.has_run_over;
+        let at = if parent.mine && is_recorder_usable && self.carried == Some(slot) {
             // The recorder has run on through our own block, so the old timeline continues.
-            let before = self.reset.expect("our block had a parent");
-            let steps = slot.since(before.slot).map_or(0, |slots| u32::try_from(slots.get()).unwrap_or(u32::MAX));
-            let on_time = before.at.after(self.slot_time * steps);
+            let on_time = self.slot_end(slot).expect("our block had a parent");
             if chain.config.policies.production.discards_saved_time { on_time.min(chain.now) } else { on_time }
         } else {
             self.stop_recorder(out);
             chain.now
         };
+        if !parent.mine {
+            self.postponed = Duration::ZERO;
+        }
+
         self.slot_time = parent.bank.slot_time(slot.next()).duration;
         self.reset = Some(Reset { slot, at, mine: parent.mine });
         self.next_parent = None;
@@ -139,7 +183,10 @@ impl Timeline {
 
     /// Starts the recorder when it is time, and returns the planned slot once that has begun.
     pub(super) fn due_slot(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<Slot> {
-        let plan = if chain.producer.is_busy() { None } else { self.plan }?;
+        let plan = if chain.is_producing() { None } else { self.plan }?;
+        if self.is_recorder_ahead && chain.now.reached(plan.start) {
+            self.stop_recorder(out);
+        }
         if self.ticking_to.is_none() && chain.now.reached(plan.wake) {
             self.start_recorder(plan, chain, out);
         }
@@ -148,24 +195,26 @@ impl Timeline {
 
     pub(super) fn begin(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
         self.plan = None;
-        if let Some(parent) = self.parent().filter(|parent| chain.forks.get(*parent).is_some()) {
-            self.carried = Some(slot);
-            out.produce(Produce::Begin { slot, parent });
-            out.produce(self.take_ticks(slot));
-        }
+        let Some(Frozen { bank, .. }) = self.parent().and_then(|parent| chain.forks.get(parent)) else { return };
+        let ends = self.slot_end(slot).unwrap_or(chain.now).min(chain.now.after(self.slot_time));
+        out.produce(Produce::Begin { slot, parent: bank.slot(), ends });
+
+        self.carried = Some(slot);
+        let last_tick = TickHeight::end_of(slot, self.pace.ticks_per_slot);
+        self.entries.begin(bank.last_blockhash(), last_tick, self.pace.hashes_per_tick.is_some());
+        self.entries.pass(chain, out);
     }
 
-    /// Gives our block its ticks, unless a job has its bank.
+    /// Gives our block its ticks. They also go out during a long batch, and show the others that the block has begun.
     pub(super) fn pass_ticks(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        if let Some(block) = chain.producer.block().filter(|block| block.bank.is_some()) {
-            out.produce(self.take_ticks(block.slot));
+        let needs_bank = !chain.config.policies.production.allows_overtime;
+        if chain.producer.block().is_some_and(|block| block.bank.is_some() || !needs_bank) {
+            self.entries.pass(chain, out);
         }
     }
 
-    /// The ticks that piled up while the batch was executed precede its entry.
     pub(super) fn record(&mut self, id: u64, slot: Slot, mixin: Hash, out: &mut Out) {
-        out.external(Effect::Poh(RecorderInput::Record { generation: self.generation, id, slot, mixins: vec![mixin] }));
-        out.produce(self.take_ticks(slot));
+        self.entries.request(Request { generation: self.generation, id, slot, mixin }, out);
     }
 
     /// Has the recorder make the remaining ticks of a slot at once.
@@ -176,17 +225,16 @@ impl Timeline {
     pub(super) fn handle_poh(&mut self, effect: RecorderEffect, chain: &ChainView<'_>, out: &mut Out) {
         match effect {
             RecorderEffect::Tick { generation, height, num_hashes, hash } if generation == self.generation => {
-                if self.ticks.len() < TICKS_MAX {
-                    self.ticks.push_back(Tick { height, num_hashes, hash });
-                }
+                self.entries.add_tick(Tick { height, num_hashes, hash });
+                self.entries.retry_at(height, chain, out);
                 self.pass_ticks(chain, out);
             }
             RecorderEffect::Recorded { generation, entries, .. } if generation == self.generation => {
                 let (num_hashes, hash) = *entries.first().expect("one entry for one mixin");
-                out.produce(Produce::Recorded { num_hashes, hash });
+                self.entries.recorded(num_hashes, hash, out);
             }
-            RecorderEffect::Refused { generation, .. } if generation == self.generation => {
-                out.produce(Produce::Refused)
+            RecorderEffect::Refused { generation, why, .. } if generation == self.generation => {
+                self.entries.refused(why, chain, out);
             }
             // The recorder was reset after it made these.
             RecorderEffect::Tick { .. } | RecorderEffect::Recorded { .. } | RecorderEffect::Refused { .. } => {}
@@ -200,7 +248,8 @@ impl Timeline {
 
     pub(super) fn stop_recorder(&mut self, out: &mut Out) {
         self.generation += 1;
-        self.ticks.clear();
+        self.entries = Entries::default();
+        self.is_recorder_ahead = false;
         self.carried = None;
         if self.ticking_to.take().is_some() {
             out.external(Effect::Poh(RecorderInput::Sleep));
@@ -236,11 +285,6 @@ impl Timeline {
             since: plan.since,
             until: TickHeight::end_of(last, ticks_per_slot),
         }));
-    }
-
-    fn take_ticks(&mut self, slot: Slot) -> Produce {
-        let end = TickHeight::end_of(slot, self.pace.ticks_per_slot);
-        Produce::Ticks(std::iter::from_fn(|| self.ticks.pop_front_if(|tick| tick.height <= end)).collect())
     }
 
     /// The reset as of `now`, on a timeline that starts over after every [`reach`].

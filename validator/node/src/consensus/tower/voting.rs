@@ -36,6 +36,8 @@ pub(super) struct Voting {
     /// The authorized voter whose key is missing.
     pub(super) missing_voter: Option<Pubkey>,
     pub(super) abstained: Option<(Slot, Abstain)>,
+    /// The slot of the last vote that this run has sent.
+    pub(super) last_cast: Option<Slot>,
     unpublished: Option<(Slot, VersionedTransaction)>,
     publish_at: Now,
 }
@@ -80,6 +82,7 @@ impl Voting {
         let transaction = tower_sync_transaction(&ours.vote, ours.blockhash, &chain.config.key, &ours.key);
         out.event(ours.event());
         out.counters().votes += 1;
+        self.last_cast = Some(ours.slot);
         self.unpublished = Some((ours.slot, transaction.clone()));
         self.publish_if_due(chain, out);
         if let Some(bytes) = offer_to_leader(&transaction, out) {

@@ -1,0 +1,77 @@
+//! Keeps Tower BFT from using up its leader schedule (protocol/epochs.md#the-reserve).
+//!
+//! The sides of a partition each build a fork, and need slots afterward to outlast their lockouts. With short epochs,
+//! there would be none left. So near the end of the schedule, a leader stays within a few blocks of a supermajority.
+
+use crate::consensus::{chain_view::ChainView, cluster_votes::ClusterVotes};
+use sundog_types::{
+    Pubkey, Slot, StakeThreshold,
+    bounded::{BoundedMap, Evict},
+};
+
+/// The most blocks that a fork grows beyond what a supermajority has replayed. Votes for them lock out for 16 slots.
+const UNSEEN_BLOCKS_MAX: usize = 4;
+/// The most staked nodes whose progress is kept. Any others count only by their votes.
+const NODES_MAX: usize = sundog_gulfstream::VOTERS_MAX;
+
+pub(super) struct Reserve {
+    /// The highest slot that each node has announced in gossip. Votes alone would not do: a validator that is locked out
+    /// casts none, and only new blocks end its lockout.
+    announced: BoundedMap<Pubkey, Slot>,
+}
+
+impl Reserve {
+    pub(super) const fn new() -> Self {
+        Self { announced: BoundedMap::new(NODES_MAX, Evict::Highest) }
+    }
+
+    pub(super) fn note_announced(&mut self, node: Pubkey, slots: &[Slot], chain: &ChainView<'_>) {
+        let Some(&highest) = slots.iter().max().filter(|slot| chain.depth_in_reserve(**slot).is_some()) else { return };
+        let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
+        if newest.bank.current_epoch_stakes().of_node(&node) > 0 {
+            self.raise(node, highest);
+        }
+    }
+
+    /// Whether no block may be built on `tip` until more of the cluster has caught up.
+    pub(super) fn holds(&self, tip: Slot, votes: &ClusterVotes, chain: &ChainView<'_>) -> bool {
+        let fork = std::iter::successors(chain.forks.get(tip), |block| chain.forks.get(block.bank.parent_slot()));
+        let is_open = |slot: Slot| slot > chain.confirmed.max(chain.root) && chain.depth_in_reserve(slot).is_some();
+        let Some(oldest) = fork.take_while(|block| is_open(block.bank.slot())).nth(UNSEEN_BLOCKS_MAX - 1) else {
+            return false;
+        };
+
+        let stakes = oldest.bank.current_epoch_stakes();
+        let mut caught_up = 0;
+        for (account, voter) in &stakes.by_vote_account {
+            let reached = self.announced.get(&voter.node).max(votes.latest.get(account));
+            if voter.node == chain.config.identity || reached >= Some(&oldest.bank.slot()) {
+                caught_up += u128::from(voter.stake);
+            }
+        }
+        !StakeThreshold::OverTwoThirds.is_met(caught_up, stakes.total())
+    }
+
+    fn raise(&mut self, node: Pubkey, slot: Slot) {
+        if let Some(highest) = self.announced.get_or_insert_with(node, || slot) {
+            *highest = slot.max(*highest);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_table_takes_no_more_nodes_and_keeps_following_its_own() {
+        let node = |number: usize| Pubkey::try_from([number.to_be_bytes(); 4].concat()).expect("32 bytes");
+        let mut reserve = Reserve::new();
+        for number in 0..=NODES_MAX {
+            reserve.raise(node(number), Slot::new(5));
+        }
+        reserve.raise(node(0), Slot::new(9));
+        reserve.raise(node(0), Slot::new(7));
+        assert_eq!([0, NODES_MAX].map(|number| reserve.announced.get(&node(number))), [Some(&Slot::new(9)), None]);
+    }
+}

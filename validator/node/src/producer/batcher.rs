@@ -1,0 +1,111 @@
+//! Connects the scheduler to Gulf Stream's queues, and times each batch for it.
+
+use super::{
+    batch::{BATCH_BYTES, BATCH_TRANSACTIONS, Batch},
+    ports::{ExecutedBatch, ProducerView},
+};
+use crate::compat::batches::CountedBatches;
+use std::time::Duration;
+use sundog_gulfstream::{Gulfstream, VerifiedTransaction};
+use sundog_scheduler::{Budget, Queue, Scheduler, SlotPlan, Wait, Work};
+use sundog_types::Slot;
+
+#[derive(Default)]
+pub(crate) struct Batcher {
+    pub(crate) scheduler: Scheduler,
+    /// The slot of the batch that is being executed, and the node's running time when it was taken.
+    running: Option<(Slot, Duration)>,
+    /// Why the best waiting transaction was last left out of a batch, unless one has been taken since.
+    pub(super) wait: Option<Wait>,
+    counted: CountedBatches,
+}
+
+impl Batcher {
+    pub(super) fn begin_block(&mut self, slot: Slot, plan: SlotPlan, pool: &Gulfstream) {
+        let waiting = [Queue::Bundles, Queue::Transactions].into_iter().filter(|queue| has_work(*queue, slot, pool));
+        self.scheduler.begin_block(plan, waiting);
+        self.wait = None;
+    }
+
+    /// Takes the next batch for our block in `slot`.
+    pub(super) fn next(&mut self, slot: Slot, view: &ProducerView<'_>, pool: &mut Gulfstream) -> Option<Batch> {
+        if !view.config.policies.production.schedules_by_time {
+            return self.counted.next(slot, view, pool);
+        }
+
+        for queue in self.scheduler.queues() {
+            if !has_work(queue, slot, pool) || queue != Queue::Votes && slot > view.vote_only_above {
+                continue;
+            }
+            let taken = self.take(queue, slot, view, pool);
+            if queue == Queue::Transactions {
+                self.wait = taken.as_ref().err().copied();
+            }
+            if let Ok(batch) = taken {
+                self.scheduler.started(queue);
+                self.running = Some((slot, view.running_time));
+                return Some(batch);
+            }
+        }
+        None
+    }
+
+    /// Learns from a batch, even if its block was abandoned meanwhile, and returns how long it took.
+    pub(super) fn executed(&mut self, batch: &ExecutedBatch, view: &ProducerView<'_>) -> Option<Duration> {
+        let (slot, started) = self.running.take_if(|(slot, _)| *slot == batch.bank.slot())?;
+        let took = view.running_time.saturating_sub(started);
+
+        let mut measured = Vec::with_capacity(batch.transactions.len());
+        for (transaction, cost) in batch.transactions.iter().zip(batch.executed.costs()) {
+            if let Some(cost) = cost.filter(|_| !transaction.is_vote()) {
+                measured.push((work_of(transaction), cost.units()));
+            }
+        }
+        self.scheduler.finished(view.now, slot, measured, took);
+        Some(took)
+    }
+
+    fn take(&self, queue: Queue, slot: Slot, view: &ProducerView<'_>, pool: &mut Gulfstream) -> Result<Batch, Wait> {
+        let budget = || self.scheduler.budget(view.now, queue, view.confirmed);
+        let batch = match queue {
+            Queue::Votes => Batch::of(pool.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)),
+            Queue::Bundles => take_bundle(budget()?, slot, pool),
+            Queue::Transactions => take_transactions(budget()?, pool),
+        };
+        batch.ok_or(Wait::NextSlot)
+    }
+}
+
+fn has_work(queue: Queue, slot: Slot, pool: &Gulfstream) -> bool {
+    match queue {
+        Queue::Votes => pool.held() > pool.held_transactions(),
+        Queue::Bundles => pool.bundles.auction.is_ready(slot),
+        Queue::Transactions => pool.held_transactions() > 0,
+    }
+}
+
+/// A bundle that does not fit keeps its rank, so that no lower bid overtakes it.
+fn take_bundle(mut budget: Budget<'_>, slot: Slot, pool: &mut Gulfstream) -> Option<Batch> {
+    let candidate = pool.bundles.auction.take(slot)?;
+    if budget.admit(candidate.transactions.iter().map(work_of)) {
+        return Some(Batch::Bundle(candidate));
+    }
+    pool.bundles.auction.give_back(candidate, slot);
+    None
+}
+
+fn take_transactions(mut budget: Budget<'_>, pool: &mut Gulfstream) -> Option<Batch> {
+    let mut transactions = Vec::new();
+    let mut bytes_left = BATCH_BYTES;
+    while transactions.len() < BATCH_TRANSACTIONS
+        && let Some(next) = pool.take_if(|next| next.packet().len() <= bytes_left && budget.admit([work_of(next)]))
+    {
+        bytes_left -= next.packet().len();
+        transactions.push(next);
+    }
+    Batch::of(transactions)
+}
+
+fn work_of(transaction: &VerifiedTransaction) -> Work {
+    Work::of(&transaction.transaction().message, transaction.price().cost_units)
+}

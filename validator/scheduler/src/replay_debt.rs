@@ -1,0 +1,47 @@
+//! The work in blocks that are not confirmed yet, which the followers may still be replaying.
+//!
+//! A leader cannot time its followers, but their votes show how far they are. If it kept adding work while they fall
+//! behind, confirmations would trail by as long as the load lasts.
+
+use std::time::Duration;
+use sundog_types::{
+    Now, Slot,
+    bounded::{BoundedMap, Evict},
+};
+
+/// The most blocks whose work is counted. When full, the oldest is forgotten.
+pub(crate) const BLOCKS_MAX: usize = 256;
+/// A block is no longer waited for once followers this many times slower would have replayed it, and had
+/// [`VOTING_SLOTS`] to vote. Something else then holds up the votes, such as a partition, and less work would not help.
+const SLOWDOWN_MAX: u32 = 32;
+const VOTING_SLOTS: u32 = 8;
+
+pub(crate) struct ReplayDebt {
+    /// How long each block's transactions took here, and when the last of them finished.
+    blocks: BoundedMap<Slot, (Duration, Now)>,
+}
+
+impl Default for ReplayDebt {
+    fn default() -> Self {
+        Self { blocks: BoundedMap::new(BLOCKS_MAX, Evict::Lowest) }
+    }
+}
+
+impl ReplayDebt {
+    pub(crate) fn add(&mut self, now: Now, slot: Slot, took: Duration) {
+        if let Some(block) = self.blocks.get_or_insert_with(slot, Default::default) {
+            *block = (block.0 + took, now);
+        }
+    }
+
+    /// The work after the confirmed block, up to but not including `parent`, whose votes are normally still on their way.
+    pub(crate) fn overdue(&self, now: Now, confirmed: Slot, parent: Slot, slot_time: Duration) -> Duration {
+        let mut overdue = Duration::ZERO;
+        for (_, (took, finished)) in self.blocks.range(confirmed.next().min(parent)..parent) {
+            if now.since(*finished) < *took * SLOWDOWN_MAX + slot_time * VOTING_SLOTS {
+                overdue += *took;
+            }
+        }
+        overdue
+    }
+}

@@ -104,6 +104,17 @@ impl Offer {
         self.root.stakes.iter().map(Stakes::checkpoint)
     }
 
+    /// The checkpoints that a node can vouch for itself, because the offered stakes are still those that it last knew.
+    /// Replaying the blocks since then would rest on the same keys.
+    pub fn unchanged_checkpoints(&self, known: &Stakes) -> impl Iterator<Item = Checkpoint> {
+        let last_known = |epoch: u64| known.epochs.range(..=epoch).next_back().map(|(_, stakes)| stakes);
+        let is_unchanged = move |offered: &&Stakes| {
+            offered.schedule == known.schedule
+                && offered.epochs.iter().all(|(epoch, stakes)| last_known(*epoch) == Some(stakes))
+        };
+        self.root.stakes.iter().filter(is_unchanged).map(Stakes::checkpoint)
+    }
+
     /// [`Self::checkpoints`], and the root as an anchor.
     pub fn anchored_checkpoints(&self) -> impl Iterator<Item = Checkpoint> {
         let root = self.certificate.headers.first().map(|header| Anchor::new(self.root.slot, header.hash()));

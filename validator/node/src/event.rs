@@ -110,9 +110,9 @@ impl Event {
             Self::CaughtUp { slot } => tracing::info!(%slot, "caught up"),
             Self::Stranded { lowest, applied } => tracing::error!(
                 %applied,
-                "no peer still has the next block, and the oldest available is slot {lowest}; stop this node, move its \
-                 ledger aside with `sundog ledger renew`, and restart it to fetch a recent snapshot; or use --from to \
-                 copy the ledger of a stopped node that has caught up"
+                "no peer still has the next block, and the oldest available is slot {lowest}, so this node needs a \
+                 recent state; if it does not fetch one by itself, stop it, move its ledger aside with `sundog ledger \
+                 renew`, and restart it; or use --from to copy the ledger of a stopped node that has caught up"
             ),
             Self::Unpropagated { slot, last } => tracing::warn!(
                 %slot,

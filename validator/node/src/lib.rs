@@ -47,6 +47,7 @@ mod policies;
 mod ports;
 mod producer;
 pub mod recovery;
+pub mod rejoin;
 mod replay;
 mod restart;
 #[cfg(test)]

@@ -51,6 +51,8 @@ pub(crate) struct RunSpec {
     pub output: Output,
     pub ports: PortSpec,
     pub has_faults: bool,
+    /// Whether apps see only confirmed blocks, because they expect a single validator.
+    pub hides_forks: bool,
     pub has_fork: bool,
     /// The profile of `--conditions`, with its name.
     pub conditions: Option<(String, GatewayPlan)>,
@@ -143,6 +145,7 @@ impl RunSpec {
             output,
             ports,
             has_faults,
+            hides_forks: args.persona != Persona::Sundog && !settings.faults && conditions.is_none(),
             has_fork: settings.fork.fork.is_some(),
             lagging_nodes: conditions.as_ref().map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
             conditions,

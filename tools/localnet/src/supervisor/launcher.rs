@@ -29,12 +29,18 @@ const SYNC_CONNECTIONS: usize = 64;
 const REPLAYED_SLOTS_MAX: u64 = 2_000;
 /// The file in which a node lists the addresses that it has bound.
 const BOUND: &str = "addresses.json";
+/// The file that a node creates when its peers have purged the blocks that it needs.
+pub(super) const STRANDED: &str = "stranded";
+/// The same for a node that has already tried to rejoin.
+pub(super) const STILL_STRANDED: &str = "still-stranded";
 
 /// What a node does after one particular start.
 #[derive(Clone, Copy)]
 pub enum Boot {
     Normal,
     VoteWithoutTower,
+    /// It first replaces its ledger with a recent state.
+    Rejoin,
     /// It waits for the other nodes at this slot and bank hash, as after a hard fork.
     AwaitSupermajority(u64, Hash),
 }
@@ -48,6 +54,7 @@ pub struct Launcher {
     pub ports: Ports,
     ip: IpAddr,
     record_mib: Option<u32>,
+    hides_forks: bool,
     /// Where the nodes get the accounts of a fork, and the file that caches them.
     fork_source: Option<String>,
     pub fork_cache: Option<PathBuf>,
@@ -66,6 +73,7 @@ impl Launcher {
             ports,
             ip: run.ports.ip,
             record_mib: run.record_mib,
+            hides_forks: run.hides_forks,
             fork_cache: fork.as_ref().map(Fork::cache_path),
             fork_source: fork.map(Fork::serve).transpose()?,
             warnings: Vec::new(),
@@ -93,7 +101,9 @@ impl Launcher {
         // Nodes that start beside it need this address before it has bound the others.
         registry.cluster.nodes[node].gossip =
             reached((self.ip, self.ports.port(node, Service::Gossip)).into()).to_string();
-        let _ = fs::remove_file(registry.layout.of_node(node, BOUND));
+        for file in [BOUND, STRANDED, STILL_STRANDED] {
+            let _ = fs::remove_file(registry.layout.of_node(node, file));
+        }
 
         let mut command = self.command(registry, node, boot)?;
         self.report_overridden_variables(&command);
@@ -141,9 +151,15 @@ impl Launcher {
         // The nodes share one machine, so data that survives the end of a process is as safe as the cluster itself.
         command.args(["--wait-for-disk", "false"]).args(chain_flags(registry));
         command.args(self.record_mib.map(|mib| format!("--record-mib={mib}")));
+        let stranded = if matches!(boot, Boot::Rejoin) { STILL_STRANDED } else { STRANDED };
+        command.arg("--stranded-file").arg(layout.of_node(node, stranded));
+        command.args(self.hides_forks.then_some("--hide-forks"));
         command.args(match boot {
             Boot::Normal => Vec::new(),
             Boot::VoteWithoutTower => vec!["--vote-without-tower=true".to_owned()],
+            Boot::Rejoin => {
+                Vec::from_iter(cluster.entrypoint(node).map(|peer| format!("--rejoin-via={}", peer.gossip)))
+            }
             Boot::AwaitSupermajority(slot, hash) => {
                 vec![format!("--wait-for-supermajority={slot}"), format!("--expected-bank-hash={hash}")]
             }

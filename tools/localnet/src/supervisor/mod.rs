@@ -34,6 +34,7 @@ mod orders;
 mod power_cut;
 mod processes;
 pub(crate) mod registry;
+mod rejoins;
 mod reload;
 mod rollback;
 pub(crate) mod session;

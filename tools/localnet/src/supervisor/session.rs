@@ -11,6 +11,7 @@ use super::{
     interrupt::Interrupt,
     launcher::Boot,
     localnet::Localnet,
+    rejoins::Rejoins,
     reload::Reloads,
     rollback,
     terminal::Terminal,
@@ -60,6 +61,7 @@ pub struct Session<'a> {
     advisories: Advisories,
     registrar: Registrar,
     disk: DiskGuard,
+    rejoins: Rejoins,
     reloads: Option<Reloads>,
     traces: Option<Collecting>,
 }
@@ -95,6 +97,7 @@ impl<'a> Session<'a> {
             advisories: Advisories::new(localnet.registry.settings.clock_catches_up),
             registrar: Registrar::default(),
             disk: DiskGuard::default(),
+            rejoins: Rejoins::default(),
             reloads: None,
             traces: write_traces(run, &frontend.hub)?,
             localnet,
@@ -172,6 +175,10 @@ impl<'a> Session<'a> {
             self.follow_stakes();
             if let Some(warning) = self.disk.poll(&self.run.layout)? {
                 self.terminal.warn(&warning);
+            }
+            if let Some(notice) = self.rejoins.poll(self.localnet) {
+                self.unwritten = true;
+                self.terminal.warn(&notice);
             }
             self.look_after()?;
             self.report()?;

@@ -1,6 +1,6 @@
 //! Watches a running localnet: says when it is ready, and prints a line per slot.
 
-use super::{clock_wait::ClockWait, lagging, terminal::Terminal};
+use super::{clock_wait::ClockWait, lagging, launcher::STILL_STRANDED, terminal::Terminal};
 use crate::{
     Cluster, Layout,
     directory::{
@@ -117,7 +117,8 @@ impl Watch {
         // Until all were ready once, nodes that have ended count too.
         let runs = |node: &&usize| !self.ready || cluster.nodes[**node].pid.is_some();
         let is_late = !self.ready && self.started.elapsed() > lagging::READY_WAIT;
-        let is_needed = |node: &&usize| !(is_late && gateway::owns_node(&self.layout, **node));
+        let cannot_rejoin = |node: usize| !self.ready && self.layout.of_node(node, STILL_STRANDED).exists();
+        let is_needed = |node: &&usize| !(cannot_rejoin(**node) || is_late && gateway::owns_node(&self.layout, **node));
         let clients: Vec<Client> =
             awaited.iter().filter(runs).filter(is_needed).map(|node| self.clients[*node].1.clone()).collect();
         let seconds = self.started.elapsed().as_secs_f64();

@@ -9,6 +9,7 @@
 mod client;
 mod outcome;
 mod plan;
+mod state_sync;
 mod troubles;
 
 pub use crate::world::heavy_call::HeavyCall;
@@ -106,6 +107,13 @@ impl<'a> Run<'a> {
 
     fn advance(&mut self, time: Duration) {
         self.world.run_until(time, |_| false);
+        for host in 0..self.world.hosts.len() {
+            if state_sync::rejoin_if_stranded(&mut self.world, host) {
+                self.state_syncs += 1;
+                self.client.disconnect(host);
+            }
+        }
+
         self.client.poll(&self.world);
         if self.client.has_only_load() {
             self.client.send_transfer(&mut self.world, 0);

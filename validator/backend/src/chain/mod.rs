@@ -51,6 +51,8 @@ pub struct NodeChain {
     /// What `surfnet_resetNetwork` returns to, on a chain with cheatcodes.
     genesis: Option<Arc<GenesisConfig>>,
 
+    /// Whether apps see only confirmed blocks.
+    hides_forks: bool,
     /// The rules for apps, or `None` in the ledger view.
     client_view: Option<Arc<ClientView>>,
     /// The ledger view that this one was derived from, or `None` if this is it.
@@ -102,6 +104,7 @@ impl NodeChain {
             faucet,
             imports: Arc::new(Imports::new(None)),
             genesis: None,
+            hides_forks: false,
             client_view: None,
             ledger_view: None,
         }
@@ -120,6 +123,12 @@ impl NodeChain {
     /// Sets the URL from which a forked cluster's accounts are imported.
     pub fn with_fork(self, url: Option<String>) -> Self {
         Self { imports: Arc::new(Imports::new(url)), ..self }
+    }
+
+    /// Makes `processed` serve confirmed state to apps. A single validator never abandons a block, and apps that were
+    /// written for one rely on that: Anchor's default provider signs with a `processed` blockhash.
+    pub fn hiding_forks(self, hides_forks: bool) -> Self {
+        Self { hides_forks, ..self }
     }
 
     /// Keeps the genesis if a cheatcode can return to it.

@@ -64,7 +64,11 @@ impl Chain for NodeChain {
     }
 
     fn served(&self, requested: Commitment) -> Commitment {
-        if self.reads_latest() { requested.min(Commitment::Confirmed) } else { requested }
+        match requested {
+            Commitment::Processed if self.hides_forks && self.client_view.is_some() => Commitment::Confirmed,
+            Commitment::Finalized if self.reads_latest() => Commitment::Confirmed,
+            _ => requested,
+        }
     }
 
     fn builds_on_confirmed(&self) -> bool {
@@ -113,6 +117,9 @@ impl Chain for NodeChain {
         let signature = self.landed_signature(signature);
         let mut status = self.history.signature_status(&self.view(), &signature, search_history)?;
         let Some(client_view) = &self.client_view else { return Some(status) };
+        if status.commitment < self.served(Commitment::Processed) {
+            return None;
+        }
 
         if client_view.pacer.is_holding(&signature) {
             status.commitment = Commitment::Processed;

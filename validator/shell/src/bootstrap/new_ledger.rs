@@ -2,10 +2,10 @@
 
 use super::error::FetchError;
 use std::{path::Path, sync::Arc};
-use sundog_ledger::{Ledger, Restarts, put_header, put_restarts, set_root};
+use sundog_node::rejoin;
 use sundog_runtime::snapshot::Imported;
 use sundog_storage::{disk, files, ledger_files::renew, store::FjallStore};
-use sundog_types::store::{Batch, Store};
+use sundog_types::store::Store;
 
 /// While this file is there, the ledger beside it is incomplete.
 const INCOMPLETE: &str = "snapshot.incomplete";
@@ -25,13 +25,7 @@ pub(super) fn make(at: &Path, fill: impl FnOnce(Arc<dyn Store>) -> anyhow::Resul
     files::write_whole(&at.join(INCOMPLETE), b"")?;
     let made = (|| {
         let store: Arc<dyn Store> = Arc::new(FjallStore::open(at)?);
-        let Imported { bank, hard_forks } = fill(Arc::clone(&store))?;
-        Ledger::new(Arc::clone(&store)).claim(&bank.genesis_hash())?;
-        let mut batch = Batch::default();
-        put_restarts(&mut batch, &Restarts { forks: hard_forks, void_tower: None });
-        put_header(&mut batch, bank.slot(), &bank.header());
-        set_root(&mut batch, bank.slot(), &[]);
-        store.commit(&batch, true)?;
+        rejoin::begin_ledger(Arc::clone(&store), fill(store)?)?;
         Ok(disk::remove_file(&at.join(INCOMPLETE))?)
     })();
     clear_incomplete(at)?;

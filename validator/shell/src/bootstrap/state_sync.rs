@@ -13,7 +13,7 @@ use std::{
 };
 use sundog_join::{Checked, Download, Effect, Input, OFFER_BYTES_MAX, Offer};
 use sundog_ledger::MemoryStore;
-use sundog_light::{Anchor, Checkpoint, Refusal, wire};
+use sundog_light::{Anchor, Checkpoint, Refusal, Stakes, wire};
 use sundog_net::roots::Roots;
 use sundog_platform::clock::Clock;
 use sundog_runtime::{
@@ -77,6 +77,9 @@ pub(super) struct StateSync<'a> {
     /// An offered root must be on the same chain as one of these, if there are any.
     anchors: Vec<Anchor>,
     pub(super) hard_forks: HardForks,
+    /// For a node that rejoins: its old root, and the stakes that it knew there.
+    old_root: Option<Slot>,
+    known_stakes: Option<Stakes>,
     /// The parts that were fetched since the start, and their bytes.
     fetched: BTreeSet<Hash>,
     bytes: usize,
@@ -94,11 +97,21 @@ impl<'a> StateSync<'a> {
             checkpoints: settings.checkpoints(),
             anchors: settings.checkpoints().iter().filter_map(Anchor::from_checkpoint).collect(),
             hard_forks: settings.hard_forks.iter().flatten().map(|slot| (Slot::new(*slot), 1)).collect(),
+            old_root: None,
+            known_stakes: None,
             fetched: BTreeSet::new(),
             bytes: 0,
             lacking: None,
             told: None,
         })
+    }
+
+    /// Accepts only states after the root of the node's old ledger, whose stakes it trusts.
+    pub(super) fn continue_from(&mut self, root: &Bank) {
+        self.old_root = Some(root.slot());
+        self.known_stakes = sundog_join::stakes_of(root, root.epoch());
+        // The headers that lead on from an older anchor are purged too.
+        self.anchors.retain(|anchor| anchor.slot() > root.slot());
     }
 
     /// Anchors at the genesis if no checkpoint names a block. That takes a peer with every header since.
@@ -169,11 +182,14 @@ impl<'a> StateSync<'a> {
 
     fn ask_offer(&self, peers: &Peers<'_>, peer: usize, slot: Slot) {
         let genesis = Arc::clone(&self.genesis);
-        let checkpoints = self.checkpoints.clone();
+        let mut checkpoints = self.checkpoints.clone();
+        let (old_root, known_stakes) = (self.old_root, self.known_stakes.clone());
         let anchors = self.anchors.clone();
         let addresses = peers.addresses.to_vec();
         peers.ask(peer, move |client| {
             let offer: Offer = wire::decode(&client.offer(slot, OFFER_BYTES_MAX)?)?;
+            ensure!(Some(offer.root.slot) > old_root, "its state is no newer than ours");
+            checkpoints.extend(known_stakes.iter().flat_map(|known| offer.unchanged_checkpoints(known)));
             let offer = match offer.check(&genesis, &checkpoints) {
                 Ok(checked) => checked,
                 Err(Refusal::Epoch(epoch)) => return Ok(Answer::Unprovable(epoch)),

@@ -19,9 +19,6 @@ impl Glance {
                 Cause::LostTower => commands.push(format!("restart {node} --vote-without-tower")),
                 // In a halt both sides report the mismatch, and neither has the stake to be right.
                 Cause::BankHashMismatch if !is_halted => commands.push(format!("restart {node}")),
-                Cause::Stranded => {
-                    commands.extend([format!("stop {node}"), format!("lose {node} ledger"), format!("restart {node}")]);
-                }
                 _ => {}
             }
         }

@@ -11,6 +11,8 @@ use anyhow::{Context as _, ensure};
 use clap::{Args, FromArgMatches as _, Subcommand};
 use restart_window::RestartWindowArgs;
 use std::{
+    net::SocketAddr,
+    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -20,10 +22,13 @@ use sundog_net::{
 };
 use sundog_shell::{
     config::{self, Settings},
-    run::validator::{self, Supervision},
+    run::validator::{self, Ending, Supervision, WhenStranded},
 };
 use sundog_storage::log_file::LogFile;
 use sundog_terminal::say;
+
+/// How a validator tells its next run to rejoin. Unlike a flag, it replaces the value from an earlier restart.
+const REJOIN_VARIABLE: &str = "_SUNDOG_REJOIN_VIA";
 
 /// Assumed for a validator that does not report its slot time.
 const DEFAULT_SLOT_TIME: Duration = Duration::from_millis(400);
@@ -51,6 +56,15 @@ pub struct ValidatorArgs {
     /// Exit when standard input is closed. For nodes started by a supervisor.
     #[arg(long, hide = true)]
     stop_with_stdin: bool,
+    /// Create this file instead of restarting if no peer has the next block any more.
+    #[arg(long, hide = true, value_name = "FILE")]
+    stranded_file: Option<PathBuf>,
+    /// Replace the ledger with a recent state first, from the peers at these gossip addresses.
+    #[arg(long, hide = true, env = REJOIN_VARIABLE, value_delimiter = ',', value_name = "ADDRESS")]
+    rejoin_via: Vec<SocketAddr>,
+    /// Serve confirmed state at `processed`.
+    #[arg(long, hide = true)]
+    hide_forks: bool,
     /// Fault rules to apply from startup, as JSON.
     #[arg(long, hide = true, value_name = "JSON")]
     fault_rules: Option<String>,
@@ -160,7 +174,30 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         LogFile::new(log).take_stderr()?;
     }
     let supervision = Supervision { stop_with_stdin: args.stop_with_stdin, fault_rules: args.fault_rules };
-    validator::run(&settings, &supervision)
+    let mut options = validator::Options::default();
+    options.when_stranded = args.stranded_file.map_or(WhenStranded::End, WhenStranded::Report);
+    options.rejoin_via = args.rejoin_via;
+    options.hides_forks = args.hide_forks;
+
+    // Once another build has replaced the file, the system reports a path that does not exist.
+    let program = std::env::current_exe();
+    if let Ending::Stranded(peers) = validator::run_with(&settings, &supervision, &options)? {
+        let error = program.map_or_else(|error| error, |program| restart_to_rejoin(program, &peers));
+        return Err(error)
+            .context("cannot restart to fetch a recent state; run `sundog ledger renew`, and start again");
+    }
+    Ok(())
+}
+
+/// Runs the same command again in this process, so that its parent notices nothing. Returns only if that fails.
+fn restart_to_rejoin(program: PathBuf, peers: &[SocketAddr]) -> std::io::Error {
+    let mut words = std::env::args_os();
+    let peers = Vec::from_iter(peers.iter().map(SocketAddr::to_string)).join(",");
+    std::process::Command::new(program)
+        .arg0(words.next().unwrap_or_default())
+        .args(words)
+        .env(REJOIN_VARIABLE, peers)
+        .exec()
 }
 
 /// As in Agave, a limit on shreds is the only one, unless the operator has set others too.

@@ -1,6 +1,8 @@
 //! Start-up, supervision and shutdown of a validator process.
 
+mod options;
 pub(crate) mod startup;
+mod stranding;
 pub mod supervision;
 pub(crate) mod transports;
 pub mod validator;

@@ -1,7 +1,8 @@
 //! What a validator reads from its settings and its disk before it binds a port.
 
+use super::options::Options;
 use crate::{
-    bootstrap::fetch,
+    bootstrap::{fetch, rejoin},
     config::{Settings, limits::packet_limits},
     run::peers::joining::{self, Chain},
 };
@@ -24,6 +25,7 @@ use sundog_types::{Pubkey, Slot, peer::Addresses};
 /// A validator's keys, chain and store.
 pub struct Startup<'a> {
     pub settings: &'a Settings,
+    pub options: &'a Options,
     pub ledger_path: &'a Path,
     pub identity: Arc<Keypair>,
     pub voter: Option<Voter>,
@@ -37,12 +39,15 @@ pub struct Startup<'a> {
 
 impl<'a> Startup<'a> {
     /// Reads the keys, fetches the genesis if necessary, opens the store, and checks that the chain is the expected one.
-    pub fn open(settings: &'a Settings) -> anyhow::Result<Self> {
+    pub fn open(settings: &'a Settings, options: &'a Options) -> anyhow::Result<Self> {
         let ledger_path = settings.ledger.as_deref().context("no ledger")?;
         files::make_directory(ledger_path)?;
         let identity = Arc::new(files::read_keypair(settings.identity.as_deref().context("no identity")?)?);
         IdentityFiles::new(ledger_path, identity.pubkey()).check_start()?;
         let genesis = Arc::new(tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path))?);
+        if !options.rejoin_via.is_empty() {
+            tokio::task::block_in_place(|| rejoin::run(settings, ledger_path, &genesis, &options.rejoin_via));
+        }
         let faucet = settings.faucet.as_deref().map(files::read_keypair).transpose()?;
         let voter = voter_of(settings, &identity)?;
         let (store, disk) = store_of(settings, ledger_path)?;
@@ -52,7 +57,7 @@ impl<'a> Startup<'a> {
         let rules = sundog_runtime::Rules::of(&genesis);
         let chain = Chain { genesis: hash, shred_version, rules, restarting: restart.wait_at.is_some() };
         joining::check_expected(settings, chain.genesis, chain.shred_version)?;
-        Ok(Self { settings, ledger_path, identity, voter, faucet, genesis, chain, store, disk, restart })
+        Ok(Self { settings, options, ledger_path, identity, voter, faucet, genesis, chain, store, disk, restart })
     }
 
     pub fn template(&self, addresses: Addresses) -> BootTemplate {

@@ -1,6 +1,9 @@
 //! A validator process: its sockets, threads and node, and how it ends.
 
-pub use crate::run::process::supervision::Supervision;
+pub use crate::run::process::{
+    options::{Ending, Options, WhenStranded},
+    supervision::Supervision,
+};
 use crate::{
     config::Settings,
     recording::Writer,
@@ -9,6 +12,7 @@ use crate::{
         peers::{joining, peer_keeper::Keeper},
         process::{
             startup::{Startup, sync_bounds, tower_of},
+            stranding,
             supervision::Ended,
             transports::Transports,
             watch::{Watch, guard},
@@ -64,13 +68,21 @@ const GIVEN_BACK_EVERY: Duration = Duration::from_secs(20);
 /// # Errors
 /// If something that it needs is not available, or it must end for its own safety.
 pub fn run(settings: &Settings, supervision: &Supervision) -> anyhow::Result<()> {
+    run_with(settings, supervision, &Options::default()).map(drop)
+}
+
+/// Like [`run`], with the options of the program around it.
+///
+/// # Errors
+/// As for [`run`].
+pub fn run_with(settings: &Settings, supervision: &Supervision, options: &Options) -> anyhow::Result<Ending> {
     crate::log_to_stderr("info,quinn=warn,fjall=warn,lsm_tree=warn,solana=warn");
     workers::start_shared_pool(settings.workers.unwrap_or(0))?;
     let network_threads = Cores::detect().network_threads();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(network_threads).enable_all().build()?;
     runtime.spawn(give_memory_back());
     let mut readers = None;
-    let why = runtime.block_on(live(settings, supervision, &mut readers));
+    let why = runtime.block_on(live(settings, supervision, options, &mut readers));
     if let Some(readers) = readers {
         readers.shutdown_timeout(ENDING);
     }
@@ -79,10 +91,15 @@ pub fn run(settings: &Settings, supervision: &Supervision) -> anyhow::Result<()>
 }
 
 /// `readers` gets the runtime that serves RPC clients, which must be shut down outside of any other.
-async fn live(settings: &Settings, supervision: &Supervision, readers: &mut Option<Runtime>) -> anyhow::Result<()> {
+async fn live(
+    settings: &Settings,
+    supervision: &Supervision,
+    options: &Options,
+    readers: &mut Option<Runtime>,
+) -> anyhow::Result<Ending> {
     let faults = faults_of(settings, supervision)?;
     let supervisor = supervision.listen(&faults)?;
-    let startup = Startup::open(settings)?;
+    let startup = Startup::open(settings, options)?;
     let ledger_path = startup.ledger_path;
     let identity = startup.identity.pubkey();
 
@@ -114,11 +131,14 @@ async fn live(settings: &Settings, supervision: &Supervision, readers: &mut Opti
     let admin = AdminPort::open_with(ledger_path, Some(service), requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
     let parts = Parts { node: Begun { node, effects, ends, recording, failover }, known_peers, recorder };
-    let (mut running, failed) = parts.start(startup, shell, sockets, readers)?;
+    let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
         tracing::warn!(%error, "the addresses are only available in this log");
     }
-    let ended = wait_for_end(supervisor, &mut running.stop, failed).await;
+    let ended = tokio::select! {
+        ended = wait_for_end(supervisor, &mut running.stop, failed) => ended.map(|()| Ending::Requested),
+        peers = stranding::wait(settings, options, &shell, identity) => Ok(Ending::Stranded(peers)),
+    };
     drop(admin);
     running.end().await;
     if ended.is_ok() && !settings.wait_for_disk() && dirty::is_marked(ledger_path) {
@@ -277,6 +297,7 @@ fn api(startup: Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed, runtime
         .with_snapshots(snapshots.clone())
         .with_genesis(&genesis)
         .with_feed(feed)
+        .hiding_forks(startup.options.hides_forks)
         .with_fork(settings.fork_source.clone());
     let chain = Arc::new(chain);
     let files = Arc::new(Served::new(genesis.encode(), snapshots.clone(), shell.faults.clone()));

@@ -1,0 +1,72 @@
+//! Replaces the ledger of a node whose peers have purged the blocks that it needs.
+//!
+//! The new ledger is made beside the old one, and `ledger renew` swaps them. So a failure or a kill at any step leaves a
+//! whole ledger, and the old one is never deleted. The tower file is not touched.
+
+use super::{
+    error::FetchError,
+    nodes::Nodes,
+    state_sync::{Round, StateSync},
+};
+use crate::config::Settings;
+use anyhow::{bail, ensure};
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+use sundog_ledger::Ledger;
+use sundog_runtime::{Bank, GenesisConfig, RootedAccounts};
+use sundog_storage::{disk, files, ledger_files::renew::renew, snapshots, store::FjallStore};
+
+/// The directory of the new ledger, inside that of the old one.
+const STAGING: &str = "rejoining";
+/// The peers were in gossip a moment ago.
+const SEARCH: Duration = Duration::from_secs(10);
+
+/// Fetches a state through the peers at these gossip addresses. If that fails, the node starts from what it has.
+pub(crate) fn run(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[SocketAddr]) {
+    let staging = ledger.join(STAGING);
+    let _ = fs::remove_dir_all(&staging);
+    match fetch(settings, ledger, genesis, peers).and_then(|()| swap(ledger, &staging)) {
+        Ok(backup) => tracing::info!(backup = %backup.display(), "rejoining; the old ledger may be deleted"),
+        Err(error) => tracing::error!("cannot rejoin, so this node keeps its old ledger: {error:#}"),
+    }
+    let _ = fs::remove_dir_all(&staging);
+}
+
+fn fetch(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[SocketAddr]) -> anyhow::Result<()> {
+    let store = Arc::new(FjallStore::open(ledger)?);
+    let old = Ledger::new(Arc::<FjallStore>::clone(&store));
+    let root = Bank::restore(Arc::new(RootedAccounts::new(store)))?;
+
+    let staging = ledger.join(STAGING);
+    files::make_directory(&staging)?;
+    let mut sync = StateSync::new(settings, &staging, genesis)?;
+    sync.continue_from(&root);
+    sync.hard_forks = old.restarts()?.forks;
+
+    let Ok(nodes) = Nodes::find(peers, SEARCH) else { bail!("no peer serves JSON-RPC, which state sync needs") };
+    ensure!(!nodes.own.is_empty(), "no peer runs Sundog; `sundog ledger renew` lets it start from an Agave snapshot");
+    loop {
+        match sync.round(&nodes.own)? {
+            Round::Done => break,
+            Round::Progress => {}
+            Round::Unprovable(epoch) => bail!(FetchError::Checkpoint(epoch)),
+            Round::Nothing => bail!("no peer offers a recent state; check that they take snapshots"),
+        }
+    }
+    Ok(sundog_node::rejoin::carry_over(&old, Arc::new(FjallStore::open(&staging)?))?)
+}
+
+/// Returns where the old ledger is now.
+fn swap(ledger: &Path, staging: &Path) -> anyhow::Result<PathBuf> {
+    let backup = renew(ledger, Some(staging))?;
+    // Nobody could continue from the old snapshots. If they stay, the next ones replace them.
+    for (from, to) in [(ledger, backup.as_path()), (staging, ledger)] {
+        let _ = disk::rename(&snapshots::directory(from), &snapshots::directory(to));
+    }
+    Ok(backup)
+}

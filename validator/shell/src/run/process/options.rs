@@ -1,0 +1,38 @@
+//! What the program around a validator chooses, as opposed to its operator's settings.
+
+use std::{net::SocketAddr, path::PathBuf};
+
+/// The options of [`run_with`](super::validator::run_with).
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// What the node does once its peers have purged the blocks that it needs.
+    pub when_stranded: WhenStranded,
+    /// Replace the ledger with a recent state before starting, from the peers at these gossip addresses.
+    pub rejoin_via: Vec<SocketAddr>,
+    /// Serve confirmed state at `processed`, so that apps never see a block that is later abandoned.
+    pub hides_forks: bool,
+}
+
+/// A node can replace its ledger only between two runs.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub enum WhenStranded {
+    /// Keep serving the old state.
+    #[default]
+    Stay,
+    /// The same, and create this file, so that a supervisor restarts the node.
+    Report(PathBuf),
+    /// End with [`Ending::Stranded`], unless the settings forbid fetching a state.
+    End,
+}
+
+/// Why a validator ended without an error.
+#[derive(Debug)]
+#[non_exhaustive]
+pub enum Ending {
+    /// A signal or its supervisor asked it to.
+    Requested,
+    /// It should be started again, with these addresses as [`Options::rejoin_via`].
+    Stranded(Vec<SocketAddr>),
+}

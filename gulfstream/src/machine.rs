@@ -133,6 +133,12 @@ impl Gulfstream {
         self.transactions.len()
     }
 
+    /// When the oldest of them arrived.
+    #[must_use]
+    pub fn oldest_held(&self) -> Option<Now> {
+        self.transactions.oldest()
+    }
+
     /// Takes the transaction that is next by price, if it `fits`. No other is considered, and no vote.
     pub fn take_if(&mut self, mut fits: impl FnMut(&VerifiedTransaction) -> bool) -> Option<VerifiedTransaction> {
         self.transactions.pop_if(&mut fits)

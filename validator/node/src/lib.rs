@@ -54,6 +54,7 @@ mod restart;
 mod rig;
 mod roots;
 mod saboteur;
+mod skips;
 mod stalls;
 mod storage;
 mod survey;

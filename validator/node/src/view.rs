@@ -17,6 +17,7 @@ use sundog_gossip::Gossip;
 use sundog_gulfstream::VALID_BLOCKS;
 use sundog_ledger::FrozenBlock;
 use sundog_runtime::Bank;
+use sundog_telemetry::trace::LeaderQueue;
 use sundog_types::{
     Now, Pubkey, Slot,
     consensus_report::{ForksFacts, Round, TowerFacts},
@@ -147,6 +148,15 @@ impl View {
     #[must_use]
     pub fn activity(&self) -> &Activity {
         &self.vote_view.activity
+    }
+
+    /// How many transactions wait for this node's blocks, and why.
+    #[must_use]
+    pub fn leader_queue(&self) -> LeaderQueue {
+        let mut queue = self.vote_view.queue;
+        let next = self.leaders.next_slot_of(&self.vote_view.identity, self.clock_slot, VALID_BLOCKS);
+        queue.leads_in_slots = queue.leads_in_slots.or(next.map(|slot| slot.get() - self.clock_slot.get()));
+        queue
     }
 
     /// What became of the bundles from this node's RPC.
@@ -331,6 +341,7 @@ pub(crate) struct Publisher {
     pub(crate) gossip: Arc<GossipNow>,
     gossip_since: Option<Now>,
     samples: Samples,
+    pub(crate) skips: crate::skips::Skips,
     pub(crate) replay_times: Histogram,
     pub(crate) activity: Activity,
     pub(crate) last_busy_slot: Slot,

@@ -73,6 +73,9 @@ impl Glance {
         match (what, self.rows.get_mut(&of)) {
             (What::Leaders { from, leaders }, _) => self.leaders.extend((from..=u64::MAX).zip(leaders)),
             (What::Network(network), _) => {
+                if self.network != *network {
+                    self.progress.values_mut().for_each(|progress| progress.calm_slots = 0);
+                }
                 self.network = *network;
                 self.progress.values_mut().for_each(|progress| progress.idle_slots = 0);
                 self.track_health();

@@ -3,6 +3,9 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+/// [`Cause::SkippedSlots`] looks at this many slots.
+pub const SKIP_WINDOW_SLOTS: u64 = 48;
+
 /// Something that keeps a node or a cluster from making progress. Root causes sort before their symptoms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -35,6 +38,12 @@ pub enum Cause {
     NoProgress,
     /// The machine has far more work than CPUs. A diagnosis lists it among the root causes.
     OverloadedMachine,
+    /// Over a third of the recent slots have no block, and no fault explains that.
+    SkippedSlots,
+    /// A leader has had no room or time for transactions that have waited for long.
+    TransactionsWaiting,
+    /// The disk is nearly full.
+    LowDiskSpace,
 }
 
 impl fmt::Display for Cause {

@@ -38,7 +38,7 @@ pub mod trace;
 pub use diagnosis::{Condition, Diagnosis, Finding};
 pub use failures::{Failure, FailureKind, Failures};
 pub use glance::{Glance, Row};
-pub use hold::{Cause, Hold};
+pub use hold::{Cause, Hold, SKIP_WINDOW_SLOTS};
 pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Totals};
 pub use network::{Link, Network};

@@ -23,6 +23,8 @@ pub struct Trace {
     steps: Vec<TracedStep>,
     blocks: Vec<TracedBlock>,
     rejection: Option<Rejection>,
+    /// What holds up the node's queue, if it has queued the transaction and no block has it.
+    queue: Option<sundog_telemetry::trace::LeaderQueue>,
     /// The recent slots whose blocks this node rejected. Only their leaders know which transactions they hold.
     dead_slots: Vec<u64>,
     /// Whether it was in a block that has been purged, or undone by a network reset.
@@ -116,7 +118,9 @@ impl Trace {
 
         let dead_slots =
             view.activity().dead_slots().keys().filter_map(|slot| numbering.reachable(slot.get())).collect();
-        Ok(Self { steps: steps::list(marks, &forks), blocks, rejection: None, dead_slots, is_purged })
+        let is_queued = blocks.is_empty() && marks.iter().any(|mark| mark.step == Step::Held);
+        let queue = is_queued.then(|| view.leader_queue());
+        Ok(Self { steps: steps::list(marks, &forks), blocks, rejection: None, queue, dead_slots, is_purged })
     }
 
     /// Adds what the node's list of failures says about the transaction: its preflight rejection, or why it was dropped.

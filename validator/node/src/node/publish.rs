@@ -23,6 +23,7 @@ impl Node {
         if !self.publisher.begin_view(self.now, self.config.identity, &self.gossip) {
             return;
         }
+        self.publisher.skips.follow(self.roots.confirmed, self.replayer.forks());
         let view = View { marks: self.gulfstream.trail.take(), ..self.view() };
         self.out.push(Effect::Publish(Arc::new(view)));
     }
@@ -35,10 +36,15 @@ impl Node {
         let at = |slot: Slot| Arc::clone(forks.get(slot).map_or(root, |frozen| &frozen.bank));
         let processed = at(self.consensus.processed(chain));
         let confirmed = at(self.roots.confirmed);
+        let mut holds = Vec::from_iter(self.consensus.obstacles(chain).iter().map(Obstacle::hold));
+        holds.extend(self.publisher.skips.hold());
+        holds.extend(self.producer.batcher.queue.hold(self.consensus.slot_time(), &self.gulfstream));
+
         let vote_view = VoteView {
             identity: self.config.identity,
             account: self.config.vote_account(),
-            holds: self.consensus.obstacles(chain).iter().map(Obstacle::hold).collect(),
+            holds,
+            queue: self.producer.batcher.queue.report(self.producer.block(), &self.gulfstream),
             report: self.consensus.report(chain),
             bundles: self.gulfstream.bundles.statuses(),
             confirmed_fork: forks.chain_to(confirmed.slot()),

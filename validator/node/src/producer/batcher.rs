@@ -3,11 +3,13 @@
 use super::{
     batch::{BATCH_BYTES, BATCH_TRANSACTIONS, Batch},
     ports::{ExecutedBatch, ProducerView},
+    queue_status::QueueStatus,
 };
 use crate::compat::batches::CountedBatches;
 use std::time::Duration;
 use sundog_gulfstream::{Gulfstream, VerifiedTransaction};
 use sundog_scheduler::{Budget, Queue, Scheduler, SlotPlan, Wait, Work};
+use sundog_telemetry::trace::QueueReason;
 use sundog_types::Slot;
 
 #[derive(Default)]
@@ -15,8 +17,7 @@ pub(crate) struct Batcher {
     pub(crate) scheduler: Scheduler,
     /// The slot of the batch that is being executed, and the node's running time when it was taken.
     running: Option<(Slot, Duration)>,
-    /// Why the best waiting transaction was last left out of a batch, unless one has been taken since.
-    pub(super) wait: Option<Wait>,
+    pub(crate) queue: QueueStatus,
     counted: CountedBatches,
 }
 
@@ -24,7 +25,7 @@ impl Batcher {
     pub(super) fn begin_block(&mut self, slot: Slot, plan: SlotPlan, pool: &Gulfstream) {
         let waiting = [Queue::Bundles, Queue::Transactions].into_iter().filter(|queue| has_work(*queue, slot, pool));
         self.scheduler.begin_block(plan, waiting);
-        self.wait = None;
+        self.queue.reason = QueueReason::Executing;
     }
 
     /// Takes the next batch for our block in `slot`.
@@ -34,12 +35,12 @@ impl Batcher {
         }
 
         for queue in self.scheduler.queues() {
-            if !has_work(queue, slot, pool) || queue != Queue::Votes && slot > view.vote_only_above {
+            if !has_work(queue, slot, pool) {
                 continue;
             }
             let taken = self.take(queue, slot, view, pool);
             if queue == Queue::Transactions {
-                self.wait = taken.as_ref().err().copied();
+                self.queue.reason = taken.as_ref().err().copied().unwrap_or(QueueReason::Executing);
             }
             if let Ok(batch) = taken {
                 self.scheduler.started(queue);
@@ -65,14 +66,25 @@ impl Batcher {
         Some(took)
     }
 
-    fn take(&self, queue: Queue, slot: Slot, view: &ProducerView<'_>, pool: &mut Gulfstream) -> Result<Batch, Wait> {
-        let budget = || self.scheduler.budget(view.now, queue, view.confirmed);
+    fn take(
+        &self,
+        queue: Queue,
+        slot: Slot,
+        view: &ProducerView<'_>,
+        pool: &mut Gulfstream,
+    ) -> Result<Batch, QueueReason> {
+        let budget = || match self.scheduler.budget(view.now, queue, view.confirmed) {
+            _ if slot > view.vote_only_above => Err(QueueReason::VoteOnly),
+            Err(Wait::NextSlot) => Err(QueueReason::NoTimeLeft),
+            Err(Wait::Followers) => Err(QueueReason::FollowersBehind),
+            Ok(budget) => Ok(budget),
+        };
         let batch = match queue {
             Queue::Votes => Batch::of(pool.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)),
             Queue::Bundles => take_bundle(budget()?, slot, pool),
             Queue::Transactions => take_transactions(budget()?, pool),
         };
-        batch.ok_or(Wait::NextSlot)
+        batch.ok_or(QueueReason::NoTimeLeft)
     }
 }
 

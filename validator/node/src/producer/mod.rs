@@ -13,6 +13,7 @@ pub(crate) mod broadcast;
 mod bundle;
 mod early_end;
 pub(crate) mod ports;
+mod queue_status;
 #[cfg(test)]
 mod tests;
 
@@ -307,6 +308,7 @@ impl BlockProducer {
     /// Ends the block, and gives its bank to a job that freezes it.
     fn end(&mut self, now: Now, job: impl FnOnce(Box<Bank>) -> Job, pool: &mut Gulfstream, out: &mut Out) {
         let mut block = self.block.take().expect("only a block in production ends");
+        self.batcher.queue.block_ended(now, &block);
         let bank = block.end(now, pool);
         self.freezing = Some(block);
         out.gulfstream(sundog_gulfstream::Input::Leading { slot: None });

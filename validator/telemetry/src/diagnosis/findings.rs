@@ -1,7 +1,7 @@
 //! Collects what is wrong with a cluster.
 
 use super::{Finding, Progress};
-use crate::{Cause, Glance, Hold};
+use crate::{Cause, Glance, Hold, SKIP_WINDOW_SLOTS};
 use std::collections::BTreeMap;
 use sundog_types::ConsensusKind;
 
@@ -73,6 +73,13 @@ impl Glance {
             let finding = |Hold { cause, text }| Finding { cause, node: Some(node), text: format!("{name} {text}") };
             found.extend(self.problems(node, is_halted).into_iter().map(finding));
         }
+
+        // Every node sees the same skipped slots, and they are no news during or just after a fault.
+        let skips = found.iter().find(|finding| finding.cause == Cause::SkippedSlots).cloned();
+        found.retain(|finding| finding.cause != Cause::SkippedSlots);
+        let is_explained = found.iter().any(|finding| finding.cause <= Cause::InjectedFault);
+        found.extend(skips.filter(|_| !is_explained && !is_halted && progress.calm_slots >= SKIP_WINDOW_SLOTS));
+
         if self.progress.is_empty() {
             found.push(general(Cause::Starting, "no node has reported yet".to_owned()));
         } else if is_halted && found.is_empty() {

@@ -61,6 +61,15 @@ impl Diagnosis {
         self.causes.iter().any(|finding| finding.cause == cause)
     }
 
+    /// Adds a problem that the nodes cannot see. The cluster is then at best degraded.
+    pub fn add(&mut self, cause: Cause, text: String) {
+        self.causes.push(Finding { cause, node: None, text });
+        self.starting = false;
+        if self.state == Condition::Healthy {
+            self.state = Condition::Degraded;
+        }
+    }
+
     /// The state and since when, as in "halted since slot 41".
     #[must_use]
     pub fn headline(&self) -> String {

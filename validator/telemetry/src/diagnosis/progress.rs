@@ -19,6 +19,8 @@ pub(crate) struct Progress {
     unfinalized_slots: u64,
     /// Slots since anything happened that could end a halt: a change of faults, a lockout running down, or bulk sync.
     pub idle_slots: u64,
+    /// Slots since the faults last changed.
+    pub calm_slots: u64,
     clock_moved_at: u64,
     frozen_ms: u64,
 }
@@ -39,6 +41,7 @@ impl Progress {
         self.unconfirmed_slots = count(self.unconfirmed_slots, confirms);
         self.unfinalized_slots = count(self.unfinalized_slots, state.finalized != self.finalized);
         self.idle_slots = count(self.idle_slots, confirms || waits);
+        self.calm_slots = count(self.calm_slots, false);
         if state.clock != self.clock {
             self.clock_moved_at = at;
         }

@@ -2,6 +2,7 @@
 
 use super::{
     Fork, Names, Step, Tone, block_steps, forward_steps,
+    queue::LeaderQueue,
     report::{BlockReport, Copies, Fate, MarkKind, NodeReport, executed_at, marks},
 };
 use crate::{Answer, Member, Who};
@@ -179,6 +180,8 @@ fn where_it_stopped(nodes: &[NodeReport]) -> (Status, String) {
         (Status::Pending, format!("{} {}, but that block is not complete.", report.name, mark.words))
     } else if let Some(why) = nodes.iter().find_map(|report| report.bundle.as_ref()?.why.as_ref()) {
         (Status::Pending, format!("Its bundle has not landed yet: {why}."))
+    } else if let Some((name, queue)) = next_queue(nodes) {
+        (Status::Pending, format!("It is queued at {name}, which {queue}."))
     } else if let Some((report, _)) = newest(MarkKind::Held) {
         (Status::Pending, format!("It is queued at {}, which has not put it in a block.", report.name))
     } else if let Some((report, _)) = newest(MarkKind::Forwarded) {
@@ -186,4 +189,11 @@ fn where_it_stopped(nodes: &[NodeReport]) -> (Status, String) {
     } else {
         stopped(Status::Pending, first, "has not forwarded it to any leader")
     }
+}
+
+/// Of the nodes that hold the transaction, the one that leads first.
+fn next_queue(nodes: &[NodeReport]) -> Option<(&str, LeaderQueue)> {
+    let holders = marks(nodes).filter(|(_, mark)| mark.kind == MarkKind::Held);
+    let queues = holders.filter_map(|(report, _)| Some((report.name.as_str(), report.queue?)));
+    queues.min_by_key(|(_, queue)| queue.leads_in_slots.unwrap_or(u64::MAX))
 }

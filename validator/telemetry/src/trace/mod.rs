@@ -10,6 +10,7 @@ mod block_steps;
 mod entries;
 mod forward_steps;
 mod journey;
+mod queue;
 mod report;
 mod shred_steps;
 mod step;
@@ -21,6 +22,7 @@ mod vote_steps;
 
 pub use entries::{PohEntry, PohPosition, PohSlot};
 pub use journey::{Journey, Status};
+pub use queue::{LeaderQueue, QueueReason};
 pub use step::{Fork, ForkOutcome, Mechanism, Names, Step, Tone, counted, grouped};
 pub use validity::{Invalid, rank_poh_answers};
 pub use vote_log::{BlockVotes, Milestone, Record, Route, VoteKind, VoteLog};

@@ -17,6 +17,7 @@ pub(super) struct NodeReport {
     pub rejection: Option<Rejection>,
     /// Only the node that accepted a bundle reports it.
     pub bundle: Option<Bundle>,
+    pub queue: Option<super::queue::LeaderQueue>,
     /// The recent slots whose blocks the node found invalid.
     #[serde(skip_serializing)]
     pub dead_slots: Vec<u64>,

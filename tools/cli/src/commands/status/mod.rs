@@ -38,7 +38,7 @@ use sundog_terminal::{
     table::{Column, Table},
 };
 use sundog_watch::Numbering;
-use sundog_watch::{Condition, Diagnosis};
+use sundog_watch::{Cause, Condition, Diagnosis};
 
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -140,7 +140,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     let spinner = Spinner::start("measuring the nodes");
     let before: Vec<Usage> = cluster.nodes.iter().map(|node| Usage::of(layout, node)).collect();
     std::thread::sleep(Duration::from_secs(args.measure.clamp(1, 600)));
-    let diagnosis = diagnosis::fetch(layout);
+    let mut diagnosis = diagnosis::fetch(layout);
     // Faults may have ended meanwhile.
     let cluster =
         Cluster::read(&layout.cluster()).ok().filter(|new| new.nodes.len() == before.len()).unwrap_or(cluster);
@@ -159,6 +159,11 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     let gateway = GatewayInfo::read(layout);
     let chain = Overview::read(layout);
     let low_disk_space_mib = disk_guard::low_space_mib(layout);
+    let low_disk = low_disk_space_mib
+        .map(|mib| format!("{mib} MiB free; free some, or the localnet stops before the disk is full"));
+    if let Some((diagnosis, text)) = diagnosis.as_mut().zip(low_disk.clone()) {
+        diagnosis.add(Cause::LowDiskSpace, text);
+    }
     for (number, node) in nodes.iter_mut().enumerate() {
         node.cluster.clone_from(&diagnosis);
         node.gateway.clone_from(&gateway);
@@ -190,10 +195,8 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
         }
         chain.iter().flat_map(Overview::lines).for_each(say);
         clock_ahead(&cluster).into_iter().for_each(say);
-        if let Some(mib) = low_disk_space_mib {
-            say(format_args!(
-                "low disk space: {mib} MiB free; free some, or the localnet stops before the disk is full"
-            ));
+        if let Some(text) = low_disk.filter(|_| diagnosis.is_none()) {
+            say(format_args!("{}: {text}", Cause::LowDiskSpace));
         }
         match diagnosis {
             Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),

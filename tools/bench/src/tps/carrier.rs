@@ -32,6 +32,8 @@ const ANSWERS_MAX: usize = 4_096;
 #[derive(Clone, Copy)]
 pub(super) struct Sent {
     pub signature: Signature,
+    /// Its position in the load.
+    pub number: u64,
     /// Block height after which it cannot land.
     pub last_valid: u64,
     pub at: Instant,

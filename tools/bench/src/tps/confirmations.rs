@@ -1,6 +1,10 @@
 //! Finds out which transactions are confirmed, and when. Asking costs the node time, so it is asked once for each block.
 
-use super::{carrier::Sent, latencies::Latencies};
+use super::{
+    carrier::Sent,
+    heavy::calls::{Calls, SIZES},
+    latencies::Latencies,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
@@ -24,6 +28,8 @@ pub(super) struct Confirmations {
     pub latencies: Latencies,
     /// When the last of them was confirmed.
     pub last: Option<Instant>,
+    /// Under the heavy load, how many of them had each size.
+    pub by_size: [u64; SIZES.len()],
     pub failed: usize,
     pub expired: usize,
 }
@@ -58,6 +64,7 @@ impl Confirmations {
                 match status {
                     Some(Ok(())) => {
                         self.latencies.add(now - sent.at);
+                        self.by_size[Calls::size_of(sent.number)] += 1;
                         self.last = self.last.max(Some(now));
                     }
                     Some(Err(_)) => self.failed += 1,

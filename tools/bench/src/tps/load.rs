@@ -1,22 +1,24 @@
 //! What the transactions of a run do, and the accounts that they need.
 
-use super::{budgeted, swap};
+use super::{
+    accounts::{MINT_BYTES, Rounds, TOKEN_ACCOUNT_BYTES, TOKENS, account, deploy},
+    budgeted,
+    heavy::calls::Calls,
+    swap,
+};
 use clap::ValueEnum;
 use serde::Serialize;
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
 use solana_sdk_ids::bpf_loader_upgradeable as loader;
 use solana_signer::Signer as _;
-use solana_system_interface::instruction::{create_account_with_seed, transfer};
+use solana_system_interface::instruction::transfer;
 use solana_transaction::versioned::VersionedTransaction;
 use spl_token_2022_interface::instruction as token;
-use sundog_runtime::genesis::minimum_lamports;
 use sundog_types::{Hash, Pubkey, payments::signed};
 
 const TOKEN: Pubkey = Pubkey::from_str_const("TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA");
 const ASSOCIATED_TOKEN: Pubkey = Pubkey::from_str_const("ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL");
-const MINT_BYTES: usize = 82;
-const TOKEN_ACCOUNT_BYTES: usize = 165;
 /// Accounts that receive lamports.
 const RECIPIENTS: u64 = 64;
 const RECIPIENTS_REALISTIC: u64 = 100_000;
@@ -26,8 +28,6 @@ const POOLS: usize = 4;
 const AMOUNT: u64 = 1_000_000;
 /// What a swap pays in.
 const SWAPPED: u64 = 100;
-/// The tokens of each user.
-const TOKENS: u64 = 1 << 46;
 
 /// The workload. Validators keep voting during each one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum, Serialize)]
@@ -45,12 +45,19 @@ pub(super) enum Load {
     /// Of ten transactions, four pay SOL to one of 100,000 recipients, three pay tokens, two swap, and one creates an
     /// associated token account through cross-program calls and pays into it. All set a compute budget; half are v0, half v1.
     Realistic,
+    /// Calls of 50,000 to 1,400,000 compute units, each with a Token-2022 transfer, invocations nested four deep, and a
+    /// scan of large accounts. A quarter write one of four contended accounts. The report adds compute units per second.
+    Heavy,
 }
 
 impl Load {
     /// The number of fee payers, unless the user chooses one.
     pub(super) const fn payers(self) -> u32 {
-        if matches!(self, Self::Realistic) { 10_000 } else { 16 }
+        match self {
+            Self::Realistic => 10_000,
+            Self::Heavy => 256,
+            _ => 16,
+        }
     }
 }
 
@@ -80,11 +87,10 @@ pub(super) struct Users {
     holders: Vec<Holder>,
     mint: Pubkey,
     program: Pubkey,
-    made: u64,
+    heavy: Option<Calls>,
+    /// How many transactions were made, which is also the number of the last one.
+    pub(super) made: u64,
 }
-
-/// The instructions of transactions that the faucet signs. Each round needs the one before it.
-pub(super) type Rounds = [Vec<Vec<Instruction>>; 2];
 
 impl Users {
     /// New users that can pay for so many transactions, and what creates their accounts.
@@ -105,18 +111,16 @@ impl Users {
         let funding: Vec<_> = payers.iter().map(|payer| transfer(&faucet, &payer.pubkey(), lamports)).collect();
         let mut rounds: Rounds = [funding.chunks(16).map(<[_]>::to_vec).collect(), Vec::new()];
         let (mint, create_mint) = account(faucet, &new_key(), MINT_BYTES, TOKEN);
-        let (program, create_program) = account(faucet, &new_key(), swap::PROGRAM_BYTES, loader::ID);
-        let mut users = Self { load, payers, holders: Vec::new(), mint, program, made: 0 };
-        if load == Load::Transfers {
+        let program_seed = new_key();
+        let (program, _) = account(faucet, &program_seed, swap::PROGRAM_BYTES, loader::ID);
+        let heavy = (load == Load::Heavy).then(|| Calls::new(faucet, &payers, &mut rounds)).transpose()?;
+        let mut users = Self { load, payers, holders: Vec::new(), mint, program, heavy, made: 0 };
+        if matches!(load, Load::Transfers | Load::Heavy) {
             return Ok((users, rounds));
         }
         rounds[0].push(vec![create_mint, token::initialize_mint2(&TOKEN, &mint, &faucet, None, 0)?]);
         if load != Load::Tokens {
-            let (buffer, create_buffer) =
-                account(faucet, &new_key(), swap::BUFFER_HEAD_BYTES + swap::elf().len(), loader::ID);
-            let [initialize, write, deploy] = swap::deploy(faucet, buffer, program);
-            rounds[0].push(vec![create_buffer, initialize, write]);
-            rounds[1].push(vec![create_program, deploy]);
+            deploy(faucet, [program_seed, new_key()], &swap::elf(), &mut rounds);
         }
         let traders = users.payers.iter().map(|payer| (payer.pubkey(), swap::POSITION_BYTES));
         for (owner, bytes) in traders.chain([(faucet, swap::POOL_BYTES); POOLS]) {
@@ -133,6 +137,10 @@ impl Users {
     /// The next transaction.
     pub(super) fn next(&mut self, blockhash: Hash) -> VersionedTransaction {
         self.made += 1;
+        if let Some(calls) = &self.heavy {
+            return calls.sign(&self.payers, self.made, blockhash);
+        }
+
         let user = self.made as usize % self.payers.len();
         // Each round shifts the mix by one, so that every payer does everything.
         let turn = self.made + self.made / self.payers.len() as u64;
@@ -140,7 +148,7 @@ impl Users {
             (Load::Transfers, ..) | (Load::Mixed, 0, _) | (Load::Realistic, _, 0 | 3 | 6 | 9) => Deed::Transfer,
             (Load::Tokens, ..) | (Load::Mixed, 1, _) | (Load::Realistic, _, 1 | 4 | 7) => Deed::Tokens,
             (Load::Realistic, _, 5) => Deed::FirstTokens,
-            (Load::Program | Load::Mixed | Load::Realistic, ..) => Deed::Swap,
+            _ => Deed::Swap,
         };
         let instructions = self.instructions(user, deed);
         if self.load != Load::Realistic {
@@ -201,17 +209,13 @@ fn associated_account(payer: Pubkey, wallet: Pubkey, mint: Pubkey) -> (Pubkey, I
     (address, Instruction { program_id: ASSOCIATED_TOKEN, accounts, data: vec![CREATE_IDEMPOTENT] })
 }
 
-/// A new address, and the instruction that creates its account with no other signature than the faucet's.
-fn account(faucet: Pubkey, seed: &Keypair, bytes: usize, owner: Pubkey) -> (Pubkey, Instruction) {
-    let seed = &seed.pubkey().to_string()[..24];
-    let address = Pubkey::create_with_seed(&faucet, seed, &owner).expect("the seed is short");
-    (address, create_account_with_seed(&faucet, &address, &faucet, seed, minimum_lamports(bytes), bytes as u64, &owner))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::execute::{Scene, child, ticked};
+    use crate::{
+        execute::Scene,
+        tps::accounts::{block_of, land_in_memory},
+    };
     use solana_account::ReadableAccount as _;
     use std::sync::Arc;
 
@@ -220,17 +224,8 @@ mod tests {
         let scene = Scene::new(1).expect("a chain");
         let (faucet, blockhash) = (&scene.payers[0], scene.root.last_blockhash());
         let (mut users, rounds) = Users::new(load, faucet.pubkey(), 3, count).expect("instructions");
-        let rounds = rounds.map(|round| round.iter().map(|each| signed(faucet, each, blockhash)).collect::<Vec<_>>());
-        let load = (0..count).map(|_| users.next(blockhash)).collect();
-        let last = rounds.into_iter().chain([load]).fold(Arc::clone(&scene.root), |parent, transactions| {
-            let mut bank = child(&parent);
-            let executed = bank.execute(transactions);
-            assert_eq!(executed.first_rejected(), None);
-            bank.commit(executed).iter().for_each(|each| assert_eq!(each.meta.status, Ok(()), "{:?}", each.meta.logs));
-            let mut bank = ticked(bank);
-            bank.freeze();
-            Arc::new(bank)
-        });
+        let funded = land_in_memory(&scene, &rounds).expect("the accounts are created");
+        let last = block_of(&funded, (0..count).map(|_| users.next(blockhash)).collect()).expect("all succeed");
         (users, last)
     }
 

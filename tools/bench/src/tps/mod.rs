@@ -1,10 +1,12 @@
 //! A cluster's transactions per second, as its clients see them: counted when confirmed.
 
+mod accounts;
 #[cfg(test)]
 mod allocation_tests;
 mod budgeted;
 mod carrier;
 mod confirmations;
+mod heavy;
 mod knee;
 mod latencies;
 mod load;
@@ -20,6 +22,7 @@ use crate::yardstick::Yardstick;
 use carrier::{Batch, Carrier};
 use clap::{Args, value_parser};
 use confirmations::Confirmations;
+use heavy::Limit;
 use load::{Load, Users};
 use minutes::Minutes;
 use nodes::Reading;
@@ -54,7 +57,7 @@ const SECONDS_MAX: u64 = 3_600;
 /// Arguments of `sundog bench tps`.
 #[derive(Args)]
 pub struct TpsArgs {
-    /// JSON-RPC URL of a running cluster. Default: start a three-validator localnet and stop it afterward.
+    /// JSON-RPC URL of a running cluster. Default: start a localnet and stop it afterward.
     #[arg(long, requires = "faucet")]
     url: Option<String>,
     /// Keypair file of a funded account. If it belongs to a localnet, the report includes the nodes' per-stage timings.
@@ -67,7 +70,7 @@ pub struct TpsArgs {
     #[arg(long, value_enum, default_value_t)]
     load: Load,
     /// Number of fee payers, used in rotation. A node verifies signatures faster for keys that it sees often.
-    /// Default: 16, or 10,000 with --load realistic.
+    /// Default: 16, or 256 with --load heavy, or 10,000 with --load realistic.
     #[arg(long, value_parser = value_parser!(u32).range(1..=100_000))]
     payers: Option<u32>,
     /// Start the localnet with short slots.
@@ -92,22 +95,28 @@ pub struct TpsArgs {
     /// Start the localnet under Alpenglow.
     #[arg(long, conflicts_with = "url")]
     alpenglow: bool,
+    /// Number of validators in the localnet.
+    #[arg(long, value_name = "N", default_value_t = 3, conflicts_with = "url", value_parser = value_parser!(u8).range(1..))]
+    validators: u8,
 }
 
 pub fn run(args: &TpsArgs, json: bool) -> anyhow::Result<()> {
+    // This comes first, so that the localnet takes no CPU time from it.
+    let limit = (args.load == Load::Heavy).then(Limit::measure).transpose()?;
     if let (Some(url), Some(faucet)) = (&args.url, &args.faucet) {
-        return measure(args, url, faucet, json);
+        return measure(args, url, faucet, limit, json);
     }
     let mut localnet = OwnLocalnet::new(None)?;
-    let flags = [args.fast.then_some("--fast"), args.alpenglow.then_some("--alpenglow")];
+    let validators = format!("--validators={}", args.validators);
+    let flags = [Some(validators.as_str()), args.fast.then_some("--fast"), args.alpenglow.then_some("--alpenglow")];
     let cluster = localnet.start(&flags.into_iter().flatten().collect::<Vec<_>>())?;
-    measure(args, &cluster.nodes[0].rpc, &localnet.layout.dir.join(&cluster.faucet), json)
+    measure(args, &cluster.nodes[0].rpc, &localnet.layout.dir.join(&cluster.faucet), limit, json)
 }
 
-fn measure(args: &TpsArgs, url: &str, faucet: &Path, json: bool) -> anyhow::Result<()> {
+fn measure(args: &TpsArgs, url: &str, faucet: &Path, limit: Option<Limit>, json: bool) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let _entered = runtime.enter();
-    let mut bench = Bench::new(args, url, faucet)?;
+    let mut bench = Bench::new(args, url, faucet, limit)?;
     if !args.find {
         let report = bench.run(args.rate, args.seconds, json)?;
         if json {
@@ -154,12 +163,15 @@ struct Bench<'a> {
     client: Client,
     carrier: Carrier,
     users: Users,
+    faucet: solana_keypair::Keypair,
+    /// Set for the heavy load.
+    limit: Option<Limit>,
     /// Empty unless the cluster is a localnet on this machine.
     nodes: Vec<ClusterNode>,
 }
 
 impl<'a> Bench<'a> {
-    fn new(args: &'a TpsArgs, url: &str, faucet: &Path) -> anyhow::Result<Self> {
+    fn new(args: &'a TpsArgs, url: &str, faucet: &Path, limit: Option<Limit>) -> anyhow::Result<Self> {
         let cluster = faucet.parent().and_then(|dir| Cluster::read(&Layout::new(dir).cluster()).ok());
         let (client, faucet) = (Client::new(url).as_app(), files::read_keypair(faucet)?);
         let genesis = client.call("getGenesisHash", &json!([]))?;
@@ -175,11 +187,11 @@ impl<'a> Bench<'a> {
             By::Quic => Carrier::quic()?,
             By::Rpc | By::Preflight => Carrier::rpc(url, args.by == By::Preflight)?,
         };
-        Ok(Self { args, client, carrier, users, nodes })
+        Ok(Self { args, client, carrier, users, faucet, limit, nodes })
     }
 
     fn run(&mut self, rate: u32, seconds: u64, json: bool) -> anyhow::Result<Report> {
-        let Self { args, client, carrier, users, nodes } = self;
+        let Self { args, client, carrier, users, faucet, limit, nodes } = self;
         let (before, tip) = (Reading::of(nodes), Tip::ask(client)?);
         let (first, started, time) = (tip.clone(), Instant::now(), Duration::from_secs(seconds));
         let deadline = started + time + if args.by != By::Quic { DRAIN_TAKEN } else { DRAIN };
@@ -187,9 +199,12 @@ impl<'a> Bench<'a> {
         let sender = Sender { users, carrier, tip, tips, under_way };
         let mut minutes = Minutes::new(nodes, started, time, !json);
         let yardstick = Yardstick::start();
-        let (seen, (sent, taken)) = std::thread::scope(|scope| {
+        let (seen, (sent, taken), heavy) = std::thread::scope(|scope| {
             let sending = scope.spawn(|| sender.run(rate, time));
-            (follow(client, unfollowed, newer, deadline, &mut minutes), sending.join().expect("sending does not panic"))
+            let bidding = limit.as_ref().map(|limit| scope.spawn(|| limit.observe(client, faucet, time)));
+            let seen = follow(client, unfollowed, newer, deadline, &mut minutes);
+            let heavy = bidding.map(|thread| thread.join().expect("bidding does not panic"));
+            (seen, sending.join().expect("sending does not panic"), heavy.transpose())
         });
 
         let (seen, last, elapsed) = (seen?, Tip::ask(client)?, started.elapsed());
@@ -206,6 +221,12 @@ impl<'a> Bench<'a> {
         ];
         let node_us = after.us_per_transaction_since(&before, confirmed);
         let verification_us = yardstick.finish();
+        let busy_seconds = seen.last.map_or(time, |last| last - started).max(time).as_secs_f64();
+        let mut heavy = heavy?;
+        if let Some((heavy, limit)) = heavy.as_mut().zip(limit.as_ref()) {
+            heavy.confirmed_units_per_second = limit.units_of(&seen.by_size) as f64 / busy_seconds;
+        }
+
         Ok(Report {
             by: args.by,
             load: args.load,
@@ -215,8 +236,7 @@ impl<'a> Bench<'a> {
             taken: (args.by != By::Quic).then_some(Taken { expired: seen.expired, ..taken }),
             confirmed,
             failed: seen.failed,
-            confirmed_per_second: confirmed as f64
-                / seen.last.map_or(time, |last| last - started).max(time).as_secs_f64(),
+            confirmed_per_second: confirmed as f64 / busy_seconds,
             latency_ms_p50: percentile(50),
             latency_ms_p90: percentile(90),
             latency_ms_p99: percentile(99),
@@ -231,6 +251,7 @@ impl<'a> Bench<'a> {
             unconfirmed: unconfirmed.into_iter().filter(|(_, count)| *count > 0).collect(),
             node_drops: after.drops_since(&before),
             minutes: minutes.ended,
+            heavy,
         })
     }
 }

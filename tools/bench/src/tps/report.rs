@@ -1,6 +1,6 @@
 //! The results of a run.
 
-use super::{load::Load, minutes::Minute, nodes::StageTime, sender::Taken};
+use super::{heavy::HeavyReport, load::Load, minutes::Minute, nodes::StageTime, sender::Taken};
 use clap::ValueEnum;
 use serde::Serialize;
 use std::{collections::BTreeMap, fmt};
@@ -56,6 +56,8 @@ pub(super) struct Report {
     /// What the nodes dropped, by reason. A transaction has several copies, so it may land all the same.
     pub node_drops: BTreeMap<&'static str, u64>,
     pub minutes: Vec<Minute>,
+    #[serde(flatten)]
+    pub heavy: Option<HeavyReport>,
 }
 
 impl fmt::Display for Report {
@@ -73,6 +75,9 @@ impl fmt::Display for Report {
         write!(f, "  slots {} (skipped {})  {:.2} slots/s", self.slots, self.slots_skipped, self.slots_per_second)?;
         if self.failed > 0 {
             write!(f, "  failed {}", self.failed)?;
+        }
+        if let Some(heavy) = &self.heavy {
+            write!(f, "\n  {heavy}")?;
         }
         if !self.unconfirmed.is_empty() {
             write!(f, "\n  not confirmed:")?;

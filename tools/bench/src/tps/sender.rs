@@ -84,6 +84,6 @@ impl Sender<'_> {
         }
         let transaction = self.users.next(self.tip.blockhash);
         let bytes = sundog_types::transaction::encode_transaction(&transaction);
-        (Sent { signature: transaction.signatures[0], last_valid, at }, bytes.into())
+        (Sent { signature: transaction.signatures[0], number: self.users.made, last_valid, at }, bytes.into())
     }
 }

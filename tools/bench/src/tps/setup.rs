@@ -1,9 +1,9 @@
 //! Creates the accounts of a load.
 
 use super::{
+    accounts::Rounds,
     carrier::base64,
     confirmations::{STATUSES_MAX, statuses},
-    load::Rounds,
     tip::Tip,
 };
 use anyhow::{bail, ensure};

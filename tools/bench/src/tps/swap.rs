@@ -33,7 +33,7 @@ pub(super) fn swap(program: Pubkey, pool: Pubkey, position: Pubkey, amount: u64,
 }
 
 /// The loader's instructions that set a buffer up, write the program into it, and deploy it.
-pub(super) fn deploy(payer: Pubkey, buffer: Pubkey, program: Pubkey) -> [Instruction; 3] {
+pub(super) fn deploy(payer: Pubkey, buffer: Pubkey, program: Pubkey, elf: &[u8]) -> [Instruction; 3] {
     let call = |data: bincode::Result<Vec<u8>>, written: &[Pubkey], read: &[Pubkey]| {
         let written = written.iter().map(|key| AccountMeta::new(*key, *key == payer));
         let read = read.iter().map(|key| AccountMeta::new_readonly(*key, *key == payer));
@@ -43,8 +43,8 @@ pub(super) fn deploy(payer: Pubkey, buffer: Pubkey, program: Pubkey) -> [Instruc
     let read = [sysvar::rent::ID, sysvar::clock::ID, system_program::ID, payer];
     [
         call(bincode::serialize(&0_u32), &[buffer], &[payer]),
-        call(bincode::serialize(&(1_u32, 0_u32, elf())), &[buffer], &[payer]),
-        call(bincode::serialize(&(2_u32, elf().len())), &[payer, code, program, buffer], &read),
+        call(bincode::serialize(&(1_u32, 0_u32, elf)), &[buffer], &[payer]),
+        call(bincode::serialize(&(2_u32, elf.len())), &[payer, code, program, buffer], &read),
     ]
 }
 

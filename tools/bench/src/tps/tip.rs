@@ -23,13 +23,18 @@ pub(super) struct Tip {
 
 impl Tip {
     pub(super) fn ask(client: &Client) -> anyhow::Result<Self> {
+        let tip = Self::without_leaders(client)?;
+        Ok(Self { leaders: leaders(client)?, ..tip })
+    }
+
+    pub(super) fn without_leaders(client: &Client) -> anyhow::Result<Self> {
         let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
         let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok());
         Ok(Self {
             slot: latest["context"]["slot"].as_u64().context("no slot in the response")?,
             blockhash: blockhash.context("no blockhash in the response")?,
             last_valid: latest["value"]["lastValidBlockHeight"].as_u64().context("no block height in the response")?,
-            leaders: leaders(client)?,
+            leaders: Vec::new(),
         })
     }
 }

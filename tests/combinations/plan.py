@@ -29,6 +29,8 @@ INDEPENDENT_STEPS = {
     "spoil transaction": 0.1,
 }
 BUNDLE_SHARE = 0.3
+# These are inserted last, so that the other steps of a seed stay as they are.
+LOAD_STEPS = {"burst": 0.5, "starve together": 0.25, "starve apart": 0.25}
 REBUILDS = 2
 STEPS = 16
 NODES = (0, 1, 2)
@@ -109,6 +111,8 @@ OPERATIONS = {
     "power-cut": Operation(4, lambda now, _: True, ("", "after-journal"), ended),
     "resume": Operation(16, lambda now, _: not now.running, changes=lambda now, _: {"running": True}),
     "spoil": Operation(0, lambda now, _: now.whole, ("hash", "ticks", "transaction")),
+    "burst": Operation(0, lambda now, _: now.confirms),
+    "starve": Operation(0, lambda now, _: now.whole, ("together", "apart")),
     "rebuild": Operation(0, lambda now, _: "watch" in now.features),
     "add-validator": Operation(0, lambda now, _: now.whole),
     "fail-over": Operation(0, lambda now, _: now.whole),
@@ -128,6 +132,15 @@ def after(now, step):
     if operation is None or argument not in operation.arguments or not operation.is_possible(now, argument):
         return None
     return replace(now, **operation.changes(now, argument))
+
+
+def insert_steps(shares: dict[str, float], steps: list[str], features: frozenset[str], seed: int) -> None:
+    """Inserts each of these steps into its share of the plans, somewhere that it is possible."""
+    for name, share in shares.items():
+        dice = random.Random(f"{name}{seed}")
+        if dice.random() < share:
+            situations = accumulate(steps, after, initial=Situation(features))
+            steps.insert(dice.choice([at for at, then in enumerate(situations) if after(then, name)]), name)
 
 
 @dataclass(frozen=True)
@@ -167,11 +180,7 @@ class Plan:
                 now = following
                 steps.append(step)
 
-        for name, share in INDEPENDENT_STEPS.items():
-            dice = random.Random(f"{name}{seed}")
-            if dice.random() < share:
-                situations = accumulate(steps, after, initial=Situation(now.features))
-                steps.insert(dice.choice([at for at, then in enumerate(situations) if after(then, name)]), name)
+        insert_steps(INDEPENDENT_STEPS, steps, now.features, seed)
 
         dice = random.Random(f"bundle{seed}")
         steps = [step.replace("pay ", "bundle ") if dice.random() < BUNDLE_SHARE else step for step in steps]
@@ -183,6 +192,7 @@ class Plan:
             dice = random.Random(f"rebuild{seed}")
             for _ in range(REBUILDS):
                 steps.insert(dice.randrange(len(steps)), "rebuild")
+        insert_steps(LOAD_STEPS, steps, now.features | more, seed)
         # Only a purge shows that such a limit has outlasted the plan's restarts.
         if more & ENVIRONMENT_LIMITS:
             steps.append("outgrow-limit")

@@ -15,9 +15,14 @@ ENTRYPOINT = 1 << 32
 
 def elf(code: int) -> bytes:
     """An SBPF v3 program of two instructions, which returns `code`."""
+    return link(struct.pack("<4I", 0xB7, code, 0x95, 0))
+
+
+def link(text: bytes) -> bytes:
+    """The ELF file of these SBPF v3 instructions."""
     header = struct.pack("<16sHHIQQQI6H", b"\x7fELF\2\1\1", 3, 247, 1, ENTRYPOINT, 64, 0, 3, 64, 56, 1, 64, 0, 0)
-    segment = struct.pack("<II6Q", 1, 1, 120, ENTRYPOINT, ENTRYPOINT, 16, 16, 8)
-    return header + segment + struct.pack("<4I", 0xB7, code, 0x95, 0)
+    segment = struct.pack("<II6Q", 1, 1, 120, ENTRYPOINT, ENTRYPOINT, len(text), len(text), 8)
+    return header + segment + text
 
 
 class WatchedProgram:

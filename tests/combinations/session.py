@@ -23,6 +23,7 @@ from checks import (
 from exports import Export, Follower
 from failure import TIMEOUT_S, Failure, require, until
 from indexer import Indexer
+from load import genesis_flags, send_burst, starve, wait_for_burst
 from localnet import BLOCK_ENGINE, CONFIRMED, Localnet, address, address_in, keypair
 from model import GENESIS_BALANCES, SOL, SOURCE_BALANCE, Model, Payment
 from plan import NODES, OPERATIONS, Situation, after, split
@@ -77,7 +78,7 @@ class Session:
             "watch": self.watch_flags(),
         }
 
-        flags = ["--fast", "--faults"]
+        flags = ["--fast", "--faults", *genesis_flags(self.folder)]
         for feature in sorted(self.now.features):
             flags += [] if feature.startswith("env-") else flags_of[feature]
         for wallet, lamports in GENESIS_BALANCES.items():
@@ -369,6 +370,20 @@ class Session:
         self.pay("a>b")
         self.check(lagging=2)
         self.heal("")
+
+    def burst(self, _: str) -> None:
+        """Pays right behind many slots' worth of heavy calls."""
+        signatures = send_burst(self.node)
+        self.pay("a>b")
+        wait_for_burst(self.node, signatures)
+
+    def starve(self, how: str) -> None:
+        """Takes the CPU from the nodes while they have a heavy burst to work through."""
+        pids = [node["pid"] for node in self.localnet.cluster()["nodes"] if node["pid"]]
+        signatures = send_burst(self.node)
+        starve([pids] if how == "together" else [[pid] for pid in pids])
+        wait_for_burst(self.node, signatures)
+        self.finalize("")
 
     def spoil(self, flaw: str) -> None:
         """Has node 2 sign invalid blocks until node 0 rejects one."""

@@ -85,6 +85,13 @@ impl Gulfstream {
         self.retry_pool.backlog(self.metrics.submitted)
     }
 
+    /// The [priority](crate::Price::priority) above which a transaction would not wait behind a long backlog. `None` while
+    /// the backlog is short.
+    #[must_use]
+    pub fn overtaking_priority(&self) -> Option<u64> {
+        self.retry_pool.front_priority()
+    }
+
     /// How many transactions all clients together may send over QUIC in a slot.
     #[must_use]
     pub fn clients_per_slot(&self) -> u64 {

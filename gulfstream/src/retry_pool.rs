@@ -18,6 +18,10 @@ pub(crate) const RETRIES_PER_CALL_MAX: usize = 256;
 /// Minimum number of transactions that may be retried in a slot. The limit is twice the number that land in a block
 /// if that is more: repeating faster would keep the leaders busy with what they already hold.
 const RETRIES_PER_SLOT_MIN: u64 = 256;
+/// With fewer pending transactions than this, RPC refuses only those that are about to expire.
+const CROWD: usize = 1_024;
+/// The transactions that a leader takes next: one batch.
+const FRONT: usize = 64;
 
 struct Waiting {
     /// `None` until its signatures are checked.
@@ -179,6 +183,17 @@ impl RetryPool {
             let is_ready = |waiting: &Waiting| waiting.due == Some(*due) && waiting.transaction.is_some();
             assert!(self.waiting.get(signature).is_some_and(is_ready), "the next retry is of a verified submission");
         }
+    }
+
+    /// The priority of the last of the [`FRONT`] best pending transactions, once many are pending.
+    pub(crate) fn front_priority(&self) -> Option<u64> {
+        if self.waiting.len() < CROWD {
+            return None;
+        }
+        let verified = self.waiting.values().filter_map(|waiting| waiting.transaction.as_ref());
+        let mut priorities = Vec::from_iter(verified.map(|transaction| transaction.price().priority()));
+        let index = priorities.len().checked_sub(FRONT)?;
+        Some(*priorities.select_nth_unstable(index).1)
     }
 
     /// How many wait out of `submitted`, and how fast they land.

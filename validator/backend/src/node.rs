@@ -68,11 +68,13 @@ impl NodeHandle {
     pub(crate) fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {
         let Submission { bytes, last_valid_block_height, retries_max, .. } = submission;
         let retries_max = retries_max.map(|retries| retries as u64);
-        let input = Input::Submit { packet: bytes.into(), last_valid_block_height, retries_max };
 
         // Count it first, so that concurrent calls see each other.
         let submitted = self.submitted.fetch_add(1, Ordering::Relaxed);
-        if self.view().takes(submitted, last_valid_block_height) && self.lanes.offer(Lane::Transactions, input) {
+        let view = self.view();
+        let has_room = view.takes(submitted, last_valid_block_height) || view.lets_overtake(submitted, &bytes);
+        let input = Input::Submit { packet: bytes.into(), last_valid_block_height, retries_max };
+        if has_room && self.lanes.offer(Lane::Transactions, input) {
             return Ok(());
         }
 

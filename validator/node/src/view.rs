@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 use sundog_gossip::Gossip;
-use sundog_gulfstream::VALID_BLOCKS;
+use sundog_gulfstream::{SUBMISSIONS_MAX, VALID_BLOCKS, price};
 use sundog_ledger::FrozenBlock;
 use sundog_runtime::Bank;
 use sundog_telemetry::trace::LeaderQueue;
@@ -26,6 +26,7 @@ use sundog_types::{
     peer::Peer,
     schedule::Leaders,
     stages::Histogram,
+    transaction::decode_whole_transaction,
     vote::is_simple_vote,
 };
 
@@ -142,6 +143,18 @@ impl View {
         let height = self.processed.block_height();
         let blocks_left = last_valid_block_height.map_or(VALID_BLOCKS, |last| last.saturating_sub(height));
         self.backlog.takes(handed_in, blocks_left)
+    }
+
+    /// Whether a transaction that [`Self::takes`] refuses is accepted after all, because it pays enough to overtake the
+    /// backlog.
+    #[must_use]
+    pub fn lets_overtake(&self, handed_in: u64, packet: &[u8]) -> bool {
+        let waiting = self.backlog.waiting + handed_in.saturating_sub(self.backlog.submitted);
+        let Some(priority) = self.vote_view.overtaking_priority.filter(|_| waiting < SUBMISSIONS_MAX as u64) else {
+            return false;
+        };
+        // A clear margin, so that a load of mixed sizes at one price stays within the limit.
+        decode_whole_transaction(packet).is_ok_and(|decoded| price(&decoded.transaction).priority() / 2 > priority)
     }
 
     /// The node's recent votes and forwards.

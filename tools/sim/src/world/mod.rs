@@ -204,7 +204,9 @@ impl World {
         let (last_valid_block_height, retries_max) = conditions;
         let Host { view, process, .. } = &mut self.hosts[host];
 
-        let is_accepted = view.as_ref().is_some_and(|view| view.takes(process.submitted, last_valid_block_height));
+        let is_accepted = view.as_ref().is_some_and(|view| {
+            view.takes(process.submitted, last_valid_block_height) || view.lets_overtake(process.submitted, &packet)
+        });
         if is_accepted {
             process.submitted += 1;
             self.deliver(host, Duration::ZERO, Input::Submit { packet, last_valid_block_height, retries_max });

@@ -19,6 +19,7 @@ pub struct VoteView {
     pub(crate) is_reconfirming: bool,
     pub(crate) activity: Activity,
     pub(crate) last_busy_slot: Slot,
+    pub(crate) overtaking_priority: Option<u64>,
     pub(crate) queue: sundog_telemetry::trace::LeaderQueue,
 }
 

@@ -50,6 +50,7 @@ impl Node {
             confirmed_fork: forks.chain_to(confirmed.slot()),
             is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),
             activity: self.publisher.activity.clone(),
+            overtaking_priority: self.gulfstream.overtaking_priority(),
             last_busy_slot: self.publisher.last_busy_slot,
         };
         View {

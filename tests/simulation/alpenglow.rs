@@ -14,7 +14,7 @@ use sundog_types::{
 };
 use sundog_validator::{
     node::{Input, View},
-    sim::{Setup, SimStage, votor},
+    sim::{Setup, SimStage, faults::Order, votor},
 };
 
 const SOL: u64 = 1_000_000_000;
@@ -173,4 +173,93 @@ fn chaos_breaks_no_invariant_and_a_seed_replays() {
 fn a_halt_on_an_uncertified_parent_ends_when_the_offline_node_returns_in_seed_8890938() {
     let outcome = votor::play(&votor::scenario(8_890_938, None, 60));
     assert!(outcome.violation.is_none() && outcome.halted() && outcome.recovered_in.is_some(), "{outcome:?}");
+}
+
+fn act(world: &mut World, command: &str) {
+    world.act(&command.parse::<Order>().expect("a command").verb).expect("it applies");
+}
+
+/// Runs until every running node has finalized 16 slots beyond the present one.
+fn finalizes_on(world: &mut World) {
+    let goal = world.clock_slot().get() + 16;
+    run_to_root(world, goal);
+    assert_eq!(world.outcome().conflict, None);
+}
+
+/// No node gets another's blocks for so many slots, while votes still arrive. That is how Agave's tests partition.
+fn after_a_cut(stakes: &[u64], slots: u32) -> World {
+    let mut world = start(WorldConfig { stakes: stakes.to_vec(), ..WorldConfig::default() });
+    act(&mut world, "link all all --block --protocol turbine,repair,sync");
+    let root = world.rooted_everywhere();
+    let time = world.config.slot * slots;
+    run_for(&mut world, time);
+    assert!(world.rooted_everywhere() <= root.saturating_add(2), "no block gets enough votes");
+    assert!(world.clock_slot() > root.saturating_add(16), "the slots are skipped instead");
+    world
+}
+
+/// Agave's `test_cluster_partition_1_1_1_alpenglow`.
+#[test]
+fn three_equal_nodes_skip_each_others_slots_in_a_partition_and_finalize_after_it() {
+    let mut world = after_a_cut(&[100, 100, 100], 25);
+    act(&mut world, "heal");
+    finalizes_on(&mut world);
+}
+
+/// Agave's `test_kill_heaviest_partition_alpenglow`.
+#[test]
+fn the_others_finalize_when_the_heaviest_node_dies_at_the_end_of_a_partition() {
+    let mut world = after_a_cut(&[110, 100, 100, 100], 48);
+    world.kill(0);
+    act(&mut world, "heal");
+    finalizes_on(&mut world);
+}
+
+/// Agave's `test_alpenglow_imbalanced_stakes_catchup`.
+#[test]
+fn a_small_node_catches_up_with_one_that_finalizes_alone_and_votes_on_new_blocks() {
+    let mut world = start(WorldConfig { stakes: vec![900, 100], slots_per_epoch: 512, ..WorldConfig::default() });
+    world.kill(1);
+    finalizes_on(&mut world);
+
+    let missed = world.clock_slot();
+    world.start(1);
+    let mut notarized = BTreeSet::new();
+    assert!(world.run_until(PATIENCE, |world| {
+        let votes = world.hosts[1].node.iter().flat_map(|node| node.alpenglow().history().votes());
+        notarized.extend(votes.filter(|vote| matches!(vote, Vote::Notarize(block) if block.slot > missed)));
+        notarized.len() > 16
+    }));
+    finalizes_on(&mut world);
+}
+
+/// Agave's `test_alpenglow_basic_equivocation`.
+#[test]
+fn followers_detect_the_duplicates_of_a_dominant_leader_and_finalize_its_version() {
+    let mut world = start(WorldConfig { stakes: vec![900, 100, 0], slots_per_epoch: 512, ..WorldConfig::default() });
+    act(&mut world, "equivocate 0 --to 1");
+    assert!(world.run_until(PATIENCE, |world| world.hosts[1].duplicates.len() >= 9));
+    act(&mut world, "heal");
+    finalizes_on(&mut world);
+
+    for slot in world.hosts[1].duplicates.keys() {
+        assert!(world.hosts.iter().all(|host| host.blocks.get(slot) == world.hosts[0].blocks.get(slot)), "{slot}");
+    }
+}
+
+#[test]
+fn a_node_does_not_root_a_finalized_block_for_which_it_has_another_bank_hash() {
+    let mut world = usual(3);
+    act(&mut world, "diverge 2");
+    assert!(world.run_until(PATIENCE, |world| world.hosts[0].root() > world.hosts[2].root().saturating_add(24)));
+
+    let (slot, why) = world.hosts[2].dead.first_key_value().expect("it has rejected a block");
+    assert!(why.contains("bank hash"), "{why}");
+    assert!(world.hosts[2].root() < *slot && world.hosts[0].rooted_chain(world.hosts[0].root()).contains(slot));
+}
+
+#[test]
+fn a_chain_whose_genesis_is_inside_a_window_skips_no_slot() {
+    let world = start(WorldConfig { first_slot: 5, ..WorldConfig::default() });
+    assert!((6..=12).all(|slot| world.hosts[0].parents[&Slot::new(slot)] == Slot::new(slot - 1)));
 }

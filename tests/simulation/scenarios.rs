@@ -1,28 +1,47 @@
 //! The files of the scenario library.
 
-use sundog_scenario::Scenario;
+use sundog_scenario::{Protocol, Scenario};
 use sundog_validator::sim::{SimStage, search::Trial, votes::checker::Standstill};
 
-fn all_pass(set: &str) {
+/// Plays each scenario of a set as it is written. With a protocol, plays those that name none under that one.
+fn all_pass(set: &str, protocol: Option<Protocol>) -> usize {
+    let mut played = 0;
     for file in std::fs::read_dir(format!("{}/../tools/scenario/library/{set}", env!("CARGO_MANIFEST_DIR"))).expect(set)
     {
         let path = file.expect("a file").path();
-        let scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
+        let mut scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
+        match (protocol, scenario.only_under()) {
+            (Some(_), Some(_)) => continue,
+            (Some(_), None) => scenario.rules.set_protocol(protocol),
+            (None, _) => {}
+        }
+
         let report = SimStage::new(&scenario).play(&scenario, &|_, _| {});
         assert_eq!(report.broken, None, "sundog scenario run {}", path.display());
         assert_eq!(report.has_allowed_halt(), scenario.rules.allows_halt(), "whether {} halts", path.display());
+        played += 1;
     }
+    played
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn the_scenarios_that_name_no_protocol_also_pass_under_alpenglow() {
+    let played = ["agave", "apps", "faults", "outages"].map(|set| all_pass(set, Some(Protocol::Alpenglow)));
+    assert!(played.iter().sum::<usize>() >= 29, "{played:?}");
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn the_cluster_tests_of_agave_pass() {
-    all_pass("agave");
+    all_pass("agave", None);
 }
 
 #[test]
 fn the_troubles_of_apps_the_faults_and_the_outages_pass() {
-    ["apps", "faults", "outages"].into_iter().for_each(all_pass);
+    for set in ["apps", "faults", "outages"] {
+        all_pass(set, None);
+    }
 }
 
 #[test]

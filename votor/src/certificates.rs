@@ -65,8 +65,8 @@ impl Votor {
         self.pools.entry(slot).or_default().count(rank, member.stake, vote, signature);
         for claim in claims_of(vote) {
             let pool = self.pools.get(&slot).filter(|_| self.wants_certificate(claim).is_ok());
-            if let Some(pool) = pool.filter(|pool| ranks.reaches(pool.support(claim), claim.percent())) {
-                self.certify(now, pool.certify(claim, self.config.scheme), true, out);
+            if let Some(certificate) = pool.and_then(|pool| pool.certify(claim, &ranks, self.config.scheme)) {
+                self.certify(now, certificate, true, out);
             }
         }
         self.review(slot, out);

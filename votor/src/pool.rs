@@ -115,26 +115,38 @@ impl Pool {
         })
     }
 
-    /// Aggregates all votes for a claim.
-    pub(crate) fn certify(&self, claim: Claim, scheme: Scheme) -> Certificate {
+    /// Aggregates the votes for a claim, if they have enough stake.
+    pub(crate) fn certify(&self, claim: Claim, ranks: &Ranks, scheme: Scheme) -> Option<Certificate> {
+        let is_enough = |stake| ranks.reaches(stake, claim.percent());
+        if !is_enough(self.support(claim)) {
+            return None;
+        }
+
         let (plain, fallback) = claim.votes();
-        let (signers, signature) = self.sum(plain, fallback, scheme);
-        Certificate { claim, signature, signers }
+        let (signers, signature) = match (self.sum(plain, scheme), fallback.and_then(|vote| self.sum(vote, scheme))) {
+            (Some((plain, one)), Some((fallback, other))) => {
+                (Signers::new(plain, fallback), scheme.aggregate([one, other].iter()))
+            }
+            (Some((plain, sum)), None) => (Signers::new(plain, Vec::new()), sum),
+            (None, Some((fallback, sum))) => (Signers::new(Vec::new(), fallback), sum),
+            (None, None) => return None,
+        };
+        is_enough(ranks.stake_of(signers.all())).then_some(Certificate { claim, signature, signers })
     }
 
     /// The proof that a footer carries for all who cast a vote, if anybody did.
     pub(crate) fn reward_proof(&self, vote: Vote, scheme: Scheme) -> Option<Aggregate> {
-        let (signers, signature) = self.votes.contains_key(&vote).then(|| self.sum(vote, None, scheme))?;
-        Some(Aggregate { signature: scheme.compress(&signature), signers })
+        let (ranks, sum) = self.sum(vote, scheme)?;
+        Some(Aggregate { signature: scheme.compress(&sum), signers: Signers::new(ranks, Vec::new()) })
     }
 
-    fn sum(&self, plain: Vote, fallback: Option<Vote>, scheme: Scheme) -> (Signers, Signature) {
-        let signed = |vote: Option<Vote>| {
-            vote.and_then(|vote| self.votes.get(&vote)).into_iter().flat_map(|tally| &tally.signatures)
-        };
-        let ranks = |vote| signed(vote).map(|(rank, _)| *rank).collect();
-        let signatures = signed(Some(plain)).chain(signed(fallback)).map(|(_, signature)| signature);
-        (Signers::new(ranks(Some(plain)), ranks(fallback)), scheme.aggregate(signatures))
+    /// Who cast a vote, and the sum of their signatures. Validators can choose BLS keys that cancel out, and no verifier
+    /// accepts a group whose sum is zero. Such a group counts as absent, as in Agave.
+    fn sum(&self, vote: Vote, scheme: Scheme) -> Option<(Vec<Rank>, Signature)> {
+        let signatures = &self.votes.get(&vote)?.signatures;
+        let sum = scheme.aggregate(signatures.values());
+        let is_zero = scheme == Scheme::Bls && sum == scheme.aggregate(std::iter::empty());
+        (!is_zero).then(|| (signatures.keys().copied().collect(), sum))
     }
 
     /// Checks the pool of a slot whose validators have `total` stake.

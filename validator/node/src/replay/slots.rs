@@ -191,7 +191,7 @@ impl Slots {
         }
     }
 
-    pub(super) fn set(&mut self, slot: Slot, block: Block) {
+    pub(crate) fn set(&mut self, slot: Slot, block: Block) {
         self.remove(slot);
         if self.blocks.len() >= SLOTS_MAX
             && let Some((&highest, _)) = self.blocks.iter().rfind(|(_, block)| block.frozen().is_none())

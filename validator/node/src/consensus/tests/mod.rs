@@ -1,5 +1,7 @@
 //! Both protocols, without a node.
 
+mod alpenglow;
+
 use super::{
     chain_view::Origin,
     ports::{Effect, OurVote, Phase},

@@ -1,3 +1,5 @@
+mod agave;
+
 use crate::{certificates::*, machine::*, pool::*, *};
 use proptest::prelude::*;
 use std::{

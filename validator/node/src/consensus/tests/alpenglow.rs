@@ -1,0 +1,99 @@
+//! What certificates make an Alpenglow node build on and fetch. Agave tests the same situations.
+
+use super::*;
+use crate::{consensus::alpenglow::step::AlpenglowStep, replay::slots::Block};
+use sundog_types::alpenglow::{BlockRef, Certificate, Claim, Signature, Signers};
+
+fn block(slot: u64, version: u8) -> BlockRef {
+    BlockRef { slot: Slot::new(slot), id: Hash::new_from_array([version; 32]) }
+}
+
+impl Bench {
+    /// The certificates arrive together.
+    fn certify(&mut self, claims: impl IntoIterator<Item = Claim>) {
+        for claim in claims {
+            let certificate =
+                Certificate { claim, signature: Signature([0; 192]), signers: Signers::new(vec![0], vec![]) };
+            let input = sundog_votor::Input::Certificate { certificate, relay: false };
+            self.step(Input::Step(ports::Step::Alpenglow(AlpenglowStep::Input(Box::new(input)))));
+        }
+        self.finish();
+    }
+
+    fn replayed(&mut self, block: BlockRef, parent: u64) {
+        let frozen = empty_block(&self.fixture.forks, block.slot.get(), parent);
+        frozen.bank.set_block_id(block.id);
+        assert!(self.fixture.forks.insert(frozen.clone()));
+        self.give(Input::Frozen(&frozen));
+    }
+
+    fn take_fetches(&mut self) -> Vec<BlockRef> {
+        let fetch =
+            |effect| if let Routed::Turbine(sundog_turbine::Input::Fetch(block)) = effect { Some(block) } else { None };
+        self.effects.drain(..).filter_map(fetch).collect()
+    }
+
+    fn wait(&mut self, ms: u64) {
+        self.fixture.now = self.fixture.now.after(Duration::from_millis(ms));
+        self.give(Input::Timeout);
+    }
+}
+
+fn follower() -> Bench {
+    Bench::new(Fixture::alpenglow(&[1_000_000, 1]))
+}
+
+/// The slot and parent of the block that a sole leader begins after these certificates. It has replayed version 1 of
+/// slots 1 to 3.
+fn begun_after(notarized: &[BlockRef], skipped: std::ops::Range<u64>) -> Option<(u64, u64)> {
+    let mut bench = Bench::new(Fixture::alpenglow(&[1_000]));
+    (1..4).for_each(|slot| bench.replayed(block(slot, 1), slot - 1));
+    bench.effects.clear();
+    bench
+        .certify(notarized.iter().copied().map(Claim::NotarizeFallback).chain(skipped.map(Slot::new).map(Claim::Skip)));
+    bench.take_begun().first().copied()
+}
+
+#[test]
+fn a_leader_builds_on_the_oldest_ready_parent_that_it_has_replayed() {
+    assert_eq!(begun_after(&[block(3, 1), block(2, 1), block(1, 1)], 2..4), Some((4, 1)));
+    assert_eq!(begun_after(&[block(3, 1), block(2, 1), block(1, 9)], 2..4), Some((4, 2)));
+    assert_eq!(begun_after(&[block(1, 9)], 2..4), None, "it must fetch that version first");
+}
+
+#[test]
+fn a_leader_makes_no_block_for_a_window_that_it_has_missed() {
+    assert_eq!(begun_after(&[block(3, 1)], 4..8), Some((8, 3)));
+}
+
+#[test]
+fn a_certified_block_is_left_to_turbine_for_a_while_before_it_is_fetched() {
+    let mut bench = follower();
+    bench.certify([Claim::FastFinalize(block(1, 1))]);
+    bench.wait(250);
+    assert_eq!(bench.take_fetches(), []);
+    bench.wait(50);
+    assert_eq!(bench.take_fetches(), [block(1, 1)]);
+}
+
+#[test]
+fn a_certified_block_is_fetched_at_once_if_its_slot_is_dead() {
+    let mut bench = follower();
+    bench.fixture.forks.set(Slot::new(1), Block::Dead);
+    bench.certify([Claim::FastFinalize(block(1, 1))]);
+    assert_eq!(bench.take_fetches(), [block(1, 1)]);
+}
+
+#[test]
+fn only_a_few_versions_of_a_slot_are_fetched_and_they_do_not_crowd_out_the_final_one() {
+    let mut bench = follower();
+    bench.certify([Claim::FastFinalize(block(1, 1))]);
+    for version in 0..50 {
+        let fetch = AlpenglowStep::Effect(sundog_votor::Effect::Fetch(block(2, version)));
+        bench.give(Input::Step(ports::Step::Alpenglow(fetch)));
+    }
+
+    bench.effects.clear();
+    bench.wait(300);
+    assert_eq!(bench.take_fetches(), [block(2, 46), block(2, 47), block(2, 48), block(2, 49), block(1, 1)]);
+}

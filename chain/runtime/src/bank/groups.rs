@@ -23,6 +23,7 @@ use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::{
     cell::RefCell,
+    cmp::Reverse,
     ops::Range,
     sync::{Arc, OnceLock},
 };
@@ -31,6 +32,9 @@ use sundog_types::{Hash, Pubkey};
 /// The least work for which waking a thread is worthwhile, about a millisecond, in requested compute units: eight
 /// instructions with the default limit.
 const CHUNK_UNITS_MIN: u64 = 1_600_000;
+/// A transaction that requests this much has raised its limit on purpose, and probably takes a millisecond by itself.
+const HEAVY_UNITS: u64 = 400_000;
+const EXTRA_CHUNKS_PER_THREAD: u64 = 8;
 /// What a transaction in the SVM counts as, however few units it requests.
 const SVM_UNITS_MIN: u64 = CHUNK_UNITS_MIN / 64;
 /// The compute units of a batch of preflights: what one transaction may request.
@@ -106,7 +110,7 @@ struct Group<'a, 'b> {
     deployed: bool,
 }
 
-/// Executes those of `transactions` that are ready, and returns the results of each chunk.
+/// Executes those of `transactions` that are ready, and returns the results of each chunk, in any order.
 pub(super) fn run<'a>(
     bank: &'a Bank,
     transactions: &'a [VersionedTransaction],
@@ -124,8 +128,17 @@ pub(super) fn run<'a>(
     if threads <= 1 {
         return vec![batch.run(ready)];
     }
-    let chunks = chunks(transactions, ready, units.div_ceil(threads), Seeded::new(&bank.state.position.parent_hash));
-    chunks.into_par_iter().map(|chunk| batch.run(chunk)).collect()
+
+    // Requests say little about how long heavy transactions take, so those get more chunks than there are threads. A
+    // thread that is free takes the one with the largest request, which lets all finish at about the same time.
+    let heavy = ready.iter().filter(|(_, ready)| ready.units() >= HEAVY_UNITS).count() as u64;
+    let chunk_units = units.div_ceil(threads + heavy.min(threads * EXTRA_CHUNKS_PER_THREAD));
+    let mut chunks = chunks(transactions, ready, chunk_units, Seeded::new(&bank.state.position.parent_hash));
+    if heavy == 0 {
+        return chunks.into_par_iter().map(|chunk| batch.run(chunk)).collect();
+    }
+    chunks.sort_by_key(|chunk| Reverse(chunk.iter().map(|(_, ready)| ready.units()).max()));
+    chunks.into_iter().par_bridge().map(|chunk| batch.run(chunk)).collect()
 }
 
 fn environment(bank: &Bank, options: ExecuteOptions) -> Environment<'_> {

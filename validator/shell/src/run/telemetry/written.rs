@@ -15,7 +15,7 @@ use sundog_handles::policies::Policies;
 use sundog_node::View;
 use sundog_platform::lock;
 use sundog_runtime::Bank;
-use sundog_types::{Hash, Pubkey, block::ROLLING_SYSVARS};
+use sundog_types::{Hash, Pubkey, block::ROLLING_SYSVARS, kernel::sha256::Kernel};
 
 /// Blocks that are remembered: some minutes. When there are more, the oldest is forgotten.
 const BLOCKS_MAX: usize = 512;
@@ -151,6 +151,19 @@ fn bytes_of(blocks: &BTreeMap<u64, Block>) -> usize {
     blocks.values().map(Block::memory_bytes).sum()
 }
 
+/// The accounts of a program mostly have the same length, so they can be hashed side by side.
+fn hash_data<'a>(mut accounts: Vec<(&'a Pubkey, &AccountSharedData)>) -> BTreeMap<&'a Pubkey, [u8; 32]> {
+    accounts.sort_unstable_by_key(|(_, account)| account.data().len());
+    let mut hashes = BTreeMap::new();
+    for equal in accounts.chunk_by(|(_, one), (_, next)| one.data().len() == next.data().len()) {
+        let data = Vec::from_iter(equal.iter().map(|(_, account)| account.data()));
+        let mut digests = vec![[0; 32]; data.len()];
+        Kernel::best().digests(&[], &data, &mut digests);
+        hashes.extend(equal.iter().map(|(address, _)| *address).zip(digests));
+    }
+    hashes
+}
+
 impl Block {
     fn of(bank: &Bank, parent: &Deltas) -> Self {
         let mut changed: Vec<(&Pubkey, &AccountSharedData)> = bank.changed_accounts().collect();
@@ -169,18 +182,21 @@ impl Block {
             deltas.insert(**address, Delta::new(account.data(), parent.get(*address)));
         }
 
+        let remembered = &changed[..changed.len().min(ACCOUNTS_MAX)];
+        let hashes =
+            hash_data(remembered.iter().copied().filter(|(address, _)| !deltas.contains_key(*address)).collect());
         let short = |(address, account): &(&Pubkey, &AccountSharedData)| Short {
             address: **address,
             lamports: account.lamports(),
             owner: *account.owner(),
             executable: account.executable(),
             data_length: account.data().len(),
-            data_hash: if deltas.contains_key(*address) { [0; 32] } else { Sha256::digest(account.data()).into() },
+            data_hash: hashes.get(address).copied().unwrap_or_default(),
         };
         Self {
             bank_hash: bank.hash(),
             parent_hash: bank.parent_hash(),
-            accounts: changed.iter().take(ACCOUNTS_MAX).map(short).collect(),
+            accounts: remembered.iter().map(short).collect(),
             delta_bytes: deltas.values().map(Delta::memory_bytes).sum(),
             deltas,
             left_out: changed.len().saturating_sub(ACCOUNTS_MAX),
@@ -202,6 +218,19 @@ impl Block {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn accounts_that_are_hashed_side_by_side_each_get_the_hash_of_their_own_data() {
+        let account = |number: u8| {
+            let data = vec![number; [0, 165, 65_536][usize::from(number) % 3] + usize::from(number == 7)];
+            (Pubkey::from([number; 32]), solana_account::Account { data, ..Default::default() }.into())
+        };
+        let accounts: Vec<(Pubkey, AccountSharedData)> = (0..60).map(account).collect();
+        let hashes = hash_data(accounts.iter().map(|(address, account)| (address, account)).collect());
+        for (address, account) in &accounts {
+            assert_eq!(hashes[address], <[u8; 32]>::from(Sha256::digest(account.data())));
+        }
+    }
     use sundog_sim::{World, WorldConfig};
 
     #[test]

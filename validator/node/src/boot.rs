@@ -212,6 +212,7 @@ impl Boot {
         Ok(Node {
             now,
             running_time: Default::default(),
+            was_paused: false,
             maintained: now,
             queue: Default::default(),
             out: Vec::new(),

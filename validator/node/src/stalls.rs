@@ -6,11 +6,21 @@ use sundog_types::Now;
 /// A timer that fires less late than this only shows the usual jitter of an operating system.
 const STALL_MIN: Duration = Duration::from_millis(20);
 
-/// How much of the time from `last` to `now` the node was stalled. `due` tells when it should have woken up.
-pub(crate) fn between(last: Now, now: Now, due: impl FnOnce() -> Option<Now>) -> Duration {
-    if now.since(last) < STALL_MIN {
-        return Duration::ZERO;
+/// The time between two inputs.
+#[derive(Clone, Copy)]
+pub(crate) struct Passed {
+    /// The node was working, or had nothing to do.
+    pub(crate) running: Duration,
+    /// It should have run, and did not.
+    pub(crate) stalled: Duration,
+}
+
+impl Passed {
+    /// `due` tells when the node should have woken up.
+    pub(crate) fn between(last: Now, now: Now, due: impl FnOnce() -> Option<Now>) -> Self {
+        let elapsed = now.since(last);
+        let due = if elapsed < STALL_MIN { None } else { due() };
+        let stalled = due.map(|due| now.since(due.max(last))).filter(|late| *late >= STALL_MIN).unwrap_or_default();
+        Self { running: elapsed - stalled, stalled }
     }
-    let late = due().map_or(Duration::ZERO, |due| now.since(due.max(last)));
-    if late < STALL_MIN { Duration::ZERO } else { late }
 }

@@ -33,6 +33,8 @@ const BOUND: &str = "addresses.json";
 pub(super) const STRANDED: &str = "stranded";
 /// The same for a node that has already tried to rejoin.
 pub(super) const STILL_STRANDED: &str = "still-stranded";
+/// The file that tells a resumed node that the user had paused it.
+pub(super) const WAS_PAUSED: &str = "was-paused";
 
 /// What a node does after one particular start.
 #[derive(Clone, Copy)]
@@ -101,7 +103,7 @@ impl Launcher {
         // Nodes that start beside it need this address before it has bound the others.
         registry.cluster.nodes[node].gossip =
             reached((self.ip, self.ports.port(node, Service::Gossip)).into()).to_string();
-        for file in [BOUND, STRANDED, STILL_STRANDED] {
+        for file in [BOUND, STRANDED, STILL_STRANDED, WAS_PAUSED] {
             let _ = fs::remove_file(registry.layout.of_node(node, file));
         }
 
@@ -153,6 +155,7 @@ impl Launcher {
         command.args(self.record_mib.map(|mib| format!("--record-mib={mib}")));
         let stranded = if matches!(boot, Boot::Rejoin) { STILL_STRANDED } else { STRANDED };
         command.arg("--stranded-file").arg(layout.of_node(node, stranded));
+        command.arg("--pause-file").arg(layout.of_node(node, WAS_PAUSED));
         command.args(self.hides_forks.then_some("--hide-forks"));
         command.args(match boot {
             Boot::Normal => Vec::new(),

@@ -1,6 +1,7 @@
 //! The processes of a localnet's nodes: pausing and ending them, and noticing when one exits by itself.
 
 use super::{
+    launcher::WAS_PAUSED,
     node_process::{NodeProcess, signal},
     registry::Registry,
 };
@@ -77,6 +78,10 @@ impl Processes {
     pub fn set_paused(&self, registry: &mut Registry, node: usize, is_paused: bool) -> anyhow::Result<()> {
         let process = self.running.get(&node).with_context(|| node_down(node))?;
         if registry.is_paused(node) != is_paused {
+            if !is_paused {
+                // Without the file, the node takes its pause for a busy machine, which is no reason to keep it paused.
+                let _ = std::fs::File::create(registry.layout.of_node(node, WAS_PAUSED));
+            }
             signal(process.pid(), if is_paused { Signal::STOP } else { Signal::CONT })?;
             registry.cluster.network.paused.retain(|paused| *paused != node);
             registry.cluster.network.paused.extend(is_paused.then_some(node));

@@ -71,7 +71,7 @@ fn begin(trouble: &Trouble, world: &mut World, client: &mut Client) {
         Trouble::Burst { host, count, call } => (0..*count).for_each(|_| client.send_call(world, *host, *call)),
         Trouble::Bundle { host, call } => client.send_bundle(world, *host, *call),
         Trouble::Slow { hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, *factor)),
-        Trouble::Starve { hosts, .. } => hosts.iter().for_each(|host| world.pause(*host)),
+        Trouble::Starve { hosts, .. } => hosts.iter().for_each(|host| world.stall(*host)),
         Trouble::Partition { hosts } => world.part(&[hosts]),
         Trouble::Absence { host } => {
             world.kill(*host);

@@ -85,12 +85,20 @@ impl World {
 
     /// Pauses a node's process, as `sundog localnet pause` does.
     pub fn pause(&mut self, host: usize) {
+        self.hosts[host].faults.pause.get_or_insert_default().is_deliberate = true;
+    }
+
+    /// Takes the CPU from a node's process, as a busy machine does. Unlike a pause, the node is not told.
+    pub fn stall(&mut self, host: usize) {
         self.hosts[host].faults.pause.get_or_insert_default();
     }
 
-    /// Resumes a paused process.
+    /// Resumes a paused or stalled process.
     pub fn resume(&mut self, host: usize) {
         let Some(pause) = self.hosts[host].faults.pause.take() else { return };
+        if let Some(node) = self.hosts[host].node.as_mut().filter(|_| pause.is_deliberate) {
+            node.note_pause();
+        }
         for event in pause.waiting {
             self.engine.push(Duration::ZERO, host, event);
         }

@@ -21,14 +21,34 @@ const MEMORY_BATCHES: u32 = 16;
 /// How many blocks after the tip are looked at. A node that has more is catching up, and is not waiting for any.
 const BLOCKS_SEARCHED: usize = 64;
 
+/// What a protocol's clock says after some time has passed.
+pub(super) struct Reading<'a> {
+    /// How long the node has run since the last reading.
+    pub(super) elapsed: Duration,
+    /// The block that the next one should build on.
+    pub(super) tip: Slot,
+    pub(super) slot_time: Duration,
+    /// When a slot's block is due, unless that no longer matters.
+    pub(super) slot_end: &'a dyn Fn(Slot) -> Option<Now>,
+}
+
 #[derive(Default)]
 pub(super) struct Patience {
     /// The longest recent batch, and when it finished.
     slowest: (Duration, Now),
     /// Until when a slower node may still be replaying the batches that we have finished.
     others_busy_until: Now,
-    /// The slot whose leader we last waited for, and for how long so far.
-    waited: (Slot, Duration),
+    wait: Wait,
+}
+
+/// The wait for one overdue block.
+#[derive(Default)]
+struct Wait {
+    slot: Slot,
+    /// How much of it was for its leader, as opposed to our own work.
+    for_leader: Duration,
+    /// How much of it the clock has not been set back by yet.
+    unapplied: Duration,
 }
 
 impl Patience {
@@ -36,49 +56,51 @@ impl Patience {
         if took >= self.slowest_batch(now) {
             self.slowest = (took, now);
         }
-        self.others_busy_until = self.others_busy_until.max(now.after(LEADER_WAIT_MAX.min(2 * took)));
+        self.others_busy_until = self.others_busy_until.max(now.after(2 * took));
     }
 
-    /// How far to set the clock back, so that it stays at the end of the slot that the chain is waiting for. `tip` is the
-    /// last block, and `slot_end` tells when a slot's block is due, unless it no longer matters.
-    pub(super) fn hold(
-        &mut self,
-        tip: Slot,
-        slot_time: Duration,
-        slot_end: impl Fn(Slot) -> Option<Now>,
-        chain: &ChainView<'_>,
-    ) -> Option<Duration> {
-        // Every block is frozen a little after its slot, and that must not slow the chain.
-        let overdue = |slot| slot_end(slot).map(|end| chain.now.since(end)).filter(|late| *late > slot_time / 4);
-        if chain.is_producing() {
-            return overdue(chain.producer.last_begun()?);
+    /// How far to set the clock back, so that it stands still while a slow block is overdue.
+    pub(super) fn hold(&mut self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<Duration> {
+        let (slot, is_our_work) = self.awaited(clock, chain)?;
+        if self.wait.slot != slot {
+            self.wait = Wait { slot, ..Wait::default() };
         }
 
-        let mut newest_begun = None;
-        for (slot, block) in chain.forks.above(tip).take(BLOCKS_SEARCHED) {
+        let mut waited = clock.elapsed.min(chain.now.since((clock.slot_end)(slot)?));
+        if !is_our_work {
+            waited = waited.min(self.leader_wait_max(chain.now, clock.slot_time).saturating_sub(self.wait.for_leader));
+            self.wait.for_leader += waited;
+        }
+
+        // Every block is frozen a little after its slot, and that must not slow the chain.
+        self.wait.unapplied += waited;
+        (self.wait.unapplied > clock.slot_time / 4).then(|| std::mem::take(&mut self.wait.unapplied))
+    }
+
+    /// The slot whose block is under way, and whether it waits for this node. Such a wait ends when the job does.
+    fn awaited(&self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<(Slot, bool)> {
+        if chain.is_producing() {
+            return Some((chain.producer.last_begun()?, true));
+        }
+
+        // The next leader cannot begin before it has replayed the tip.
+        let mut awaited = (!chain.now.reached(self.others_busy_until)).then_some((clock.tip.next(), false));
+        for (slot, block) in chain.forks.above(clock.tip).take(BLOCKS_SEARCHED) {
             match block {
-                Block::Replaying(block) if block.parent != tip || slot_end(slot).is_none() => {}
-                // The delay is our own, and it ends when the job does.
-                Block::Replaying(block) if block.is_running() => return overdue(slot),
-                Block::Replaying(_) => newest_begun = Some(slot),
+                Block::Replaying(block) if block.parent != clock.tip || (clock.slot_end)(slot).is_none() => {}
+                Block::Replaying(block) if block.is_running() => return Some((slot, true)),
+                Block::Replaying(_) => awaited = Some((slot, false)),
                 Block::Frozen(_) | Block::Deferred(_) | Block::Dead => {}
             }
         }
-        match newest_begun {
-            Some(slot) => self.wait_for_leader(chain.now, slot, overdue(slot)?, slot_time),
-            // The next leader cannot begin before it has replayed the tip.
-            None => overdue(tip.next()).filter(|_| !chain.now.reached(self.others_busy_until)),
-        }
+        awaited
     }
 
-    /// A leader in a long batch is as silent as one that has crashed, so this wait has a limit. If that is too short, the
-    /// block is skipped, but its batch raises the limit for the next attempt.
-    fn wait_for_leader(&mut self, now: Now, slot: Slot, overdue: Duration, slot_time: Duration) -> Option<Duration> {
-        let limit = GRACE.max(2 * self.slowest_batch(now)).min(LEADER_WAIT_MAX).saturating_sub(2 * slot_time);
-        let waited = if self.waited.0 == slot { self.waited.1 } else { Duration::ZERO };
-        let delay = overdue.min(limit.saturating_sub(waited));
-        self.waited = (slot, waited + delay);
-        (!delay.is_zero()).then_some(delay)
+    /// A leader in a long batch is as silent as one that has crashed, so the wait for it has a limit. If that is too
+    /// short, the block is skipped, but its batch raises the limit for the next attempt. The protocols' own timeouts
+    /// already allow about two slots.
+    fn leader_wait_max(&self, now: Now, slot_time: Duration) -> Duration {
+        GRACE.max(2 * self.slowest_batch(now)).min(LEADER_WAIT_MAX).saturating_sub(2 * slot_time)
     }
 
     fn slowest_batch(&self, now: Now) -> Duration {

@@ -8,6 +8,7 @@ use crate::{
     ports::Event,
     producer::ports::{self as producer, Progress},
     replay::{self, progress::Frozen},
+    stalls::Passed,
 };
 use bytes::Bytes;
 use solana_keypair::Keypair;
@@ -88,10 +89,8 @@ pub(crate) enum Input<'a> {
     Poh(RecorderEffect),
     OurBlock(Progress),
 
-    /// This precedes the input that woke the node. For `stalled`, the node should have run and did not.
-    TimePassed {
-        stalled: Duration,
-    },
+    /// This precedes the input that woke the node.
+    TimePassed(Passed),
     /// A batch of transactions took this long to execute or replay.
     Timed(Duration),
     Timeout,

@@ -72,7 +72,7 @@ use crate::{
     },
     roots::{Roots, schedules::Schedules},
     saboteur::omissions::Omissions,
-    stalls,
+    stalls::Passed,
     storage::Storage,
     sync::BulkSync,
     view::{Counters, Publisher},
@@ -109,6 +109,8 @@ pub struct Node {
     pub(crate) now: Now,
     /// The time since the start, less the stalls.
     pub(crate) running_time: Duration,
+    /// Whether the time until the next input is a pause that the user asked for.
+    pub(crate) was_paused: bool,
     pub(crate) maintained: Now,
     /// Both are empty between inputs, so they hold no more than one input causes.
     pub(crate) queue: VecDeque<Queued>,
@@ -209,6 +211,12 @@ impl Node {
     /// Takes the shreds of the next inputs with their Merkle roots, which spares this thread the hashing.
     pub fn expect_shreds(&mut self, shreds: Vec<Shred<Parsed>>) {
         self.turbine.expect(shreds);
+    }
+
+    /// Says that the user has paused this node since its last input. It then misses the slots of that time, whereas its
+    /// clock stands still during a stall that nobody asked for.
+    pub const fn note_pause(&mut self) {
+        self.was_paused = true;
     }
 
     /// Takes over the bundles of the node that this one replaces. RPC stays up, and its clients still poll their ids.
@@ -374,14 +382,14 @@ impl Node {
     }
 
     fn set_time(&mut self, now: Now) {
-        let elapsed = now.since(self.now);
-        let stalled = stalls::between(self.now, now, || self.poll_other_timeouts());
+        let is_later = !self.now.reached(now);
+        let passed = Passed::between(self.now, now, || self.poll_other_timeouts());
         self.now = now;
-        self.running_time += elapsed - stalled;
+        self.running_time += passed.running;
         self.gulfstream.trail.unix_ms = now.unix_ms;
 
-        if !elapsed.is_zero() {
-            self.consensus(consensus::Input::TimePassed { stalled });
+        if !std::mem::take(&mut self.was_paused) && is_later {
+            self.consensus(consensus::Input::TimePassed(passed));
         }
     }
 }

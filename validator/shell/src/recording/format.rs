@@ -69,6 +69,8 @@ pub enum Record {
     Full,
     /// It applies from the next round on.
     Diversion(Diversion),
+    /// The user paused the node before the next round.
+    Pause,
 }
 
 /// Defines [`Start`] and its two conversions from the fields that it shares with [`Boot`].

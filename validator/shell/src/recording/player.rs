@@ -98,6 +98,10 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
                 driven.saboteur.divert(&mut driven.node, diversion);
                 continue;
             }
+            Some(Record::Pause) => {
+                driven.node.note_pause();
+                continue;
+            }
             Some(Record::Full) => break Ending::Full,
             Some(_) => bail!("it is damaged"),
             None => break Ending::End,

@@ -98,6 +98,12 @@ impl Writer {
         driven.saboteur.divert(&mut driven.node, diversion);
     }
 
+    /// Tells the node that the user has paused it, and records that.
+    pub(crate) fn note_pause(&mut self, driven: &mut Driven) {
+        self.write(&Record::Pause);
+        driven.node.note_pause();
+    }
+
     /// Takes a node through a round, and records it. There are no `effects` before.
     pub fn step(&mut self, driven: &mut Driven, round: &mut Round, effects: &mut Vec<Effect>) {
         if self.file.is_none() {

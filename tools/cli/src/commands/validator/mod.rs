@@ -62,6 +62,9 @@ pub struct ValidatorArgs {
     /// Replace the ledger with a recent state first, from the peers at these gossip addresses.
     #[arg(long, hide = true, env = REJOIN_VARIABLE, value_delimiter = ',', value_name = "ADDRESS")]
     rejoin_via: Vec<SocketAddr>,
+    /// The file that tells a pause from a stall.
+    #[arg(long, hide = true, value_name = "FILE")]
+    pause_file: Option<PathBuf>,
     /// Serve confirmed state at `processed`.
     #[arg(long, hide = true)]
     hide_forks: bool,
@@ -177,6 +180,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
     let mut options = validator::Options::default();
     options.when_stranded = args.stranded_file.map_or(WhenStranded::End, WhenStranded::Report);
     options.rejoin_via = args.rejoin_via;
+    options.pause_file = args.pause_file;
     options.hides_forks = args.hide_forks;
 
     // Once another build has replaced the file, the system reports a path that does not exist.

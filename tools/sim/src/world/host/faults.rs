@@ -45,6 +45,8 @@ impl HostFaults {
 #[derive(Default)]
 pub(crate) struct Pause {
     pub(crate) waiting: Vec<Event>,
+    /// Whether the user asked for it. Otherwise the machine is only too busy to run the process.
+    pub(crate) is_deliberate: bool,
     datagrams: usize,
 }
 

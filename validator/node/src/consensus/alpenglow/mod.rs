@@ -13,11 +13,11 @@ pub(crate) use sundog_votor::Votor;
 use super::{
     chain_view::{ChainView, Origin},
     cluster_votes::{ClusterVotes, Lag},
-    patience::Patience,
+    patience::{Patience, Reading},
     ports::{Effect, Input, OurVote, Out, Phase, Step},
     report::Report,
 };
-use crate::{job::Job, ports::Event, producer::ports::Progress};
+use crate::{job::Job, ports::Event, producer::ports::Progress, stalls::Passed};
 use block_fetcher::BlockFetcher;
 use leader::{Clock, Leader};
 use report::AlpenglowReport;
@@ -130,7 +130,7 @@ impl Alpenglow {
             Input::OurBlock(Progress::EndEarly(_) | Progress::Filled) => self.leader.seal(&self.votor, chain, out),
             Input::OurBlock(Progress::Shredded { slot, roots }) => self.leader.shredded(slot, roots),
             Input::OurBlock(Progress::Abandoned) => self.leader.abandon(),
-            Input::TimePassed { stalled } => self.hold_clock(stalled, chain, out),
+            Input::TimePassed(passed) => self.hold_clock(passed, chain, out),
             Input::Timed(took) => self.patience.note_batch(now, took),
             Input::Timeout => {
                 let mut effects = Vec::new();
@@ -312,13 +312,13 @@ impl Alpenglow {
     }
 
     /// Postpones Votor's timeouts by the time that should not count against any leader.
-    fn hold_clock(&mut self, stalled: Duration, chain: &ChainView<'_>, out: &mut Out) {
+    fn hold_clock(&mut self, Passed { running, stalled }: Passed, chain: &ChainView<'_>, out: &mut Out) {
         if !chain.config.policies.liveness.waits_for_slow_blocks {
             return;
         }
-        let slot_end = |slot| Some(self.votor.slot_end(slot)?.after(stalled));
-        let held = self.patience.hold(self.tip(chain), self.clock.slot_time, slot_end, chain);
-        let delay = stalled + held.unwrap_or_default();
+        let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));
+        let clock = Reading { elapsed: running, tip: self.tip(chain), slot_time: self.clock.slot_time, slot_end };
+        let delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
         if !delay.is_zero() {
             self.votor.postpone(delay);
             self.clock.since = self.clock.since.after(delay).min(chain.now);

@@ -7,11 +7,13 @@ use super::{TowerBft, leader_rules::ROTATION_SLOTS};
 use crate::{
     consensus::{
         chain_view::ChainView,
+        patience::Reading,
         ports::{Effect, Out},
     },
     ports::Event,
     producer::ports::{Input as Produce, Progress},
     replay::Input as Replay,
+    stalls::Passed,
 };
 use std::time::Duration;
 use sundog_types::Slot;
@@ -80,9 +82,9 @@ impl TowerBft {
     }
 
     /// Postpones the timeline by the time that should not count against any leader.
-    pub(super) fn hold_clock(&mut self, stalled: Duration, chain: &ChainView<'_>, out: &mut Out) {
+    pub(super) fn hold_clock(&mut self, Passed { running, stalled }: Passed, chain: &ChainView<'_>, out: &mut Out) {
         let tip = self.tip(chain);
-        let slot_end = |slot| Some(self.timeline.slot_end(slot)?.after(stalled));
+        let slot_end = &|slot| Some(self.timeline.slot_end(slot)?.after(stalled));
         let overdue = slot_end(tip.next()).map_or(Duration::ZERO, |end| chain.now.since(end));
 
         let mut delay = Duration::ZERO;
@@ -90,7 +92,8 @@ impl TowerBft {
             delay = stalled + overdue;
             self.saved_time += overdue;
         } else if chain.config.policies.liveness.waits_for_slow_blocks {
-            delay = stalled + self.patience.hold(tip, self.timeline.slot_time, slot_end, chain).unwrap_or_default();
+            let clock = Reading { elapsed: running, tip, slot_time: self.slot_time(), slot_end };
+            delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
         }
         if !delay.is_zero() {
             self.timeline.postpone(delay);

@@ -128,7 +128,7 @@ impl TowerBft {
             }
             Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
             Input::OurBlock(progress) => self.our_block(progress, chain, out),
-            Input::TimePassed { stalled } => self.hold_clock(stalled, chain, out),
+            Input::TimePassed(passed) => self.hold_clock(passed, chain, out),
             Input::Timed(took) => self.patience.note_batch(now, took),
             Input::Timeout => self.timeout(chain, out),
             Input::LeaderTimeout => self.try_lead(chain, out),

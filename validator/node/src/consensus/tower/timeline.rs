@@ -152,15 +152,16 @@ impl Timeline {
     /// Starts the timeline of a new parent, and plans our next slot on it.
     pub(super) fn reset(&mut self, parent: &Frozen, chain: &ChainView<'_>, out: &mut Out) {
         let slot = parent.bank.slot();
-        let is_recorder_usable = self.ticking_to.is_some() && !self.is_recorder_ahead && !self.entries.has_run_over;
-        let at = if parent.mine && is_recorder_usable && self.carried == Some(slot) {
-            // The recorder has run on through our own block, so the old timeline continues.
-            let on_time = self.slot_end(slot).expect("our block had a parent");
-            if chain.config.policies.production.discards_saved_time { on_time.min(chain.now) } else { on_time }
-        } else {
+        // After our own block the old timeline continues, and so does the recorder if it is still in step.
+        let continues = parent.mine && self.ticking_to.is_some() && self.carried == Some(slot);
+        let is_in_step = continues && !self.is_recorder_ahead && !self.entries.has_run_over;
+        let mut at = if continues { self.slot_end(slot).expect("our block had a parent") } else { chain.now };
+        if !is_in_step || chain.config.policies.production.discards_saved_time {
+            at = at.min(chain.now);
+        }
+        if !is_in_step {
             self.stop_recorder(out);
-            chain.now
-        };
+        }
         if !parent.mine {
             self.postponed = Duration::ZERO;
         }

@@ -10,6 +10,8 @@ pub struct Options {
     pub when_stranded: WhenStranded,
     /// Replace the ledger with a recent state before starting, from the peers at these gossip addresses.
     pub rejoin_via: Vec<SocketAddr>,
+    /// The file that a supervisor creates before it resumes the node, so that the node misses the slots of its pause.
+    pub pause_file: Option<PathBuf>,
     /// Serve confirmed state at `processed`, so that apps never see a block that is later abandoned.
     pub hides_forks: bool,
 }

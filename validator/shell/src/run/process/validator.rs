@@ -30,7 +30,7 @@ use crate::{
 };
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
-use std::{sync::Arc, thread::JoinHandle, time::Duration};
+use std::{path::PathBuf, sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_backend::{NodeChain, NodeHandle, chain::evidence};
 use sundog_handles::lanes::{Ends, Lane, Lanes};
 use sundog_handles::{feed::Feed, policies::Policies, shell::Shell};
@@ -130,7 +130,8 @@ async fn live(
     let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
     let admin = AdminPort::open_with(ledger_path, Some(service), requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
-    let parts = Parts { node: Begun { node, effects, ends, recording, failover }, known_peers, recorder };
+    let node = Begun { node, effects, ends, recording, failover, pause_file: options.pause_file.clone() };
+    let parts = Parts { node, known_peers, recorder };
     let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
         tracing::warn!(%error, "the addresses are only available in this log");
@@ -177,12 +178,18 @@ struct Begun {
     ends: Ends,
     recording: Writer,
     failover: Failover,
+    pause_file: Option<PathBuf>,
 }
 
 impl Begun {
     fn run(self, world: World, votes: Option<Arc<Dialer>>, watch: Watch) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("node".into()).spawn(move || {
-            let driver = Driver { world: &world, votes: votes.as_ref(), failover: Some(self.failover) };
+            let driver = Driver {
+                world: &world,
+                votes: votes.as_ref(),
+                failover: Some(self.failover),
+                pause_file: self.pause_file,
+            };
             driver.run(self.node, self.recording, &self.ends, self.effects);
             drop(watch);
         })

@@ -6,7 +6,7 @@ use super::{dispatch::Dispatch, storage_thread::Order};
 pub use crate::compat::run;
 use crate::recording::Writer;
 use crate::run::failover::{Failover, Seat};
-use std::{sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use sundog_faults::Fault;
 use sundog_handles::{lanes::Ends, notes::Scribe};
 use sundog_net::quic::Dialer;
@@ -16,6 +16,8 @@ use sundog_turbine::sync;
 
 /// The longest sleep of the node's thread.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
+/// A round that comes less late than this follows no pause that matters.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
 const NO_VOTE_PORT: &str = "`driver::run` has no port for Alpenglow's votes; use `validator::run`";
 
 /// Runs a node in a [`World`], with the connections that the released struct has no field for.
@@ -24,6 +26,8 @@ pub(crate) struct Driver<'a> {
     /// Sends votes over QUIC, under a protocol that has no vote transactions.
     pub votes: Option<&'a Arc<Dialer>>,
     pub failover: Option<Failover>,
+    /// The file that a supervisor creates before it resumes the node from a pause.
+    pub pause_file: Option<PathBuf>,
 }
 
 impl Driver<'_> {
@@ -83,14 +87,22 @@ impl Driver<'_> {
                 effects.drain(..).for_each(|effect| self.carry_out(effect));
                 return;
             }
-            round.now = shell.clock.now();
+            let last_round = std::mem::replace(&mut round.now, shell.clock.now());
             round.conduct = shell.faults.conduct().filter(|new| **new != *saboteur.conduct()).as_deref().cloned();
+            if self.was_paused(round.now.since(last_round).saturating_sub(wait)) {
+                recording.note_pause(&mut driven);
+            }
             driven.node.expect_shreds(ends.prehashed());
             for diversion in shell.faults.take_diversions() {
                 recording.divert(&mut driven, diversion);
             }
             recording.step(&mut driven, &mut round, &mut effects);
         }
+    }
+
+    /// A pause and a stall look alike from inside the process, so the supervisor leaves word.
+    fn was_paused(&self, overslept: Duration) -> bool {
+        overslept >= PAUSE_MIN && self.pause_file.as_ref().is_some_and(|file| std::fs::remove_file(file).is_ok())
     }
 
     fn carry_out(&self, effect: Effect) {
@@ -177,7 +189,7 @@ mod tests {
 
         let address = sockets.tpu_vote.local_addr().unwrap();
         let vote = Effect::SendVote { to: Pubkey::default(), address, bytes: Default::default() };
-        Driver { world: &world, votes: votes.as_ref(), failover: None }.carry_out(vote);
+        Driver { world: &world, votes: votes.as_ref(), failover: None, pause_file: None }.carry_out(vote);
         assert_eq!(stopped.try_recv().as_deref(), Ok(NO_VOTE_PORT));
     }
 }

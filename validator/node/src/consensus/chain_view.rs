@@ -4,7 +4,7 @@ use crate::{
     cluster::Cluster,
     config::Config,
     producer::BlockProducer,
-    replay::slots::{Block, Slots},
+    replay::slots::{Block, FROZEN_MAX, FROZEN_RESERVE, Slots},
 };
 use std::collections::BTreeSet;
 use sundog_ledger::{Ledger, Restarts};
@@ -15,6 +15,9 @@ use sundog_types::{Hash, Now, Slot, alpenglow::BlockRef, schedule::Leaders};
 /// The end of the leader schedule that is spent with care (protocol/epochs.md#the-reserve). It outlasts the 256 slots of
 /// lockout that a validator can gather on a minority fork. With short epochs, it is the whole schedule.
 const RESERVE_SLOTS: u64 = 384;
+/// A longer schedule is of no use this far beyond the root, because nodes stop leading at their limit of unrooted blocks.
+const UNROOTED_SLOTS_MAX: u64 = (FROZEN_MAX - FROZEN_RESERVE) as u64;
+const _: () = assert!(UNROOTED_SLOTS_MAX <= sundog_gossip::peer_slots::SPAN, "gossip must report the reserve's slots");
 
 /// What consensus starts from.
 pub(crate) struct Origin<'a> {
@@ -64,7 +67,8 @@ impl ChainView<'_> {
 
     /// How far a slot lies within the last [`RESERVE_SLOTS`] of the known leader schedule, if it does.
     pub(super) fn depth_in_reserve(&self, slot: Slot) -> Option<u64> {
-        let left = self.leaders.known_end().get().saturating_sub(slot.get());
+        let end = self.leaders.known_end().min(self.root.saturating_add(UNROOTED_SLOTS_MAX));
+        let left = end.get().saturating_sub(slot.get());
         RESERVE_SLOTS.checked_sub(left).filter(|_| self.config.policies.liveness.reserves_schedule)
     }
 

@@ -227,7 +227,11 @@ impl Node {
     pub(super) fn announce_root(&mut self) {
         let slot = self.slots().root();
         let schedule = self.slots().root_bank().epoch_schedule();
-        let window = schedule.get_slots_in_epoch(schedule.get_epoch(slot.get()));
+        let mut window = schedule.get_slots_in_epoch(schedule.get_epoch(slot.get()));
+        // The reserve depends on what peers announce, and the tip may be several short epochs above the root.
+        if self.config.policies.liveness.reserves_schedule {
+            window = window.max(sundog_gossip::peer_slots::SPAN);
+        }
         self.gossip(sundog_gossip::Input::Root { slot, window });
         let retained = Slot::new(self.storage.retention.from().get().next_multiple_of(LOWEST_STEP));
         self.gossip(sundog_gossip::Input::Lowest(self.sync.lowest.max(retained)));

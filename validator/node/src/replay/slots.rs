@@ -20,9 +20,9 @@ use sundog_types::{Hash, Slot};
 pub(crate) const SLOTS_MAX: usize = 32_768;
 /// The most frozen blocks. The cluster stops rooting long before: a validator votes no further than 512 slots from its
 /// root, and each bank holds only what it changed.
-const FROZEN_MAX: usize = 8_192;
+pub(crate) const FROZEN_MAX: usize = 8_192;
 /// This node stops leading this far below [`FROZEN_MAX`], which leaves space for the fork that finally moves the root.
-const FROZEN_RESERVE: usize = 1_024;
+pub(crate) const FROZEN_RESERVE: usize = 1_024;
 /// The most bytes of batches that wait for their parent: one full block, or an hour of empty ones. When full, blocks
 /// are deferred, the highest first.
 pub(super) const WAITING_BYTES_MAX: usize = 32 << 20;

@@ -1,7 +1,7 @@
 //! Asks a running localnet how it is, and warns before a command that can halt it.
 
 use std::time::Duration;
-use sundog_faults::Verb;
+use sundog_faults::{Fault, NodeFault, Verb, Withheld};
 use sundog_localnet::{Cluster, Layout, genesis::plan::Plan, recording::ASK_EVERY, supervisor::control};
 use sundog_runtime::genesis::leaders_ahead;
 use sundog_watch::Diagnosis;
@@ -29,7 +29,11 @@ pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
         return cluster.network.byzantine_risk(verb, &stakes).map(|risk| format!("warning: {risk}."));
     }
     let runs_out_of_leaders = || {
-        let plan = plan?;
+        // Leaders save their slots while stake is absent, but not while it replays their blocks without voting.
+        let is_silent = |one: &NodeFault| one.fault == Fault::Withhold { what: Withheld::Votes };
+        let has_silent_voter =
+            matches!(verb, Verb::Fault(new) if is_silent(new)) || cluster.network.faults.iter().any(is_silent);
+        let plan = plan.filter(|_| has_silent_voter)?;
         let slots = leaders_ahead(plan.slots_per_epoch, Duration::from_millis(plan.slot_ms));
         let is_short = Duration::from_millis(plan.slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;
         let why = format!("it stops rooting, and the leader schedule ends about {slots} slots after the root");

@@ -241,6 +241,20 @@ mod tests {
         assert_eq!(buffer.expire(T0.after(SLOT * HELD_SLOTS)).len(), BUFFER_MAX - 1);
     }
 
+    #[test]
+    fn a_held_clock_postpones_expiry_up_to_a_limit_until_the_buffer_is_empty() {
+        let mut buffer = TransactionContainer::new(SLOT);
+        let expiry = T0.after(SLOT * HELD_SLOTS);
+        assert_eq!(buffer.insert(T0, samples::unsigned(1, 5)), Ok(None));
+        buffer.postpone_expiry(SLOT);
+        assert!(buffer.expire(expiry).is_empty());
+
+        buffer.postpone_expiry(DELAY_MAX);
+        assert_eq!(buffer.expire(expiry.after(DELAY_MAX)).len(), 1);
+        assert_eq!(buffer.insert(T0, samples::unsigned(2, 5)), Ok(None));
+        assert_eq!(buffer.next_expiry(), Some(expiry));
+    }
+
     fn held(mut transaction: VerifiedTransaction) -> VerifiedTransaction {
         transaction.held_since = Some(T0);
         transaction

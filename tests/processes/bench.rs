@@ -27,6 +27,17 @@ fn all_of_a_realistic_load_passes_preflight_and_is_confirmed() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn all_of_a_heavy_load_is_confirmed_and_counted_in_compute_units() {
+    let report = bench("tps --load heavy --validators 1 --payers 8 --by rpc --rate 18 --seconds 1");
+    let sent = report["sent"].as_u64().filter(|sent| *sent > 0).expect("some were sent");
+    assert_eq!(["confirmed", "failed", "validators"].map(|count| report[count].clone()), [sent, 0, 1]);
+    for rate in ["confirmed_units_per_second", "limit_units_per_second"] {
+        assert!(report[rate].as_f64() > Some(0.0), "{rate}: {report}");
+    }
+}
+
+#[test]
 fn the_cost_of_an_empty_slot_is_reported_by_thread() {
     let report = bench("slot --slot-ms 100 --warm-up 0 --seconds 4");
     for count in ["blocks", "cpu_us", "verification_us", "allocations"] {

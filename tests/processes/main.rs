@@ -37,6 +37,7 @@ mod preflights;
 mod program;
 mod readers;
 mod rebuilds;
+mod rejoining;
 mod released;
 mod remembered;
 mod restart;

@@ -1,6 +1,6 @@
 //! What scripts for `solana-test-validator` rely on and only a process can show: its name and its environment.
 
-use super::program::{program, until};
+use super::program::{integer, program, until};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rustls::{ServerConfig, ServerConnection, StreamOwned, pki_types::PrivateKeyDer};
 use serde_json::{Value, json};
@@ -130,5 +130,28 @@ fn a_proxy_gets_the_requests_for_a_remote_source_and_none_for_the_localnet() -> 
     let refused = run("--reset --rpc-port=0 --url=http://source.invalid --clone-feature-set")?;
     assert!(String::from_utf8_lossy(&refused.stderr).contains("the proxy in ALL_PROXY"), "{refused:?}");
     assert!(requests.try_recv()?.starts_with("CONNECT source.invalid:80"));
+    Ok(())
+}
+
+#[test]
+fn an_unconfirmed_block_is_served_only_if_faults_were_asked_for() -> anyhow::Result<()> {
+    for flags in [&[][..], &["--faults"]] {
+        let project = Project::new();
+        let cluster = ["--rpc-port=0", "--stakes=600,400", "--ticks-per-slot=16", "--wait=120"];
+        let started = project.run(&[&cluster, flags].concat());
+        assert!(started.status.success(), "{started:?}");
+        let cluster: Value = serde_json::from_slice(&fs::read(project.0.path().join("test-ledger/cluster.json"))?)?;
+        let url = cluster["nodes"][0]["rpc"].as_str().expect("a URL");
+
+        // Sundog's own tools see the ledger as it is.
+        assert!(project.run(&["kill", "1"]).status.success());
+        let ledger = |commitment| Client::new(url).slot(commitment).expect("it responds");
+        let last_vote_max = ledger("processed") + 4;
+        until("node 0 builds a block alone", || ledger("processed") > last_vote_max);
+
+        let latest = Client::new(url).as_app().call("getLatestBlockhash", &json!([{"commitment": "processed"}]))?;
+        let is_confirmed = integer(&latest["context"]["slot"]) <= ledger("confirmed");
+        assert_eq!(is_confirmed, flags.is_empty(), "{latest}");
+    }
     Ok(())
 }

@@ -186,22 +186,26 @@ fn a_bundle_that_fits_only_in_part_waits_for_the_next_block() {
 }
 
 #[test]
-fn a_bundle_that_outlasts_its_slot_lands_whole_in_the_next() {
+fn a_bundle_that_outlasts_its_slot_lands_whole_and_the_next_such_bundle_waits() {
     let mut world = started(0);
     world.config.transaction = Duration::from_millis(50);
     let faucet = faucet(&world);
-    let bundle = [0, 1, 2].map(|extra| signed(&world, &faucet, &[tip(&faucet, TIP + extra)]));
     let newest = |world: &World| world.hosts[0].started.last_key_value().map(|(slot, leader)| (slot.get(), *leader));
     let opens_window =
         |world: &World| newest(world).is_some_and(|(slot, leader)| slot % 4 == 0 && leader == identity(world, 0));
-    assert!(world.run_until(PATIENCE, opens_window));
-    let slot = newest(&world).map(|(slot, _)| slot);
 
-    // The auction closes 330 ms into the slot, which leaves time for one transaction.
-    run_for(&mut world, Duration::from_millis(280));
-    let ticket = world.submit_bundle(0, TIP, &bundle);
-    assert_eq!(outcome(&mut world, 0, ticket), Status::Confirmed);
-    assert_eq!(slot_of(&world, 0, &bundle[0]), slot.map(|slot| slot + 1));
+    // The scheduler learns from the first bundle that the second will not fit.
+    for wait_slots in [0, 1] {
+        assert!(world.run_until(PATIENCE, |world| !opens_window(world)) && world.run_until(PATIENCE, opens_window));
+        let slot = newest(&world).map(|(slot, _)| slot);
+        let bundle = [0, 1, 2].map(|extra| signed(&world, &faucet, &[tip(&faucet, TIP + extra)]));
+
+        // The auction closes 330 ms into the slot, which leaves time for one transaction.
+        run_for(&mut world, Duration::from_millis(280));
+        let ticket = world.submit_bundle(0, TIP, &bundle);
+        assert_eq!(outcome(&mut world, 0, ticket), Status::Confirmed);
+        assert_eq!(slot_of(&world, 0, &bundle[0]), slot.map(|slot| slot + wait_slots));
+    }
     holds(&world);
 }
 

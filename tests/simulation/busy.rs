@@ -49,6 +49,34 @@ fn at_an_overload_what_rpc_takes_lands_and_the_rest_is_refused_at_once() {
     holds(&world);
 }
 
+#[test]
+fn a_full_rpc_backlog_still_takes_a_transaction_that_outbids_it() {
+    let seed = 42;
+    let config = WorldConfig { seed, transaction: Duration::from_millis(20), ..WorldConfig::default() };
+    let mut world = World::new(config);
+    run_for(&mut world, Duration::from_secs(4));
+    let blockhash = world.hosts[0].view.as_ref().expect("a view").confirmed.last_blockhash();
+    let faucet = World::faucet(seed);
+    let mut units = 10_000..;
+    let mut offer = |world: &mut World, price: u64| {
+        let transaction = payments::signed(&faucet, &payments::budget(units.next()?, price), blockhash);
+        let bytes = bincode::serialize(&transaction).expect("a transaction serializes");
+        world.offer(0, bytes.into(), (None, None)).then_some(transaction.signatures[0])
+    };
+
+    while offer(&mut world, 0).is_some() {}
+    run_for(&mut world, Duration::from_secs(2));
+    while offer(&mut world, 0).is_some() {}
+    assert_eq!(offer(&mut world, 1_000), None, "it pays barely more");
+    let signature = offer(&mut world, 100_000_000).expect("it outbids the backlog");
+
+    let has_landed = |world: &World| {
+        world.hosts[0].view.as_ref().is_some_and(|view| view.confirmed.signature_status(&signature).is_some())
+    };
+    assert!(world.run_until(world.config.slot * 4, has_landed));
+    holds(&world);
+}
+
 /// A single piece of work may take longer than a slot here, as on a small machine that also runs other programs.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]

@@ -127,20 +127,32 @@ fn a_healed_partition_waits_for_a_lockout_and_needs_no_command() {
 }
 
 #[test]
+fn an_outage_that_outlasts_a_short_leader_schedule_needs_no_hard_fork() {
+    for (cluster, fault) in [(String::new(), "kill 1; kill 2"), (format!("nodes = 1\n{ALPENGLOW}"), "skip 0")] {
+        let mut operator = Operator::new(&format!("slots-per-epoch = 32\n{cluster}"));
+        operator.run(fault);
+        assert_eq!(operator.wait(400).state, Condition::Halted);
+        let fixes = Vec::from_iter(operator.recover(fault).into_iter().flat_map(|diagnosis| diagnosis.fix));
+        assert!(!fixes.concat().contains("--hard-fork"), "{fault}: {fixes:?}");
+    }
+}
+
+#[test]
 fn a_cluster_that_ran_out_of_leaders_needs_a_hard_fork() {
     let mut operator = Operator::new("slots-per-epoch = 32");
-    operator.run("kill 1; kill 2");
+    operator.run("withhold 1 votes; kill 2");
     let halt = operator.wait(260);
     assert_eq!(halt.causes[0].cause, Cause::NoLeaderSchedule, "{halt:#}");
     assert_eq!(halt.fix[1..], ["sundog localnet restart 2", "sundog localnet restart --hard-fork"]);
     assert_eq!(operator.recover("no leaders").len(), 1);
 }
 
+/// The timeouts grow as the schedule runs out, so this takes hours of virtual time.
 #[test]
 fn an_alpenglow_cluster_that_skipped_all_known_leaders_needs_a_hard_fork() {
     let mut operator = Operator::new(&format!("nodes = 1\nslots-per-epoch = 32\n{ALPENGLOW}"));
     operator.run("skip 0");
-    assert!((0..100).any(|_| operator.wait(10).has(Cause::NoLeaderSchedule)), "{:#}", operator.glance.diagnosis());
+    assert!((0..100).any(|_| operator.wait(500).has(Cause::NoLeaderSchedule)), "{:#}", operator.glance.diagnosis());
     operator.run("heal");
     let halt = operator.wait(4);
     assert_eq!((halt.state, halt.causes[0].cause), (Condition::Halted, Cause::NoLeaderSchedule), "{halt:#}");
@@ -205,4 +217,22 @@ fn a_scenario_that_halts_reports_the_cause_and_the_fix() {
     let why = SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken.expect("it halts").why;
     let words = ["the cluster is halted since slot", "duplicate block", "restart --hard-fork"];
     assert!(words.iter().all(|words| why.contains(words)), "{why}");
+}
+
+#[test]
+fn a_backlog_that_the_leaders_cannot_land_degrades_the_cluster_until_it_is_gone() {
+    let mut operator = Operator::new("stakes = [1000]");
+    let world = &mut operator.stage.world;
+    world.config.transaction = world.config.slot / 4;
+    let blockhash = world.hosts[0].view.as_ref().expect("a view").confirmed.last_blockhash();
+    let faucet = super::World::faucet(world.config.seed);
+    for lamports in 1..=240 {
+        let transfer = sundog_types::payments::transfer(&faucet, &super::identity(world, 0), lamports, blockhash);
+        assert!(world.offer(0, bincode::serialize(&transfer).expect("bytes").into(), (None, None)));
+    }
+
+    assert_eq!(operator.wait(8).state, Condition::Healthy, "a short wait is normal");
+    let diagnosis = operator.wait(48);
+    assert_eq!((diagnosis.state, diagnosis.causes[0].cause), (Condition::Degraded, Cause::TransactionsWaiting));
+    assert_eq!(operator.recover("a backlog").len(), 0, "it clears without a command");
 }

@@ -2,6 +2,7 @@
 //! on, and nodes that were away get across the gap.
 
 use super::*;
+use sundog_faults::Order;
 use sundog_turbine::sync::Refusal;
 use sundog_validator::sim::Network;
 
@@ -102,10 +103,22 @@ fn an_epoch_may_begin_in_a_gap_and_whole_ones_may_pass() {
 }
 
 #[test]
-fn a_cluster_that_runs_out_of_leaders_says_so() {
+fn the_leader_schedule_lasts_until_half_of_the_stake_is_back() {
     let mut world = world(931, 64, STAKES);
     run_to_root(&mut world, 8);
     world.kill(0);
+    run_for(&mut world, Duration::from_secs(30));
+    world.start(0);
+    run_to_root(&mut world, 140);
+    holds(&world);
+}
+
+/// A validator that replays blocks without voting looks like one that is locked out, and needs more of them.
+#[test]
+fn a_cluster_that_runs_out_of_leaders_says_so() {
+    let mut world = world(931, 64, STAKES);
+    run_to_root(&mut world, 8);
+    world.act(&"withhold 0 votes".parse::<Order>().expect("a command").verb).expect("node 0 runs");
     let leaderless = |world: &World| world.hosts[1].view.as_ref().expect("it runs").leaderless;
     run_for(&mut world, Duration::from_secs(5));
     assert_eq!(leaderless(&world), None, "blocks are still made");

@@ -40,6 +40,7 @@ mod released_faults;
 mod restart;
 mod scenarios;
 mod storms;
+mod stress;
 mod timelines;
 mod transfers;
 mod trees;

@@ -147,6 +147,26 @@ fn a_later_root_needs_a_checkpoint_and_nothing_else_in_its_offer_can_be_false() 
 }
 
 #[test]
+fn a_returning_node_needs_no_checkpoint_while_the_stakes_are_those_that_it_knew() {
+    let config =
+        WorldConfig { stakes: vec![1], slots_per_epoch: 32, leaders_ahead: Some(128), ..WorldConfig::default() };
+    let mut chain = Chain(World::new(config));
+    let old_root = chain.run_to(|bank| bank.block_height() > 4);
+    let known = sundog_join::stakes_of(&old_root, old_root.epoch()).expect("its own epoch");
+    let served = chain.serve(165);
+    let offer = chain.offer(&served);
+    chain.assert_joins(&served, offer.clone(), &Vec::from_iter(offer.unchanged_checkpoints(&known)));
+
+    let changed = forged(&offer, |it| {
+        for stakes in &mut it.root.stakes {
+            let newest = stakes.epochs.values_mut().next_back().expect("an epoch");
+            newest.by_vote_account.values_mut().for_each(|voter| voter.stake += 1);
+        }
+    });
+    assert_eq!(changed.unchanged_checkpoints(&known).count(), 0);
+}
+
+#[test]
 fn the_state_of_another_chain_with_the_same_validators_is_refused() {
     let mut chain = Chain(World::new(WorldConfig { stakes: vec![1], ..WorldConfig::default() }));
     let served = chain.serve(20);

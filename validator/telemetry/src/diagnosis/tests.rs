@@ -111,3 +111,24 @@ fn a_node_that_starts_again_degrades_a_cluster_that_was_healthy() {
     advance(&mut glance, 60, 59, Some(Cause::Starting));
     assert_eq!(glance.diagnosis().headline(), "degraded since slot 60");
 }
+
+#[test]
+fn skipped_slots_degrade_a_cluster_unless_a_recent_fault_explains_them() {
+    let causes = |glance: &Glance| Vec::from_iter(glance.diagnosis().causes.iter().map(|finding| finding.cause));
+    let mut glance = with_network(Network { down: vec![2], ..Network::default() });
+    advance(&mut glance, 100, 99, Some(Cause::SkippedSlots));
+    assert_eq!(causes(&glance), [Cause::StakeOffline]);
+
+    note(&mut glance, 0, Who::ALL, What::Network(Box::default()));
+    advance(&mut glance, 110, 109, Some(Cause::SkippedSlots));
+    assert_eq!(causes(&glance), []);
+    advance(&mut glance, 150, 149, Some(Cause::SkippedSlots));
+    assert_eq!((glance.diagnosis().state, causes(&glance)), (Condition::Degraded, vec![Cause::SkippedSlots]));
+}
+
+#[test]
+fn a_cluster_with_little_disk_space_is_not_healthy() {
+    let mut diagnosis = localnet().diagnosis();
+    diagnosis.add(Cause::LowDiskSpace, "900 MiB free".to_owned());
+    assert_eq!(diagnosis.to_string(), "the cluster is degraded; low disk space: 900 MiB free");
+}

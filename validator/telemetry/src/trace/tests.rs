@@ -91,3 +91,14 @@ fn a_transaction_whose_block_is_gone_is_not_pending() {
     let gone = journey(&[json!({"steps": [{"kind": "submitted"}]}), json!({"is_purged": true})]);
     assert_eq!((gone.status, gone.steps.len()), (Status::Unknown, 0));
 }
+
+#[test]
+fn a_queued_transaction_waits_for_the_reason_of_the_node_that_leads_first() {
+    let held = |reason, slots| json!({"steps": [{"kind": "held"}], "queue": {"waiting": 40, "reason": reason, "leads_in_slots": slots}});
+    assert_eq!(
+        journey(&[held("not_leading", 7), held("not_leading", 3)]).summary,
+        "It is queued at node-1, which leads in 3 slots (40 transactions waiting)."
+    );
+    let behind = journey(&[held("followers_behind", 0), held("not_leading", 3)]).summary;
+    assert!(behind.starts_with("It is queued at node-0, which is waiting for the other validators"), "{behind}");
+}

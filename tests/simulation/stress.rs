@@ -1,0 +1,106 @@
+//! Heavy transactions and slow hosts. `sundog sim stress` draws such cases at random, and these pin the known ones.
+
+use super::*;
+use sundog_types::cost::UNITS_MAX;
+use sundog_validator::sim::stress::{self, HeavyCall, Plan, StressOutcome, Trouble};
+
+const HEAVIEST: HeavyCall = HeavyCall::new(UNITS_MAX);
+
+/// The same cluster under each protocol.
+fn plans(seed: u64, slot_ms: u64) -> [Plan; 2] {
+    [false, true].map(|alpenglow| {
+        let mut plan = Plan::calm(seed);
+        plan.alpenglow = alpenglow;
+        plan.slot_ms = slot_ms;
+        plan
+    })
+}
+
+/// Runs a plan that must keep every rule, and land every transaction.
+#[track_caller]
+fn passes(plan: &Plan) -> StressOutcome {
+    sundog_shell::log_to_stderr("off");
+    let outcome = stress::run(plan);
+    assert_eq!((&outcome.violations[..], outcome.landed), (&[][..], outcome.accepted), "{plan:?}");
+    outcome
+}
+
+#[test]
+fn forty_of_the_heaviest_calls_land_and_no_slot_is_skipped() {
+    for mut plan in plans(1, 400) {
+        plan.add(0, 0, Trouble::Burst { host: 0, count: 40, call: HEAVIEST });
+        let outcome = passes(&plan);
+        assert!(outcome.landed > 40 && outcome.skipped == 0, "{outcome:?}");
+        assert!(outcome.transfer_ms_max <= 4 * plan.slot_ms, "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_call_a_bundle_and_a_program_that_each_outlast_several_slots_land() {
+    let mut first_call = HeavyCall::new(5_000);
+    first_call.is_large = true;
+
+    for instant in [false, true] {
+        for mut plan in plans(2, 50) {
+            plan.instant = instant;
+            plan.add(0, 140, Trouble::Slow { hosts: vec![0, 1, 2], factor: 10 });
+            plan.add(1, 0, Trouble::Burst { host: 0, count: 1, call: HEAVIEST });
+            plan.add(20, 0, Trouble::Bundle { host: 1, call: HEAVIEST });
+            plan.add(60, 0, Trouble::Burst { host: 2, count: 1, call: first_call });
+            assert!(passes(&plan).landed >= 3);
+        }
+    }
+}
+
+#[test]
+fn a_starved_lone_validator_skips_no_slot() {
+    for mut plan in plans(3, 50) {
+        plan.stakes.truncate(1);
+        plan.slots_per_epoch = 32;
+        plan.add(0, 400, Trouble::Starve { hosts: vec![0], run_ms: 80, stall_ms: 1_200 });
+        let outcome = passes(&plan);
+        assert!(outcome.skipped == 0 && (1..200).contains(&outcome.slots), "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_partition_that_outlasts_the_leader_schedule_heals_by_itself() {
+    for mut plan in plans(4, 50) {
+        plan.slots_per_epoch = 32;
+        plan.add(10, 300, Trouble::Partition { hosts: vec![0] });
+        passes(&plan);
+    }
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_that_was_down_for_longer_than_its_peers_keep_blocks_rejoins() {
+    for mut plan in plans(5, 100) {
+        plan.ledger_slots = Some(96);
+        plan.add(40, 340, Trouble::Absence { host: 2 });
+        assert_eq!(passes(&plan).state_syncs, 1);
+    }
+}
+
+#[test]
+fn a_seed_always_gives_the_same_history() {
+    assert_eq!(stress::run(&Plan::draw(3)), stress::run(&Plan::draw(3)));
+}
+
+#[test]
+fn a_paused_cluster_misses_its_slots_and_a_stalled_one_does_not() {
+    let skipped = |halt: fn(&mut World, usize)| {
+        let mut world = three(6);
+        run_for(&mut world, Duration::from_millis(4_100));
+        (0..3).for_each(|host| halt(&mut world, host));
+        run_for(&mut world, Duration::from_secs(16));
+        (0..3).for_each(|host| world.resume(host));
+        run_to_root(&mut world, 24);
+
+        holds(&world);
+        let confirmed = &world.hosts[0].view.as_ref().expect("it runs").confirmed;
+        confirmed.slot().get() - confirmed.block_height()
+    };
+    assert_eq!(skipped(World::stall), 0);
+    assert!(skipped(World::pause) >= 32);
+}

@@ -80,7 +80,7 @@ fn a_full_rpc_backlog_still_takes_a_transaction_that_outbids_it() {
 /// A single piece of work may take longer than a slot here, as on a small machine that also runs other programs.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn on_machines_that_miss_slot_after_slot_what_rpc_takes_lands_all_the_same() {
+fn on_machines_that_cannot_keep_the_slot_time_what_rpc_takes_lands_all_the_same() {
     for seed in [1, 2] {
         let slot = Duration::from_millis(100);
         let mut world = World::new(WorldConfig { seed, slot, ..WorldConfig::default() });
@@ -88,7 +88,8 @@ fn on_machines_that_miss_slot_after_slot_what_rpc_takes_lands_all_the_same() {
         world.config.work_max = slot * 6 / 5;
         run_for(&mut world, slot * 200);
         let faucet = World::faucet(seed);
-        let (before, mut sent) = (world.outcome().nodes[0].skipped, Vec::new());
+        let blocks = |world: &World| world.hosts[0].view.as_ref().expect("a view").confirmed.block_height();
+        let (before, mut sent) = (blocks(&world), Vec::new());
         for number in 0..60 {
             let host = number as usize % 3;
             let bank = Arc::clone(&world.hosts[host].view.as_ref().expect("a view").confirmed);
@@ -100,7 +101,7 @@ fn on_machines_that_miss_slot_after_slot_what_rpc_takes_lands_all_the_same() {
             run_for(&mut world, slot * 5);
         }
         run_for(&mut world, slot * 300);
-        assert!(world.outcome().nodes[0].skipped - before > 100, "seed {seed}: the machines are not busy");
+        assert!(blocks(&world) - before < 600 - 100, "seed {seed}: the machines are not busy");
         let ledger = Ledger::new(Arc::<sundog_ledger::MemoryStore>::clone(&world.hosts[0].store));
         for (signature, height) in sent {
             let positions = ledger.positions(&signature).expect("memory does not fail");

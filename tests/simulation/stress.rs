@@ -82,6 +82,15 @@ fn a_node_that_was_down_for_longer_than_its_peers_keep_blocks_rejoins() {
     }
 }
 
+/// In the first, the connected stake splits into two forks of 36%. In the second, stalls let a minority vote deep.
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn split_votes_do_not_use_up_a_short_leader_schedule() {
+    for seed in [9_382, 9_429] {
+        assert_eq!(stress::run(&Plan::draw(seed)).violations, [], "seed {seed}");
+    }
+}
+
 #[test]
 fn a_seed_always_gives_the_same_history() {
     assert_eq!(stress::run(&Plan::draw(3)), stress::run(&Plan::draw(3)));

@@ -15,6 +15,9 @@ pub const SIZE: f64 = 2.0 / 3.0;
 /// The checks that are made: depth and share. Only [`DEPTH`] forbids; the shallow ones are for information.
 const CHECKS: [(usize, f64); 3] = [(4, 0.38), (5, 0.38), (DEPTH, SIZE)];
 
+/// A stricter check for a cluster that cannot wait out long lockouts: an unsupported vote binds for at most 32 slots.
+pub(crate) const SHORT_CHECK: (usize, f64) = (5, SIZE);
+
 /// A check that did not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Failed {
@@ -42,6 +45,16 @@ pub fn failures(
     voted: impl Fn(Slot) -> Option<u64>,
     total_stake: u64,
 ) -> Vec<Failed> {
+    failures_of(&CHECKS, stack, candidate, voted, total_stake)
+}
+
+pub(crate) fn failures_of(
+    checks: &[(usize, f64)],
+    stack: &Lockouts,
+    candidate: Slot,
+    voted: impl Fn(Slot) -> Option<u64>,
+    total_stake: u64,
+) -> Vec<Failed> {
     let mut after = stack.clone();
     after.vote(candidate);
     let failed = |(depth, size)| {
@@ -52,5 +65,5 @@ pub fn failures(
         let fails = stake.is_none_or(|stake| !unchanged && stake as f64 / total_stake as f64 <= size);
         fails.then_some(Failed { depth, slot: vote.slot, stake: stake.unwrap_or(0) })
     };
-    CHECKS.into_iter().filter_map(failed).collect()
+    checks.iter().copied().filter_map(failed).collect()
 }

@@ -159,6 +159,15 @@ impl Tower {
         }
     }
 
+    /// The same at the depth of [`threshold::SHORT_CHECK`].
+    pub(crate) fn supported_early(&self, slot: Slot, voted: impl Fn(Slot) -> u64, total: u64) -> Result<(), Abstain> {
+        let checks = [threshold::SHORT_CHECK];
+        match threshold::failures_of(&checks, &self.lockouts, slot, |slot| Some(voted(slot)), total).pop() {
+            Some(failed) => Err(Abstain::Threshold { slot: failed.slot, stake: failed.stake, total }),
+            None => Ok(()),
+        }
+    }
+
     /// Casts a vote at `seconds` since the Unix epoch. The vote carries no timestamp if the clock went backwards.
     ///
     /// # Panics

@@ -7,6 +7,7 @@ const V2_RULES: LivenessRules = LivenessRules {
     super_refreshes_on_duplicates: false,
     accepts_retractions: false,
     restores_votes: false,
+    keeps_lockouts_short: false,
 };
 
 impl Consensus {

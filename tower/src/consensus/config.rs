@@ -58,6 +58,8 @@ pub(crate) struct LivenessRules {
     pub(crate) accepts_retractions: bool,
     /// A block that we dumped or evicted regains the weight of its votes when we replay it again.
     pub(crate) restores_votes: bool,
+    /// The vote threshold applies earlier. It is off until the node runs short of leader slots.
+    pub(crate) keeps_lockouts_short: bool,
 }
 
 impl LivenessRules {
@@ -66,5 +68,6 @@ impl LivenessRules {
         super_refreshes_on_duplicates: true,
         accepts_retractions: true,
         restores_votes: true,
+        keeps_lockouts_short: false,
     };
 }

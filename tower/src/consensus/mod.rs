@@ -102,6 +102,12 @@ impl Consensus {
         }
     }
 
+    /// Whether later votes must also pass the vote threshold at depth five. A fork that the cluster has not adopted then
+    /// locks us out for at most 32 slots instead of 256 (protocol/epochs.md#the-reserve).
+    pub const fn keep_lockouts_short(&mut self, is_on: bool) {
+        self.liveness.keeps_lockouts_short = is_on;
+    }
+
     /// The machine's counters.
     #[must_use]
     pub fn metrics(&self) -> &Metrics {

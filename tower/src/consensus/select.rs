@@ -183,6 +183,9 @@ fn check_vote(view: &View<'_>, slot: Slot, stats: &ForkStats, switch: Switch) ->
     // Vote threshold: do not deepen our lockouts on a fork that the cluster has not adopted.
     if checks.threshold {
         tower.supported(slot, |voted| stats.voted_stake(voted), stats.total_stake)?;
+        if view.liveness.keeps_lockouts_short {
+            tower.supported_early(slot, |voted| stats.voted_stake(voted), stats.total_stake)?;
+        }
     }
 
     // Propagation: avoid lockouts on a fork that few validators can replay. Our new block has had no time to spread.

@@ -5,7 +5,7 @@
 //! timeout, so a node is free to wait longer.
 
 use super::chain_view::ChainView;
-use crate::replay::slots::Block;
+use crate::{replay::slots::Block, stalls::Passed};
 use std::time::Duration;
 use sundog_types::{Now, Slot};
 
@@ -23,10 +23,12 @@ const BLOCKS_SEARCHED: usize = 64;
 
 /// What a protocol's clock says after some time has passed.
 pub(super) struct Reading<'a> {
-    /// How long the node has run since the last reading.
-    pub(super) elapsed: Duration,
+    /// The time since the last reading.
+    pub(super) passed: Passed,
     /// The block that the next one should build on.
     pub(super) tip: Slot,
+    /// The first slot after it that can still get a block.
+    pub(super) open: Slot,
     pub(super) slot_time: Duration,
     /// When a slot's block is due, unless that no longer matters.
     pub(super) slot_end: &'a dyn Fn(Slot) -> Option<Now>,
@@ -36,7 +38,7 @@ pub(super) struct Reading<'a> {
 pub(super) struct Patience {
     /// The longest recent batch, and when it finished.
     slowest: (Duration, Now),
-    /// Until when a slower node may still be replaying the batches that we have finished.
+    /// Until when a slower node may still be replaying the batches that we have finished, or be stalled as we were.
     others_busy_until: Now,
     wait: Wait,
 }
@@ -61,12 +63,13 @@ impl Patience {
 
     /// How far to set the clock back, so that it stands still while a slow block is overdue.
     pub(super) fn hold(&mut self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<Duration> {
+        self.others_busy_until = self.others_busy_until.max(chain.now.after(2 * clock.passed.stalled));
         let (slot, is_our_work) = self.awaited(clock, chain)?;
         if self.wait.slot != slot {
             self.wait = Wait { slot, ..Wait::default() };
         }
 
-        let mut waited = clock.elapsed.min(chain.now.since((clock.slot_end)(slot)?));
+        let mut waited = clock.passed.running.min(chain.now.since((clock.slot_end)(slot)?));
         if !is_our_work {
             waited = waited.min(self.leader_wait_max(chain.now, clock.slot_time).saturating_sub(self.wait.for_leader));
             self.wait.for_leader += waited;
@@ -84,10 +87,13 @@ impl Patience {
         }
 
         // The next leader cannot begin before it has replayed the tip.
-        let mut awaited = (!chain.now.reached(self.others_busy_until)).then_some((clock.tip.next(), false));
+        let mut awaited = (!chain.now.reached(self.others_busy_until)).then_some((clock.open, false));
         for (slot, block) in chain.forks.above(clock.tip).take(BLOCKS_SEARCHED) {
             match block {
-                Block::Replaying(block) if block.parent != clock.tip || (clock.slot_end)(slot).is_none() => {}
+                Block::Replaying(block) if block.parent != clock.tip => {}
+                // The block was skipped, and the next leader is probably running the same work.
+                Block::Replaying(block) if block.is_running() && slot < clock.open => return Some((clock.open, true)),
+                Block::Replaying(_) if (clock.slot_end)(slot).is_none() => {}
                 Block::Replaying(block) if block.is_running() => return Some((slot, true)),
                 Block::Replaying(_) => awaited = Some((slot, false)),
                 Block::Frozen(_) | Block::Deferred(_) | Block::Dead => {}

@@ -312,12 +312,14 @@ impl Alpenglow {
     }
 
     /// Postpones Votor's timeouts by the time that should not count against any leader.
-    fn hold_clock(&mut self, Passed { running, stalled }: Passed, chain: &ChainView<'_>, out: &mut Out) {
+    fn hold_clock(&mut self, passed @ Passed { stalled, .. }: Passed, chain: &ChainView<'_>, out: &mut Out) {
         if !chain.config.policies.liveness.waits_for_slow_blocks {
             return;
         }
         let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));
-        let clock = Reading { elapsed: running, tip: self.tip(chain), slot_time: self.clock.slot_time, slot_end };
+        let tip = self.tip(chain);
+        let open = self.votor.current().max(tip.next());
+        let clock = Reading { passed, tip, open, slot_time: self.clock.slot_time, slot_end };
         let delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
         if !delay.is_zero() {
             self.votor.postpone(delay);

@@ -82,7 +82,7 @@ impl TowerBft {
     }
 
     /// Postpones the timeline by the time that should not count against any leader.
-    pub(super) fn hold_clock(&mut self, Passed { running, stalled }: Passed, chain: &ChainView<'_>, out: &mut Out) {
+    pub(super) fn hold_clock(&mut self, passed @ Passed { stalled, .. }: Passed, chain: &ChainView<'_>, out: &mut Out) {
         let tip = self.tip(chain);
         let slot_end = &|slot| Some(self.timeline.slot_end(slot)?.after(stalled));
         let overdue = slot_end(tip.next()).map_or(Duration::ZERO, |end| chain.now.since(end));
@@ -92,7 +92,7 @@ impl TowerBft {
             delay = stalled + overdue;
             self.saved_time += overdue;
         } else if chain.config.policies.liveness.waits_for_slow_blocks {
-            let clock = Reading { elapsed: running, tip, slot_time: self.slot_time(), slot_end };
+            let clock = Reading { passed, tip, open: tip.next(), slot_time: self.slot_time(), slot_end };
             delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
         }
         if !delay.is_zero() {

@@ -322,6 +322,7 @@ impl TowerBft {
             total_stake: epoch_stakes.total(),
             epoch_stakes,
         };
+        self.tower.keep_lockouts_short(chain.depth_in_reserve(chain.forks.highest()).is_some());
         self.feed(chain.now, sundog_tower::Input::Frozen(block), out);
     }
 

@@ -39,7 +39,7 @@ impl TowerBft {
         } else if !self.tower.may_build(self.tip(chain), slot) {
             obstacle(Cause::Propagation, "its last block has not propagated to more than a third of the stake")
         } else if self.saved_time > self.slot_time() * STALLED_SLOTS as u32 && self.is_saving_slots(chain) {
-            obstacle(Cause::Propagation, "the leader schedule is short, and a third of the stake lacks the last blocks")
+            obstacle(Cause::Propagation, "the leader schedule is short, and too little stake has the last blocks")
         } else if is_untried && self.first_vote.waits(chain.now, self.slot_time()) {
             obstacle(Cause::Starting, "none of its votes has landed since it started")
         } else {

@@ -42,14 +42,17 @@ impl Reserve {
         };
 
         let stakes = oldest.bank.current_epoch_stakes();
-        let mut caught_up = 0;
+        let mut caught_up = Vec::new();
         for (account, voter) in &stakes.by_vote_account {
-            let reached = self.announced.get(&voter.node).max(votes.latest.get(account));
+            let voted = votes.latest.get(account);
+            let reached = self.announced.get(&voter.node).max(voted);
             if voter.node == chain.config.identity || reached >= Some(&oldest.bank.slot()) {
-                caught_up += u128::from(voter.stake);
+                caught_up.push((voted.copied().unwrap_or_default(), voter.stake));
             }
         }
-        !StakeThreshold::OverTwoThirds.is_met(caught_up, stakes.total())
+
+        !StakeThreshold::OverTwoThirds.is_met(stake_of(&caught_up), stakes.total())
+            || is_tied(tip, caught_up, stakes.total(), chain)
     }
 
     fn raise(&mut self, node: Pubkey, slot: Slot) {
@@ -57,6 +60,21 @@ impl Reserve {
             *highest = slot.max(*highest);
         }
     }
+}
+
+/// Whether these voters are split over two forks, and neither side has the stake for a switch proof. More blocks cannot
+/// resolve that; only the absent stake can. Each voter is given as its last vote and its stake.
+fn is_tied(tip: Slot, voters: Vec<(Slot, u64)>, total: u64, chain: &ChainView<'_>) -> bool {
+    let is_on = |fork: Slot, vote: Slot| vote <= chain.root || chain.forks.ancestor_not_above(fork, vote) == Some(vote);
+    let (ours, theirs): (Vec<_>, Vec<_>) = voters.into_iter().partition(|(vote, _)| is_on(tip, *vote));
+    let Some(&(rival, _)) = theirs.iter().max() else { return false };
+
+    let is_too_small = |side: &[(Slot, u64)]| stake_of(side) as f64 / total as f64 <= sundog_tower::switch::THRESHOLD;
+    is_too_small(&ours) && is_too_small(&theirs) && theirs.iter().all(|(vote, _)| is_on(rival, *vote))
+}
+
+fn stake_of(voters: &[(Slot, u64)]) -> u128 {
+    voters.iter().map(|(_, stake)| u128::from(*stake)).sum()
 }
 
 #[cfg(test)]

@@ -71,6 +71,17 @@ pub(super) fn fix_epoch_stakes(state: &mut BankState) -> Option<u64> {
     let oldest = epoch.saturating_sub(EPOCH_STAKES_BEHIND);
     state.epoch_stakes.retain(|kept, _| *kept >= oldest);
     state.epoch_terms.retain(|kept, _| *kept >= oldest);
+
+    // A schedule of several epochs lets a fork skip a whole one, whose first block would have fixed a later epoch.
+    let current = state.position.epoch;
+    if state.epoch_stakes.contains_key(&current) {
+        for missed in current..epoch {
+            if !state.epoch_stakes.contains_key(&missed) {
+                fix_stakes_of(state, missed);
+            }
+        }
+    }
+
     fix_stakes_of(state, epoch);
     Some(epoch)
 }

@@ -1,4 +1,4 @@
-//! Chains that begin at a later slot than 0.
+//! Chains that begin at a later slot than 0, or that jump ahead.
 
 use super::*;
 use solana_slot_history::{Check, SlotHistory};
@@ -81,5 +81,15 @@ fn a_warped_chain_crosses_epochs_lands_transactions_and_is_restored() {
         let epochs: Vec<u64> = history.iter().map(|(epoch, _)| *epoch).collect();
         assert_eq!(epochs, [69, 0], "as in the reference, nothing is said of the epochs between");
         assert!(tip.epoch_stakes(Epoch::new(71)).is_some());
+    }
+}
+
+#[test]
+fn a_block_that_skips_whole_epochs_leaves_no_hole_in_the_leader_schedule() {
+    let zero = start(&LocalnetGenesis { leaders_ahead: Some(128), ..localnet(32) });
+    for epoch in 1..=4 {
+        let bank = Bank::child(&zero, Slot::new(32 * epoch + 5), NODE);
+        let fixed = (epoch..12).filter(|due| bank.epoch_stakes(Epoch::new(*due)).is_some());
+        assert_eq!(Vec::from_iter(fixed), Vec::from_iter(epoch..=epoch + 4));
     }
 }

@@ -4,7 +4,7 @@ use super::wire::{Bid, Body, Bundle, Message, OfferId, Rejection};
 use crate::{DropReason, Effect, VerifiedTransaction, price::requested};
 use std::collections::{BTreeMap, VecDeque};
 use std::{cmp::Reverse, time::Duration};
-use sundog_types::{Now, Pubkey, Slot, bounded::Recent};
+use sundog_types::{Now, Pubkey, Slot, bounded::Recent, schedule::LEADER_WINDOW_SLOTS};
 
 /// How long an auction collects bids, as on Jito.
 pub(super) const AUCTION: Duration = Duration::from_millis(50);
@@ -33,6 +33,12 @@ pub struct Candidate {
 }
 
 impl Candidate {
+    /// Whether `slot` comes before the window that its sender aimed at, so that our chain may be behind the sender's.
+    #[must_use]
+    pub fn is_early_in(&self, slot: Slot) -> bool {
+        slot.saturating_add(LEADER_WINDOW_SLOTS) <= self.origin.1.last_slot
+    }
+
     fn is_valid_in(&self, slot: Slot) -> bool {
         (self.first_slot..=self.origin.1.last_slot).contains(&slot)
     }

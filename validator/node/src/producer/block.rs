@@ -1,7 +1,7 @@
 //! The block in production: its bank, and the one batch of transactions that is being executed or recorded.
 
 use super::batch::{BATCH_TRANSACTIONS, Batch};
-use super::bundle::{self, Winner};
+use super::bundle::Winner;
 use super::ports::{Effect, ExecutedBatch, Out, ProducerView, Progress, Tick};
 use crate::{
     fee_payer::fee_payer_problem,
@@ -137,12 +137,12 @@ impl WorkingBlock {
     /// Asks for an entry for all of an executed bundle, or drops its result.
     pub(super) fn record_bundle(
         &mut self,
-        candidate: Candidate,
+        winner: Option<Winner>,
         batch: ExecutedBatch,
         pool: &mut Gulfstream,
         out: &mut Out,
     ) {
-        self.winner = bundle::settle(candidate, &batch, &mut pool.bundles.auction);
+        self.winner = winner;
         if self.winner.is_some() {
             return self.record_batch(batch, pool, out);
         }

@@ -266,7 +266,8 @@ impl BlockProducer {
         if let Some(block) = self.block.as_mut().filter(|block| block.slot == batch.bank.slot()) {
             block.register_ticks(&mut batch.bank);
             if let Some(candidate) = block.bundle.take() {
-                return block.record_bundle(candidate, batch, pool, out);
+                let winner = bundle::settle(candidate, &batch, view, &mut pool.bundles.auction);
+                return block.record_bundle(winner, batch, pool, out);
             }
         }
 

@@ -122,17 +122,22 @@ impl Plan {
     /// How long a better-paying transfer may take to be confirmed, if no host stalls or is cut off. Each slot may run over
     /// by the time that the slowest host takes for the longest call or bundle.
     pub(super) fn latency_max(&self) -> Option<Duration> {
-        let mut slowdown = 1;
+        let mut factors = vec![1; self.stakes.len()];
         let mut longest = Duration::ZERO;
         for trouble in self.troubles() {
             match trouble {
                 Trouble::Burst { call, .. } => longest = longest.max(call.first_time(1)),
                 Trouble::Bundle { call, .. } => longest = longest.max(call.first_time(BUNDLED_CALLS)),
-                Trouble::Slow { factor, .. } => slowdown = slowdown.max(*factor),
+                Trouble::Slow { hosts, factor } => hosts.iter().for_each(|host| factors[*host] = *factor),
                 Trouble::Starve { .. } | Trouble::Partition { .. } | Trouble::Absence { .. } => return None,
             }
         }
-        Some((Duration::from_millis(self.slot_ms) + longest * slowdown) * LATENCY_SLOTS)
+
+        // A fast leader fills two blocks before any vote can tell it that a follower is slower.
+        let slot = Duration::from_millis(self.slot_ms);
+        let (fastest, slowest) = (*factors.iter().min()?, *factors.iter().max()?);
+        let first_blocks = 2 * slot * slowest / fastest;
+        Some(first_blocks.max((slot + longest * slowest) * LATENCY_SLOTS))
     }
 
     fn draw_load(&mut self, rng: &mut ChaCha8Rng) {

@@ -53,6 +53,15 @@ fn a_call_a_bundle_and_a_program_that_each_outlast_several_slots_land() {
 }
 
 #[test]
+fn a_leader_is_not_skipped_during_a_batch_of_several_seconds() {
+    for mut plan in plans(7, 50) {
+        plan.add(0, 140, Trouble::Slow { hosts: vec![0, 1, 2], factor: 30 });
+        plan.add(20, 0, Trouble::Bundle { host: 1, call: HEAVIEST });
+        assert_eq!(passes(&plan).skipped, 0);
+    }
+}
+
+#[test]
 fn a_starved_lone_validator_skips_no_slot() {
     for mut plan in plans(3, 50) {
         plan.stakes.truncate(1);
@@ -89,6 +98,12 @@ fn split_votes_do_not_use_up_a_short_leader_schedule() {
     for seed in [9_382, 9_429] {
         assert_eq!(stress::run(&Plan::draw(seed)).violations, [], "seed {seed}");
     }
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_leader_that_is_behind_keeps_a_bundle_with_a_newer_blockhash() {
+    passes(&Plan::draw(9_516));
 }
 
 #[test]

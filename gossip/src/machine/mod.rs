@@ -83,6 +83,11 @@ impl Gossip {
         self.rounds.set_fast_start(is_fast);
     }
 
+    /// Publishes our contact info again in the next round, which shows the peers that this node is running.
+    pub const fn request_heartbeat(&mut self) {
+        self.rounds.is_heartbeat_due = true;
+    }
+
     /// Turns [`Self::message_log`] on or off.
     #[doc(hidden)]
     pub const fn set_message_log(&mut self, is_enabled: bool) {
@@ -178,12 +183,13 @@ impl Gossip {
         }
 
         // Look for a clock change first, because a refresh would overwrite the evidence.
-        if (round.should_refresh || round.should_purge)
+        let should_publish = std::mem::take(&mut rounds.is_heartbeat_due) || round.should_refresh;
+        if (should_publish || round.should_purge)
             && let Some(by) = cluster.recover_from_clock_change(cx)
         {
             health.warn(cx, Trouble::ClockSetBack { by });
         }
-        if round.should_refresh {
+        if should_publish {
             cluster.refresh_my_contact_info(cx);
         }
 

@@ -303,6 +303,12 @@ impl Table {
         self.get(&Label { origin: *node, kind: Kind::ContactInfo, index: 0 })?.value.contact()
     }
 
+    /// When the newest contact info of a node arrived.
+    #[must_use]
+    pub fn contact_received(&self, node: &Pubkey) -> Option<Now> {
+        Some(self.get(&Label { origin: *node, kind: Kind::ContactInfo, index: 0 })?.received)
+    }
+
     /// The lowest slot of which a node has shreds, by its own account; 0 if it has published none.
     #[must_use]
     pub fn lowest_slot(&self, node: &Pubkey) -> Slot {

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::sync::Arc;
+use sundog_gossip::table::{Limits, Table};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_runtime::{
     Bank, RootedAccounts, Rules,
@@ -89,6 +90,7 @@ pub(crate) struct Fixture {
     pub(crate) turbine: Turbine,
     pub(crate) ledger: Ledger,
     cluster: Cluster,
+    gossip: Table,
     producer: BlockProducer,
 }
 
@@ -123,6 +125,7 @@ impl Fixture {
             turbine: Turbine::new(TurbineConfig::new(7), Arc::clone(&config.signer), Arc::new(NoShreds), [7; 32]),
             ledger: Ledger::new(Arc::clone(&boot.store)),
             cluster: Cluster { saw_supermajority: true, ..Cluster::default() },
+            gossip: Table::new(config.identity, Limits::default()),
             producer: BlockProducer::new(None),
             config,
             boot,
@@ -138,6 +141,7 @@ impl Fixture {
             confirmed: self.forks.root(),
             leaders: &self.schedules.leaders,
             cluster: &self.cluster,
+            gossip: &self.gossip,
             turbine: &self.turbine,
             ledger: &self.ledger,
             producer: &self.producer,

@@ -7,6 +7,7 @@ use crate::{
     replay::slots::{Block, FROZEN_MAX, FROZEN_RESERVE, Slots},
 };
 use std::collections::BTreeSet;
+use sundog_gossip::table::Table;
 use sundog_ledger::{Ledger, Restarts};
 use sundog_runtime::Bank;
 use sundog_turbine::Turbine;
@@ -42,6 +43,7 @@ pub(crate) struct ChainView<'a> {
     pub(crate) confirmed: Slot,
     pub(crate) leaders: &'a Leaders,
     pub(crate) cluster: &'a Cluster,
+    pub(crate) gossip: &'a Table,
     /// Knows which version of each slot has arrived.
     pub(crate) turbine: &'a Turbine,
     pub(crate) ledger: &'a Ledger,

@@ -70,8 +70,10 @@ impl Patience {
         }
 
         let mut waited = clock.passed.running.min(chain.now.since((clock.slot_end)(slot)?));
-        if !is_our_work {
-            waited = waited.min(self.leader_wait_max(chain.now, clock.slot_time).saturating_sub(self.wait.for_leader));
+        if !is_our_work && !waited.is_zero() {
+            let is_working = has_recent_heartbeat(slot, chain);
+            let limit = if is_working { LEADER_WAIT_MAX } else { self.silence_max(chain.now, clock.slot_time) };
+            waited = waited.min(limit.saturating_sub(self.wait.for_leader));
             self.wait.for_leader += waited;
         }
 
@@ -102,10 +104,9 @@ impl Patience {
         awaited
     }
 
-    /// A leader in a long batch is as silent as one that has crashed, so the wait for it has a limit. If that is too
-    /// short, the block is skipped, but its batch raises the limit for the next attempt. The protocols' own timeouts
-    /// already allow about two slots.
-    fn leader_wait_max(&self, now: Now, slot_time: Duration) -> Duration {
+    /// The wait for a silent leader, which may have crashed, or may be slow to replay its parent. The protocols' own
+    /// timeouts already allow about two slots.
+    fn silence_max(&self, now: Now, slot_time: Duration) -> Duration {
         GRACE.max(2 * self.slowest_batch(now)).min(LEADER_WAIT_MAX).saturating_sub(2 * slot_time)
     }
 
@@ -113,4 +114,10 @@ impl Patience {
         let (took, finished) = self.slowest;
         if now.since(finished) < MEMORY + took * MEMORY_BATCHES { took } else { Duration::ZERO }
     }
+}
+
+/// Whether the leader of a slot has just published its contact info, as it keeps doing during a long batch.
+fn has_recent_heartbeat(slot: Slot, chain: &ChainView<'_>) -> bool {
+    let received = chain.leaders.leader(slot).and_then(|leader| chain.gossip.contact_received(&leader));
+    received.is_some_and(|at| chain.now.since(at) < GRACE)
 }

@@ -19,6 +19,7 @@ macro_rules! chain_view {
             confirmed: $node.roots.confirmed,
             leaders: &$node.schedules.leaders,
             cluster: &$node.cluster,
+            gossip: $node.gossip.table(),
             turbine: &$node.turbine,
             ledger: &$node.storage.ledger,
             producer: &$node.producer,
@@ -307,6 +308,9 @@ impl Node {
         }
         self.produce(producer::Input::EndEarlyIfDue);
         self.drain();
+        if self.producer.batcher.take_heartbeat(self.running_time) {
+            self.gossip.request_heartbeat();
+        }
         // Votes are saved after the blocks that they are for, which includes the last shreds of our own.
         if !self.producer.broadcast().owes() {
             self.storage.save_votes(&mut self.out);

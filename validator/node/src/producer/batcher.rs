@@ -12,11 +12,16 @@ use sundog_scheduler::{Budget, Queue, Scheduler, SlotPlan, Wait, Work};
 use sundog_telemetry::trace::QueueReason;
 use sundog_types::Slot;
 
+/// A long batch sends no shreds, so its leader shows this often that it has not crashed (protocol/poh.md#slow-blocks).
+const HEARTBEAT_EVERY: Duration = Duration::from_millis(300);
+
 #[derive(Default)]
 pub(crate) struct Batcher {
     pub(crate) scheduler: Scheduler,
     /// The slot of the batch that is being executed, and the node's running time when it was taken.
     running: Option<(Slot, Duration)>,
+    /// The running time at which that batch needs its next heartbeat.
+    heartbeat_due: Duration,
     pub(crate) queue: QueueStatus,
     counted: CountedBatches,
 }
@@ -45,10 +50,20 @@ impl Batcher {
             if let Ok(batch) = taken {
                 self.scheduler.started(queue);
                 self.running = Some((slot, view.running_time));
+                self.heartbeat_due = view.running_time + HEARTBEAT_EVERY;
                 return Some(batch);
             }
         }
         None
+    }
+
+    /// Whether a heartbeat is due, which the caller must then send.
+    pub(crate) fn take_heartbeat(&mut self, running_time: Duration) -> bool {
+        let is_due = self.running.is_some() && running_time >= self.heartbeat_due;
+        if is_due {
+            self.heartbeat_due = running_time + HEARTBEAT_EVERY;
+        }
+        is_due
     }
 
     /// Learns from a batch, even if its block was abandoned meanwhile, and returns how long it took.

@@ -222,7 +222,11 @@ impl World {
 
         let packets = bundle.iter().map(|each| Bytes::from(encode_transaction(each))).collect();
         let packet = Message::submission(ticket, tip_lamports, packets).encode();
-        self.deliver(host, Duration::ZERO, Input::Submit { packet, last_valid_block_height: None, retries_max: None });
+
+        let bank = self.hosts[host].view.as_ref().map(|view| &view.confirmed);
+        let blockhashes = bundle.iter().map(|each| each.message.recent_blockhash());
+        let last_valid_block_height = blockhashes.filter_map(|hash| bank?.last_valid_block_height(hash)).min();
+        self.deliver(host, Duration::ZERO, Input::Submit { packet, last_valid_block_height, retries_max: None });
         ticket
     }
 

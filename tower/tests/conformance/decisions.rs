@@ -316,6 +316,18 @@ fn a_vote_that_nobody_follows_is_not_buried_deep() {
 }
 
 #[test]
+fn short_lockouts_apply_the_threshold_at_depth_five() {
+    let mut machine = alone(ConsensusConfig::default());
+    machine.keep_lockouts_short(true);
+    for slot in 1..=6 {
+        frozen(&mut machine, block(slot, slot - 1, &[]));
+        saved(&mut machine, slot);
+    }
+    let why = Abstain::Threshold { slot: Slot::new(1), stake: 0, total: 2_000 };
+    assert_eq!(decided(&machine), (Verdict::Abstain(why), Reset::Heaviest, 6));
+}
+
+#[test]
 fn on_an_own_block_that_too_few_have_nothing_is_voted_for_but_itself() {
     // The smallest voter of three: its own stake is a fifth.
     let mut machine = Consensus::new(ConsensusConfig::default(), Some(account(2)), ROOT, None, signer(2));

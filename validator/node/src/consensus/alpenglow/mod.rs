@@ -393,3 +393,19 @@ fn queue(effects: Vec<sundog_votor::Effect>, out: &mut Out) {
         out.push(Effect::Queue(Step::Alpenglow(AlpenglowStep::Effect(effect))));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::Fixture;
+
+    #[test]
+    fn timeouts_double_without_finality_only_if_the_leader_schedule_is_short() {
+        let extra_ms = |slots_per_epoch| {
+            let fixture = Fixture::with_genesis(&[1_000], |genesis| genesis.slots_per_epoch = slots_per_epoch);
+            [20, 24, 32, 40].map(|slot| backoff(Slot::new(slot), Slot::ZERO, &fixture.chain()).as_millis())
+        };
+        assert_eq!(extra_ms(32), [0, 400, 800, 1_600]);
+        assert_eq!(extra_ms(8_192), [0; 4]);
+    }
+}

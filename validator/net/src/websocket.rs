@@ -224,15 +224,16 @@ fn notify(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>
         let asked = if let SubscriptionInput::Text { connection, .. } = &input { Some(*connection) } else { None };
         let settles = asked.is_some() || matches!(input, SubscriptionInput::Event(ChainEvent::Moved));
         subscriptions.handle(sockets.clock.now(), input, &mut out);
+        // This comes before the response, or a newcomer could evict a client that has just been told its subscription id.
+        if settles {
+            sockets.settle(&subscriptions);
+        }
         for effect in out.drain(..) {
             match effect {
                 SubscriptionEffect::Send { connection, text } => sockets.send(connection, text),
                 SubscriptionEffect::Close { connection } => sockets.cut(connection, NO_ROOM),
                 SubscriptionEffect::Full => sockets.cut_slowest(),
             }
-        }
-        if settles {
-            sockets.settle(&subscriptions);
         }
         if let Some(open) = asked.and_then(|connection| sockets.open.get(&connection)) {
             open.state.answered.notify_one();

@@ -1,7 +1,7 @@
 //! Ties a localnet's life to that of the test process.
 //!
 //! `Drop` is not enough: it never runs for a localnet in a `static`, or in a process that is killed. So a shell runs
-//! the localnet, and stops it when a pipe from this process closes.
+//! the localnet, and stops it when a pipe from this process brings a line or closes.
 
 use crate::Error;
 use serde_json::Value;
@@ -95,7 +95,30 @@ impl Keeper {
 
 impl Drop for Keeper {
     fn drop(&mut self) {
-        // `wait` closes the pipe first.
+        // Closing the pipe is not enough. On macOS, a process that another thread starts can inherit it.
+        if let Some(pipe) = &mut self.shell.stdin {
+            let _ = pipe.write_all(b"\n");
+        }
         let _ = self.shell.wait();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::fd::AsFd as _;
+
+    #[test]
+    fn a_drop_stops_the_localnet_even_if_another_process_has_inherited_the_pipe() {
+        let scratch = tempfile::tempdir().unwrap();
+        let path = scratch.path().to_owned();
+        let mut command = Keeper::command(&path, Path::new("sh"));
+        command.args(["-c", r#"echo '{"event": "ready"}' >"$SUNDOG_EVENTS"; exec sleep 600"#]);
+        let keeper = Keeper::spawn(command, scratch).unwrap();
+        keeper.wait_until_ready(Duration::from_secs(120)).unwrap();
+
+        let _inherited = keeper.shell.stdin.as_ref().unwrap().as_fd().try_clone_to_owned().unwrap();
+        drop(keeper);
+        assert!(!path.exists());
     }
 }

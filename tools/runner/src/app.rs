@@ -39,7 +39,12 @@ pub(crate) const KILL_MARKED: &str = r#"
 "#;
 
 /// The script of a group's leader. Its argument is the run's marker.
-const GUARD: [&str; 4] = [IGNORE_SIGNALS, "while read -r _; do kill -s INT 0; done", KILL_MARKED, "kill -s KILL 0"];
+const GUARD: [&str; 4] = [
+    IGNORE_SIGNALS,
+    r#"while read -r line && [ "$line" != end ]; do kill -s INT 0; done"#,
+    KILL_MARKED,
+    "kill -s KILL 0",
+];
 
 /// What to run, and for how long at most.
 pub(crate) struct Launch<'a> {
@@ -60,7 +65,7 @@ pub(crate) struct Ending {
 
 /// A process group that is killed when this is dropped, or when this process dies in any way.
 ///
-/// Its leader is a shell that reads a pipe: a line interrupts the group, and the end kills it.
+/// Its leader is a shell that reads a pipe: an empty line interrupts the group, and `end` or a closed pipe kills it.
 struct Group(Child);
 
 impl Group {
@@ -81,9 +86,17 @@ impl Group {
 
 impl Drop for Group {
     fn drop(&mut self) {
-        // `wait` closes the pipe first.
-        let _ = self.0.wait();
+        end_guard(&mut self.0);
     }
+}
+
+/// Tells a guard to clean up, and waits until it has. Closing its pipe is not enough: on macOS, a process that another
+/// thread starts can inherit the pipe.
+pub(crate) fn end_guard(guard: &mut Child) {
+    if let Some(pipe) = &mut guard.stdin {
+        let _ = pipe.write_all(b"end\n");
+    }
+    let _ = guard.wait();
 }
 
 /// Runs a command until it exits, its time is up, or `stop` returns true.
@@ -238,5 +251,17 @@ mod tests {
         let reader = std::thread::spawn(move || std::fs::read(pipe).expect("a pipe"));
         assert_eq!(shell(&script, Duration::from_secs(600)).failure, None);
         assert!(reader.join().expect("no panic").is_empty());
+    }
+
+    #[test]
+    fn a_group_ends_even_if_another_process_has_inherited_its_pipe() {
+        use std::os::{fd::AsFd as _, unix::process::ExitStatusExt as _};
+
+        let group = Group::start("inherited-pipe").unwrap();
+        let mut member = Command::new("sleep").arg("600").process_group(group.0.id().cast_signed()).spawn().unwrap();
+        let _inherited = group.0.stdin.as_ref().unwrap().as_fd().try_clone_to_owned().unwrap();
+
+        drop(group);
+        assert_eq!(member.wait().unwrap().signal(), Some(9));
     }
 }

@@ -1,6 +1,6 @@
 //! The one temporary directory of a command. It is removed however the command ends.
 
-use crate::app::{IGNORE_SIGNALS, KILL_MARKED};
+use crate::app::{IGNORE_SIGNALS, KILL_MARKED, end_guard};
 use anyhow::Context as _;
 use std::{
     ffi::OsString,
@@ -23,7 +23,7 @@ const REMOVE: &str = r#"for _ in 1 2 3 4 5 6 7 8 9 10; do rm -rf -- "${1#*=}" &&
 
 pub(crate) struct Scratch {
     directory: TempDir,
-    /// A shell that cleans up at the end of its input, which the kernel closes even after SIGKILL.
+    /// A shell that cleans up after a line or at the end of its input, which the kernel closes even after SIGKILL.
     guard: Child,
 }
 
@@ -47,8 +47,7 @@ impl Scratch {
 
 impl Drop for Scratch {
     fn drop(&mut self) {
-        // `wait` closes the pipe first.
-        let _ = self.guard.wait();
+        end_guard(&mut self.guard);
     }
 }
 

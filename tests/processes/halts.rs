@@ -33,6 +33,24 @@ fn status_wait_and_monitor_report_the_same_halt() {
 }
 
 #[test]
+fn status_does_not_connect_to_a_node_that_is_known_to_be_down() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let mut localnet = start(&dir);
+    localnet.ask(&["kill", "2"]);
+
+    // This port never responds, like a closed one under WSL's mirrored networking.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let mut cluster = localnet.cluster();
+    cluster["nodes"][2]["rpc"] = json!(format!("http://{}", silent.local_addr().expect("it is bound")));
+    std::fs::write(dir.path().join("cluster.json"), cluster.to_string()).expect("it is ours");
+
+    assert_eq!(localnet.ask_json(&["status", "--json", "--measure", "1"])[2]["health"], "down");
+    silent.set_nonblocking(true).expect("a socket");
+    assert!(silent.accept().is_err(), "status connected to it");
+    localnet.down();
+}
+
+#[test]
 fn a_hard_fork_ends_an_even_split_between_duplicate_blocks() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut localnet = start(&dir);

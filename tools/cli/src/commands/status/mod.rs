@@ -229,7 +229,12 @@ impl NodeStatus {
         // A halted process accepts connections but never answers.
         let paused = cluster.network.paused.contains(&at);
         let client = Client::patient(&node.rpc, PATIENCE);
-        let health = if paused { "paused".to_owned() } else { health(&client) };
+        let health = match node.pid {
+            _ if paused => "paused".to_owned(),
+            // Under WSL's mirrored networking, a connection to a closed port hangs instead of being refused.
+            None => DOWN.to_owned(),
+            Some(_) => health(&client),
+        };
         let client = Some(&client).filter(|_| !paused && health != DOWN);
         let numbering = client.map(fetch_numbering).unwrap_or_default();
         let slot = |commitment| Some(numbering.number(client?.slot(commitment).ok()?));

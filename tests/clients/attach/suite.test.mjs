@@ -180,6 +180,17 @@ for (const [name, file] of [['node:test', 'test/others/waits.cjs'], ['pytest', '
     });
 }
 
+it('time is skipped only under a Node whose timers really move', async () => {
+    const probe = (sabotage) => `
+        const clock = require('../../../../tools/runner/attach/node/clock.cjs');
+        ${sabotage}
+        clock.tryMovingTimer();
+        setTimeout(() => console.log(clock.canAdvance()), 2);`;
+    const frozenTimers = 'Object.getPrototypeOf(setTimeout(() => {})).refresh = function () { return this; };';
+    assert.equal((await run(['node', '-e', probe('')])).output, 'true\n');
+    assert.equal((await run(['node', '-e', probe(frozenTimers)])).output, 'false\n');
+});
+
 it('uvloop keeps call sites, and pytest-cov keeps the message of an exception', async () => {
     const { requests, events } = await run([...RUNNERS.pytest.command, '--cov=src', 'test/others/waits.py::test_uvloop']);
     assert.deepEqual(distinct(requests('forward'), 'role', 'site'), [`product | ${site('src/till.py', 'forward')}`]);

@@ -10,12 +10,14 @@ const { around } = require('./patch.cjs');
 
 /** Further timers keep to real time. */
 const TIMERS_MAX = 4096;
+const NEVER_MS = 2 ** 31 - 1;
 
 /** The timers, and when each is due if a skip has shortened its current round. @type {Map<Timer, {start: number, due: number} | null>} */
 const timers = new Map();
 let offsetMs = 0;
+let hasMovedTimer = false;
 /** Restarting this timer is the only way to read the clock that timers use. */
-const probe = /** @type {Timer} */ (setTimeout(() => {}, 2 ** 31 - 1).unref());
+const probe = /** @type {Timer} */ (setTimeout(() => {}, NEVER_MS).unref());
 
 function forgetFinished() {
     for (const timer of timers.keys()) {
@@ -47,13 +49,28 @@ function advance(ms) {
     setAhead(ms);
     // Timers that become due together must still fire in their order.
     for (const { timer, leftMs } of pending().sort((a, b) => a.leftMs - b.leftMs)) {
-        const period = timer._idleTimeout;
-        timer._idleTimeout = Math.max(1, Math.ceil(leftMs - ms));
-        timer.refresh();
-        timers.set(timer, { start: timer._idleStart, due: timer._idleStart + timer._idleTimeout });
-        // The app may restart it, and then expects the whole period.
-        timer._idleTimeout = period;
+        timers.set(timer, shorten(timer, Math.max(1, Math.ceil(leftMs - ms))));
     }
+}
+
+/** Makes a timer's current round end in `ms`. @param {Timer} timer @param {number} ms */
+function shorten(timer, ms) {
+    const period = timer._idleTimeout;
+    timer._idleTimeout = ms;
+    timer.refresh();
+    // The app may restart it, and then expects the whole period.
+    timer._idleTimeout = period;
+    return { start: timer._idleStart, due: timer._idleStart + ms };
+}
+
+/** The fields that move a timer are private to Node, so time stays real until a trial timer has fired early. */
+function tryMovingTimer() {
+    const trial = /** @type {Timer} */ (setTimeout(() => (hasMovedTimer = true), NEVER_MS).unref());
+    if (Number.isFinite(trial._idleStart) && trial._idleTimeout === NEVER_MS && trial._destroyed === false) shorten(trial, 1);
+}
+
+function canAdvance() {
+    return hasMovedTimer;
 }
 
 /** @param {typeof globalThis} realm */
@@ -79,4 +96,4 @@ function install() {
     }).enable();
 }
 
-module.exports = { install, patchDate, untilNextTimerMs, setAhead, advance };
+module.exports = { install, tryMovingTimer, canAdvance, patchDate, untilNextTimerMs, setAhead, advance };

@@ -65,7 +65,7 @@ function accept(test, ms) {
 function tick() {
     const wasBusy = activity() !== seenActivity;
     seenActivity = activity();
-    if (!watched || restingTicks-- > 0 || wasBusy || inFlight > 0) return;
+    if (!watched || !clock.canAdvance() || restingTicks-- > 0 || wasBusy || inFlight > 0) return;
     // These are file operations, name lookups and connections that are being made.
     if (process.getActiveResourcesInfo().some((name) => /Req|Connect/.test(name))) return;
 
@@ -100,6 +100,7 @@ function install() {
     if (!settings.skips_time) return;
     // The clock must not see this timer, which would always be the next one.
     untraced(() => setInterval(() => guarded(tick), TICK_MS).unref());
+    untraced(clock.tryMovingTimer);
     clock.install();
     countRequests();
 }

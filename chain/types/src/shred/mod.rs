@@ -238,6 +238,17 @@ impl Shred<Parsed> {
         self.state.root.get_or_init(|| merkle::root_of(self.view())).ok_or(DropReason::BadProof)
     }
 
+    /// Takes the Merkle root of `original` if this is a copy of it, which spares the hashing. Returns whether it is.
+    /// The retransmitter's signature may differ, because the root does not cover it.
+    pub fn reuse_root_of(&self, original: &Shred<Signed>) -> bool {
+        let covered = ..self.variant().retransmitter_range().start;
+        let is_copy = original.payload().get(covered) == Some(&self.payload()[covered]);
+        if is_copy {
+            let _ = self.state.root.set(Some(original.merkle_root()));
+        }
+        is_copy
+    }
+
     /// Checks the leader's signature with `check(signer, message, signature)`. Use [`signature_holds`] for it, unless
     /// the answer is already known.
     ///
@@ -340,6 +351,24 @@ mod tests {
 
     fn set(resigned: bool) -> Vec<Shred<Signed>> {
         seal::sign(unsigned(resigned, 7), &leader(1)).expect("a whole set")
+    }
+
+    #[test]
+    fn a_reused_root_is_the_root_that_hashing_gives_whichever_byte_differs() {
+        for resigned in [false, true] {
+            let set = set(resigned);
+            for original in [&set[3], &set[40]] {
+                assert!(Shred::raw(original.payload().clone()).parse().unwrap().reuse_root_of(original));
+                for at in 0..original.payload().len() {
+                    let mut bytes = original.payload().to_vec();
+                    bytes[at] ^= 1;
+                    let Ok(shred) = Shred::raw(bytes.into()).parse() else { continue };
+                    let is_uncovered = original.variant().retransmitter_range().contains(&at);
+                    assert_eq!(shred.reuse_root_of(original), is_uncovered, "byte {at}");
+                    assert_eq!(shred.merkle_root().ok(), merkle::root_of(shred.view()), "byte {at}");
+                }
+            }
+        }
     }
 
     /// Handles a datagram as a node does: it must not panic, and must accept nothing that the leader did not sign.

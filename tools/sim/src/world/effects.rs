@@ -10,9 +10,10 @@ use solana_signer::Signer as _;
 use std::{net::SocketAddr, time::Duration};
 use sundog_faults::{Fault, Flow};
 use sundog_gulfstream::Source;
-use sundog_node::{Effect, Input, Job, Socket};
+use sundog_node::{Done, Effect, Input, Job, Socket};
 use sundog_turbine::{Route, Sender};
 use sundog_types::{Effects, Pubkey};
+use xxhash_rust::xxh3::xxh3_64;
 
 impl Play for World {
     type Machine = Host;
@@ -37,7 +38,13 @@ impl Play for World {
 
         match event {
             Event::Input(input) => {
-                self.engine.witness([host as u64], super::event::history_bytes(&input));
+                // SHA-256 over every packet would take an eighth of a run.
+                self.engine.witness([host as u64, xxh3_64(super::event::history_bytes(&input))], &[]);
+                if let Input::Shred { bytes, .. } | Input::RepairResponse { bytes, .. } = &input
+                    && let Some(node) = &mut self.hosts[host].node
+                {
+                    node.expect_shreds(Vec::from_iter(self.known_shreds.prehash(bytes)));
+                }
                 self.input(host, input);
             }
             Event::TowerSaved { id, bytes } => {
@@ -116,6 +123,9 @@ impl World {
         self.compat_tamper_with_job(host, &mut job);
         let mut done = workers::run(job, &mut self.work);
         self.hosts[host].compat_spoil(&mut done);
+        if let Done::Shredded { sets, .. } = &done {
+            sets.iter().for_each(|set| self.known_shreds.insert(set));
+        }
 
         let base = workers::draw_duration(&done, &self.config, &mut self.rng);
         let duration = self.hosts[host].cpu.time(&done, base);

@@ -23,6 +23,7 @@ mod genesis;
 mod hard_fork;
 pub(crate) mod heavy_call;
 pub(crate) mod host;
+mod known_shreds;
 pub(crate) mod marks;
 pub(crate) mod outcome;
 mod recovery;
@@ -33,7 +34,7 @@ mod workers;
 
 use self::config::{OnViolation, Setup, UNIX_START_MS, WorldConfig};
 use self::{checkers::Checkers, event::Event, faults::ActiveFaults, film::Film, host::Host, marks::Marks};
-use self::{outcome::Outcome, sync_links::SyncLinks, wire::Wire};
+use self::{known_shreds::KnownShreds, outcome::Outcome, sync_links::SyncLinks, wire::Wire};
 use crate::{Coverage, Play as _, engine::Engine, votes::Violation, work::Work};
 use bytes::Bytes;
 use rand::{Rng as _, SeedableRng as _};
@@ -68,6 +69,7 @@ pub struct World {
     faults: ActiveFaults,
     sync_links: SyncLinks,
     work: Work,
+    known_shreds: KnownShreds,
     film: Option<Film>,
 }
 
@@ -106,6 +108,7 @@ impl World {
             coverage: Coverage::default(),
             faults: ActiveFaults::default(),
             sync_links: SyncLinks::default(),
+            known_shreds: KnownShreds::default(),
             film: None,
         };
         for host in 0..nodes {

@@ -6,15 +6,21 @@ use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use std::time::Duration;
 use sundog_node::{Done, Job};
-use sundog_turbine::Input::Verified;
+use sundog_turbine::Input::{Recovered, Verified};
+use sundog_types::shred::SHREDS_PER_KIND;
 
 /// The shortest virtual time that a job takes, in microseconds.
 const WORK_US_MIN: u64 = 20;
 
-/// Runs a job. All nodes share `work`, so a signature that they all receive is verified only once.
+/// Runs a job. All nodes share `work`, so each signature is verified and each FEC set is decoded only once.
 pub(super) fn run(job: Job, work: &mut Work) -> Done {
     match job {
         Job::VerifyShreds { id, items } => Done::Turbine(Verified { id, valid: work.verify(&items) }),
+        // A set of fewer shreds is restored from its padding, and gets no coding shreds.
+        Job::Recover(job) if job.shreds.len() >= SHREDS_PER_KIND => {
+            let (id, outcome) = work.recover(job);
+            Done::Turbine(Recovered { id, outcome })
+        }
         job => job.run(&work.verifier),
     }
 }

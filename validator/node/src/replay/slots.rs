@@ -257,10 +257,15 @@ impl Slots {
             return;
         }
         let mut usage = Usage::default();
+        let mut last_frozen = None;
         for (slot, block) in &self.blocks {
             usage.count(block, |total, amount| *total += amount);
-            let is_orphan = block.frozen().is_some_and(|frozen| self.get(frozen.bank.parent_slot()).is_none());
-            assert!(!is_orphan || *slot == self.root, "the frozen block {slot} has no parent");
+            let Some(frozen) = block.frozen() else { continue };
+
+            // Most blocks extend the one before them, which spares the lookup.
+            let parent = frozen.bank.parent_slot();
+            let has_parent = last_frozen.replace(*slot) == Some(parent) || self.get(parent).is_some();
+            assert!(has_parent || *slot == self.root, "the frozen block {slot} has no parent");
         }
         assert_eq!(usage, self.usage, "the totals of the forks are wrong");
     }

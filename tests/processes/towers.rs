@@ -87,14 +87,7 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
 
     // A full tower shows every field.
     until("its tower is full", || look("tower", &whom)["votes"].as_array().is_some_and(|votes| votes.len() == 31));
-    let tower = look("tower", &whom);
-    let node = localnet.cluster()["nodes"][2].clone();
-    assert_eq!((&tower["identity"], &tower["voteAccount"]), (&node["identity"], &node["vote_account"]));
-    for vote in tower["votes"].as_array().expect("a list") {
-        let number = |name: &str| vote[name].as_u64().expect("a number");
-        assert_eq!(number("expires"), number("slot") + (1 << number("confirmationCount")), "{vote}");
-    }
-    assert!(tower["landed"].is_u64() && tower["votedHash"].is_string() && tower["decision"].is_object(), "{tower}");
+    assert_full_tower(&look("tower", &whom), &localnet.cluster()["nodes"][2]);
 
     // Without a supermajority, the root cannot pass the blocks that we compare, however slowly this test runs.
     localnet.ask(&["stop", "0"]);
@@ -106,63 +99,100 @@ fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks
     assert_eq!(refused(&["tower", "--ledger", text(&ledger)]), in_use);
 
     localnet.ask(&["stop", "2"]);
-    let nobody = refused(&["tower", "--url", &rpc]);
-    assert!(nobody.contains("no JSON-RPC at http://127.0.0.1:") && nobody.contains("--ledger"), "{nobody}");
-    let stopped = refused(&["forks", whom[0], whom[1], whom[2], whom[3]]);
-    assert!(stopped.contains("node-2 is not running") && stopped.contains(text(&ledger)), "{stopped}");
-    let metrics = localnet.cluster()["nodes"][1]["metrics"].as_str().expect("a URL").to_owned();
-    let other = refused(&["tower", "--url", &metrics]);
-    assert!(other.contains("no JSON-RPC") && other.contains("--url must be"), "{other}");
+    assert_stopped_node_is_refused(&localnet, &rpc, whom);
 
     // The directory has everything that the running node had, and what came after.
     let left = look("tower", &["--ledger", text(&ledger)]);
+    let tree = look("forks", &["--ledger", text(&ledger)]);
+    assert_tower_continues(&tower, &left);
+    assert_forks_continue(&forks, &tree, &left);
+
+    assert_forks_are_drawn(&ledger, &tree);
+    assert_copied_tower_is_read(&ledger, &left);
+    assert_forks_outlast_a_damaged_tower(&ledger, newest);
+    localnet.down();
+}
+
+fn assert_full_tower(tower: &Value, node: &Value) {
+    assert_eq!((&tower["identity"], &tower["voteAccount"]), (&node["identity"], &node["vote_account"]));
+    for vote in tower["votes"].as_array().expect("a list") {
+        let number = |name: &str| vote[name].as_u64().expect("a number");
+        assert_eq!(number("expires"), number("slot") + (1 << number("confirmationCount")), "{vote}");
+    }
+    assert!(tower["landed"].is_u64() && tower["votedHash"].is_string() && tower["decision"].is_object(), "{tower}");
+}
+
+fn assert_stopped_node_is_refused(localnet: &Localnet, rpc: &str, whom: [&str; 4]) {
+    let nobody = refused(&["tower", "--url", rpc]);
+    assert!(nobody.contains("no JSON-RPC at http://127.0.0.1:") && nobody.contains("--ledger"), "{nobody}");
+    let stopped = refused(&["forks", whom[0], whom[1], whom[2], whom[3]]);
+    assert!(stopped.contains("node-2 is not running") && stopped.contains(text(&localnet.ledger(2))), "{stopped}");
+    let metrics = localnet.cluster()["nodes"][1]["metrics"].as_str().expect("a URL").to_owned();
+    let other = refused(&["tower", "--url", &metrics]);
+    assert!(other.contains("no JSON-RPC") && other.contains("--url must be"), "{other}");
+}
+
+/// Compares the `tower` of a running node with the one that it `left` on disk.
+fn assert_tower_continues(tower: &Value, left: &Value) {
     assert_eq!((&left["identity"], &left["voteAccount"]), (&tower["identity"], &tower["voteAccount"]));
     let root = left["root"].as_u64().expect("a root");
     assert!(root >= integer(&tower["root"]), "{left}");
-    let kept: BTreeMap<u64, u64> = depths(&left);
-    for (slot, depth) in depths(&tower).range(root + 1..) {
+    let kept: BTreeMap<u64, u64> = depths(left);
+    for (slot, depth) in depths(tower).range(root + 1..) {
         let has_expired = !kept.contains_key(slot) && kept.keys().any(|vote| *vote > slot + (1 << depth));
         assert!(has_expired || kept.get(slot) >= Some(depth), "the vote for {slot} is as deep or deeper: {left}");
     }
-    let tree = look("forks", &["--ledger", text(&ledger)]);
+}
+
+/// Compares the `forks` of a running node with the `tree` and the tower that it `left` on disk.
+fn assert_forks_continue(forks: &Value, tree: &Value, left: &Value) {
+    let (root, newest) = (integer(&left["root"]), integer(&forks["ownVote"]));
+    assert!(tree.get("towerUnreadable").is_none(), "{tree}");
     assert_eq!(tree["root"].as_u64(), Some(root));
-    assert_eq!(tree["ownVote"].as_u64(), kept.keys().last().copied());
+    assert_eq!(tree["ownVote"].as_u64(), depths(left).into_keys().last());
     assert!(tree["ownVote"].as_u64() >= Some(newest) && tree["totalStake"] == forks["totalStake"], "{tree}");
-    let (before, after) = (blocks(&forks), blocks(&tree));
+    let (before, after) = (blocks(forks), blocks(tree));
     assert!(before.range(root..=newest).count() > 8, "{forks}");
     // A newer root prunes the forks that branch off below it.
-    let live = descendants(&forks, root);
+    let live = descendants(forks, root);
     for (slot, block) in before.range(root..) {
         assert_eq!(after.get(slot), live.contains(slot).then_some(block), "slot {slot} of {forks} in {tree}");
     }
-    let drawn = run(&["forks", "--ledger", text(&ledger)].map(str::to_owned));
+}
+
+fn assert_forks_are_drawn(ledger: &Path, tree: &Value) {
+    let drawn = run(&["forks", "--ledger", text(ledger)].map(str::to_owned));
     for mark in ["[root]", "[our vote]", "[heaviest]", "100.0 %", "votes: "] {
         assert!(drawn.stdout.contains(mark), "{}", drawn.stdout);
     }
-    let dot = run(&["forks", "--ledger", text(&ledger), "--dot"].map(str::to_owned)).stdout;
+    let dot = run(&["forks", "--ledger", text(ledger), "--dot"].map(str::to_owned)).stdout;
     assert!(dot.starts_with("digraph forks {\n") && dot.ends_with("}\n"), "{dot}");
-    assert_eq!(dot.matches(" [label=").count(), after.len(), "{dot}");
+    assert_eq!(dot.matches(" [label=").count(), blocks(tree).len(), "{dot}");
+}
 
+fn assert_copied_tower_is_read(ledger: &Path, left: &Value) {
     let elsewhere = tempfile::tempdir().expect("a directory");
     let none = refused(&["tower", "--ledger", text(elsewhere.path())]);
     assert!(none.contains("has no tower file"), "{none}");
     // A copy of the tower file can be inspected on its own.
-    let file = tower_file(&ledger);
+    let file = tower_file(ledger);
     fs::copy(&file, elsewhere.path().join(file.file_name().expect("a name"))).expect("copied");
     assert_eq!(look("tower", &["--ledger", text(elsewhere.path())])["votes"], left["votes"]);
     let no_ledger = refused(&["forks", "--ledger", text(elsewhere.path())]);
     assert!(no_ledger.contains("is not a ledger directory"), "{no_ledger}");
+}
 
-    // With a damaged tower file the forks are still shown, with the reason why the node's own votes are missing.
+/// The forks are still shown, with the reason why the node's own votes are missing.
+fn assert_forks_outlast_a_damaged_tower(ledger: &Path, newest: u64) {
+    let file = tower_file(ledger);
     let whole = fs::read(&file).expect("it is there");
     fs::write(&file, &whole[..whole.len() / 2]).expect("written");
-    let damaged = look("forks", &["--ledger", text(&ledger)]);
+    let damaged = look("forks", &["--ledger", text(ledger)]);
     let why = damaged["towerUnreadable"].as_str().expect("it says why");
     assert!(why.contains("tower-1_9-") && damaged.get("ownVote") == Some(&Value::Null), "{damaged}");
-    assert!(blocks(&damaged).contains_key(&newest) && tree.get("towerUnreadable").is_none(), "{damaged}");
-    let drawn = run(&["forks", "--ledger", text(&ledger)].map(str::to_owned)).stdout;
+    assert!(blocks(&damaged).contains_key(&newest), "{damaged}");
+    let drawn = run(&["forks", "--ledger", text(ledger)].map(str::to_owned)).stdout;
     assert!(drawn.contains(&format!("our votes are unknown: {why}\n")), "{drawn}");
-    localnet.down();
 }
 
 /// The votes of a tower: slot, and depth in the tower.
@@ -220,18 +250,30 @@ fn a_tower_file_that_is_missing_torn_foreign_or_outdated_is_refused_with_what_to
     localnet.ask(&["stop", "2"]);
     fs::remove_file(&file).expect("removed");
     refuses_to_vote(&mut localnet, cast);
+    localnet.down();
+}
 
-    // If it is told to vote without its tower, it waits until all visible lockouts have expired.
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_node_that_may_vote_without_its_tower_waits_until_its_lockouts_have_expired() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = localnet(directory.path());
+    until("a vote of node 2 is rooted", || landed(&localnet, 2) > 0);
     localnet.ask(&["stop", "2"]);
-    let (spent, before) = (landed(&localnet, 2), localnet.slot(0, "processed"));
+    let cast = depths(&look("tower", &["--ledger", text(&localnet.ledger(2))])).into_keys().last().expect("it voted");
+    fs::remove_file(tower_file(&localnet.ledger(2))).expect("removed");
+
+    // Votes that never landed can lock it out for 2^8 slots after the last one that did.
+    let locked_until = landed(&localnet, 2) + 256;
     let returned = Validator::of(&localnet, (2, &["--vote-without-tower", "true"]));
-    until("it votes again", || landed(&localnet, 2) > before);
+    until("it votes again", || landed(&localnet, 2) > cast);
+
     let log = returned.log();
-    // On a busy machine they have run out before it is back, and it need not wait.
     assert!(log.iter().any(|line| line.contains("there is no tower file: checking for votes")), "{log:?}");
-    assert!(spent < before);
+    let first_vote = log.iter().find_map(|line| line.split_once(" vote slot=")?.1.split(' ').next()?.parse().ok());
+    assert!(first_vote > Some(locked_until), "it voted for {first_vote:?}, but was locked out until {locked_until}");
     let tower = look("tower", &["--url", &format!("http://{}", returned.bound().rpc)]);
-    assert!(depths(&tower).range(before..).next().is_some(), "{tower}");
+    assert!(depths(&tower).range(locked_until..).next().is_some(), "{tower}");
     drop(returned);
     localnet.down();
 }

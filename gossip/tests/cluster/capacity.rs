@@ -3,7 +3,7 @@
 use super::{CHAIN, START, config, identity, machine};
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_gossip::{
-    CrdsData, CrdsValue, Input,
+    CrdsData, CrdsValue, Effect, Input,
     bloom::Bloom,
     check,
     ping::WAITING_MAX,
@@ -11,7 +11,7 @@ use sundog_gossip::{
     pull::{Caller, Pull, Request},
     push::StakeGate,
     table::{Limits, Offered, Stakes, Table},
-    wire::{CrdsFilter, Protocol, contact::ContactInfo, kinds::LowestSlot},
+    wire::{CrdsFilter, Pong, Protocol, contact::ContactInfo, kinds::LowestSlot},
 };
 use sundog_types::{Machine as _, Pubkey, peer::Addresses, rate::Rate, sign::Sign as _};
 
@@ -99,6 +99,23 @@ fn the_waiting_room_forgets_the_oldest() {
     assert_eq!(gossip.waiting_len(), WAITING_MAX);
     assert_eq!(gossip.metrics().pings_out as usize, WAITING_MAX + 50);
     assert!(gossip.table().is_empty());
+
+    // A pong admits a node only if its contact info is still waiting.
+    let mut pings = Vec::new();
+    for effect in out {
+        if let Effect::Send { to, bytes } = effect
+            && let Ok(Protocol::PingMessage(ping)) = Protocol::decode(&bytes)
+        {
+            pings.push((to, ping.token));
+        }
+    }
+    for (number, is_waiting) in [(1, false), (50, false), (51, true), (WAITING_MAX + 50, true)] {
+        let (from, token) = pings[number - 1];
+        let packet = check(&Protocol::PongMessage(Pong::answer(&token, &identity(number))).encode()).expect("good");
+        gossip.handle(START, Input::Packet { from, packet }, &mut Vec::new());
+        let is_admitted = gossip.table().origins().any(|origin| *origin == identity(number).identity());
+        assert_eq!(is_admitted, is_waiting, "node {number}");
+    }
 }
 
 #[test]

@@ -366,9 +366,10 @@ async fn a_peer_that_takes_nothing_loses_its_shreds_and_then_its_connection_and_
     arrived.await.expect("the good peer gets its shreds");
     sender.eventually("disconnected", |traffic| traffic.ended(Ended::SlowPeer) == 1).await;
     // What does not fit the send buffer is lost, and later what waits for a new handshake is bounded, too.
-    let lost: u64 =
-        [Unsent::SlowPeer, Unsent::BackingOff, Unsent::Waiting].map(|w| sender.traffic.unsent(w)).iter().sum();
-    assert!(lost as usize >= SENT / 2, "what waits is bounded: only {lost} of {SENT} were dropped");
+    // Shreds that wait for a handshake count as unreachable only once it has failed.
+    let reasons = [Unsent::SlowPeer, Unsent::BackingOff, Unsent::Waiting, Unsent::Unreachable];
+    let lost = |traffic: &Traffic| reasons.iter().map(|reason| traffic.unsent(*reason)).sum::<u64>();
+    sender.eventually("half of the shreds are dropped", |traffic| lost(traffic) as usize >= SENT / 2).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

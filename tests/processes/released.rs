@@ -541,7 +541,7 @@ fn every_command_and_flag_of_a_release_is_still_taken() {
     let read = |release| fs::read_to_string(released(release, "commands.txt")).expect("a file");
     let commands = RELEASES.map(read).concat() + &read("6fc0530b");
     assert!(commands.lines().count() > 200);
-    for command in commands.lines() {
+    for command in std::collections::BTreeSet::from_iter(commands.lines()) {
         // `--help` ends the command after all arguments before it were parsed.
         let ended = run(&command.split(' ').chain(["--help"]).map(str::to_owned).collect::<Vec<_>>());
         assert!(ended.status.success(), "sundog {command}: {}", ended.stderr);

@@ -28,8 +28,9 @@ fn rules_hold_in_seeds_from_100() {
 #[test]
 fn a_seed_gives_one_history() {
     let run = |seed| -> ChaosOutcome { chaos::run(&ChaosConfig { seed, slots: 20, ..ChaosConfig::default() }) };
-    assert_eq!(run(5), run(5));
-    assert_ne!(run(5).history, run(6).history);
+    let first = run(5);
+    assert_eq!(first, run(5));
+    assert_ne!(first.history, run(6).history);
 }
 
 /// A leader votes for its own invalid block and crashes. When it comes back, that block is dead for it as for all

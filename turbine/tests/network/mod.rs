@@ -150,6 +150,7 @@ fn a_node_that_slept_for_hundreds_of_slots_catches_up() {
 fn the_same_seed_makes_the_same_history() {
     let run = |seed| {
         let mut world = World::new(seed, &FOUR, config());
+        world.trace = Some(sha2::Sha256::default());
         world.weather = Weather { shreds_lost: 30, repair_lost: 30, hidden: None };
         lead(&mut world, 1, 4);
         world.run(Duration::from_secs(2));

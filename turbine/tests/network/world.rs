@@ -107,7 +107,8 @@ pub struct World {
     queue: BTreeMap<(u64, u64), (usize, Input)>,
     sent: u64,
     rng: ChaCha8Rng,
-    trace: Sha256,
+    /// Set this to `Some` to hash every effect, which takes longer than the run itself.
+    pub trace: Option<Sha256>,
     pub schedule: Arc<LeaderSchedule>,
     stakes: Arc<EpochStakes>,
     last_root: Hash,
@@ -149,7 +150,7 @@ impl World {
             queue: BTreeMap::new(),
             sent: 0,
             rng: ChaCha8Rng::from_seed([seed; 32]),
-            trace: Sha256::new(),
+            trace: None,
             schedule,
             stakes: stakes_map,
             last_root: Hash::default(),
@@ -291,7 +292,9 @@ impl World {
 
     fn perform(&mut self, number: usize, effects: Vec<Effect>) {
         for effect in effects {
-            self.trace.update(format!("{number} {effect:?}"));
+            if let Some(trace) = &mut self.trace {
+                trace.update(format!("{number} {effect:?}"));
+            }
             let node = &mut self.nodes[number];
             match effect {
                 Effect::Fetched { .. } => unreachable!("no block is asked for by its id"),
@@ -383,6 +386,6 @@ impl World {
     }
 
     pub fn trace(&self) -> [u8; 32] {
-        self.trace.clone().finalize().into()
+        self.trace.clone().expect("the run was traced").finalize().into()
     }
 }

@@ -233,7 +233,8 @@ flags! {
 impl Flag {
     /// The option with this long name, with or without its dashes.
     pub fn named(name: &str) -> Option<Self> {
-        Self::all().find(|flag| flag.row().name == name.trim_start_matches("--"))
+        let name = name.trim_start_matches("--");
+        Self::all().find(|flag| flag.row().name == name)
     }
 
     /// The option whose setting this one changes. Agave 4 only counts the ledger's limit differently.

@@ -1,6 +1,9 @@
 //! How fast this machine hashes, and how many hashes a tick of a localnet takes.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::LazyLock,
+    time::{Duration, Instant},
+};
 use sundog_types::Hash;
 
 /// The part of a core that hashing may cost a leader, as a divisor. A node that catches up verifies the same hashes. At
@@ -30,7 +33,8 @@ fn measure() -> u64 {
 
 /// Hashes per tick, so that hashing costs a leader at most a fiftieth of a core. At least two, which is the minimum.
 pub fn hashes_per_tick(tick: Duration) -> u64 {
-    hashes_per_tick_at(hashes_per_second(), tick)
+    static MEASURED: LazyLock<u64> = LazyLock::new(hashes_per_second);
+    hashes_per_tick_at(*MEASURED, tick)
 }
 
 fn hashes_per_tick_at(hashes_per_second: u64, tick: Duration) -> u64 {

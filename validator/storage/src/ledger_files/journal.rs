@@ -65,7 +65,9 @@ impl Journal {
             batch.seals.iter().for_each(|row| journal.take(row));
         }
         let rest = &bytes[journal.whole..];
-        journal.is_torn = rest.iter().any(|byte| *byte != 0);
+        // A journal ends with megabytes of zeros, which are compared a page at a time.
+        const BLANK: &[u8] = &[0; 4_096];
+        journal.is_torn = !rest.chunks(BLANK.len()).all(|page| BLANK.starts_with(page));
         journal.goes_on = journal.is_torn && holds_batch(rest);
         journal
     }

@@ -6,7 +6,11 @@ use crate::ledger_files::renew::renew;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use solana_signer::Signer as _;
-use std::{collections::BTreeMap, fs, sync::mpsc};
+use std::{
+    collections::BTreeMap,
+    fs,
+    sync::{LazyLock, mpsc},
+};
 use sundog_node::payments::numbered_transfer;
 use sundog_sim::{World, WorldConfig};
 use xxhash_rust::xxh3::xxh3_64;
@@ -20,7 +24,11 @@ fn rows(store: &dyn Store) -> Rows {
 }
 
 fn digest(rows: &Rows) -> u64 {
-    xxh3_64(format!("{rows:?}").as_bytes())
+    let mut hashes = Vec::new();
+    for ((space, key), value) in rows {
+        hashes.extend([*space as u64, xxh3_64(key), xxh3_64(value)].map(u64::to_le_bytes));
+    }
+    xxh3_64(hashes.as_flattened())
 }
 
 fn change(from: &Rows, to: &Rows) -> Batch {
@@ -56,7 +64,8 @@ fn history() -> Vec<Rows> {
 /// spaces are written to tables. Returns what the store held after each.
 fn written(directory: &Path, lazy: usize, random: &mut ChaCha8Rng) -> Vec<u64> {
     let store = FjallStore::open(directory).expect("a directory");
-    let (history, mut before) = (history(), Rows::new());
+    static HISTORY: LazyLock<Vec<Rows>> = LazyLock::new(history);
+    let (history, mut before) = (HISTORY.clone(), Rows::new());
     let moments = history.len();
     let mut held = vec![digest(&before)];
     for (number, moment) in history.into_iter().enumerate() {

@@ -52,16 +52,16 @@ fn a_seed_has_one_history_and_another_seed_another() {
         run_to_root(&mut world, 8);
         world.history()
     };
-    let histories: Vec<Hash> = (1..=4).map(history).collect();
+    let histories: Vec<Hash> = crate::sample(2, 1..=4).map(history).collect();
     for (seed, first) in (1..=4).zip(&histories) {
         assert_eq!(history(seed), *first, "seed {seed} again");
     }
-    assert_eq!(histories.iter().collect::<BTreeSet<_>>().len(), 4, "four seeds, four histories");
+    assert_eq!(histories.iter().collect::<BTreeSet<_>>().len(), histories.len(), "each seed has its own history");
 }
 
 #[test]
 fn a_tenth_of_all_datagrams_lost_does_not_stop_the_chain() {
-    for seed in [1, 2, 3] {
+    for seed in crate::sample(1, [1, 2, 3]) {
         let network = Network { loss_ppm: 100_000, ..Network::default() };
         let mut world = World::new(WorldConfig { seed, network, ..WorldConfig::default() });
         run_to_root(&mut world, 40);

@@ -204,7 +204,7 @@ fn leaders_and_voters_resume_when_the_protocol_allows_it() {
     ];
     for file in files {
         let mut scenario: Scenario = file.parse().expect("a scenario");
-        for seed in 0..3 {
+        for seed in crate::sample(1, 0..3) {
             scenario.sim.seed = seed;
             assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None, "seed {seed}: {file}");
         }

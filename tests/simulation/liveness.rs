@@ -75,7 +75,7 @@ fn when_every_leader_of_a_window_is_dead_the_next_one_builds_across_it() {
 /// The leaders of three windows in a row are down at once, whatever their stake.
 #[test]
 fn when_the_leaders_of_three_windows_in_a_row_are_dead_the_chain_waits_for_them_or_goes_on() {
-    for seed in [312, 313] {
+    for seed in crate::sample(1, [312, 313]) {
         let mut world = cluster(seed, &[400, 400, 400, 400, 400]);
         run_to_root(&mut world, 12);
         let view = world.hosts[0].view.clone().expect("a view");

@@ -56,6 +56,11 @@ use sundog_validator::sim::{World, WorldConfig};
 /// The longest virtual time that a test waits for anything.
 const PATIENCE: Duration = Duration::from_secs(120);
 
+/// The first `count` of a test's seeds or cases. `.ci/full slow` runs them all.
+fn sample<T>(count: usize, all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
+    all.into_iter().take(if cfg!(feature = "full") { usize::MAX } else { count })
+}
+
 /// The usual three validators.
 fn three(seed: u64) -> World {
     sundog_shell::log_to_stderr("off");

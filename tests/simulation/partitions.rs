@@ -50,7 +50,7 @@ fn two_halves_finalize_nothing_and_together_again_they_agree() {
 
 #[test]
 fn three_thirds_finalize_nothing_and_together_again_they_agree() {
-    for seed in [211, 212] {
+    for seed in crate::sample(1, [211, 212]) {
         let mut world = cluster(seed, &[500, 500, 500]);
         let [early, late] = parted(&mut world, 100, |world| world.part(&[&[0], &[1], &[2]]));
         assert_eq!(early, late, "seed {seed}: no third has two thirds");

@@ -160,7 +160,7 @@ fn away(world: &mut World, (slots, keeps_tower): (u64, bool)) -> (Slot, usize) {
 
 #[test]
 fn a_node_that_comes_back_makes_no_block_before_it_has_caught_up_and_a_vote_of_its_new_life_is_in_a_block() {
-    for seed in [805, 806] {
+    for seed in crate::sample(1, [805, 806]) {
         let mut world = quick(seed);
         run_to_root(&mut world, 8);
         world.wire.kept = Some(Vec::new());

@@ -36,7 +36,7 @@ pub fn versions(seed: u64) -> Trial {
 
 #[test]
 fn two_versions_of_a_slot_are_noticed_by_everybody() {
-    for seed in [1, 2] {
+    for seed in crate::sample(1, [1, 2]) {
         let trial = versions(seed);
         trial.check("two versions", SMALL);
         let slot = trial.forked.first().unwrap();

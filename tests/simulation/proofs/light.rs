@@ -219,7 +219,7 @@ fn no_mutated_proof_panics_or_proves_something_else() {
     ) {
         let (bytes, mut random) = (wire::encode(&proof), rand_chacha::ChaCha8Rng::seed_from_u64(1));
         let truth = wire::decode(&bytes).and_then(&verify).expect("it is true");
-        for case in 0..cases {
+        for case in crate::sample(cases / 5, 0..cases) {
             let (mut changed, at) = (bytes.clone(), random.gen_range(0..bytes.len()));
             changed[at] ^= 1 << (case % 8);
             assert!(!wire::decode(&changed).and_then(&verify).is_ok_and(|found| found != truth), "byte {at}");

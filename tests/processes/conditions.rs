@@ -126,7 +126,12 @@ fn an_anchor_workspace_gets_its_wallet_and_ctrl_c_leaves_no_process_or_directory
         sleep 9999 & echo "$! $ANCHOR_PROVIDER_URL $ANCHOR_WALLET" >part; mv part started; wait"#;
     let mut test = Command::new(program());
     test.args(["test", "--validators", "1", "--fast", "--rpc-port=0", "--", "sh", "-c", script]).current_dir(root);
-    let mut runner = test.env("TMPDIR", &temporary).env_remove("ANCHOR_WALLET").spawn().expect("it starts");
+    let mut runner = test
+        .env("TMPDIR", &temporary)
+        .env_remove("ANCHOR_WALLET")
+        .stderr(std::process::Stdio::null())
+        .spawn()
+        .expect("it starts");
     until("the app starts", || root.join("started").exists());
 
     let started = std::fs::read_to_string(root.join("started")).expect("written");

@@ -142,7 +142,12 @@ fn no_signal_leaves_a_ledger_or_a_process() {
         let [root, temporary] = [0; 2].map(|_| tempfile::tempdir().expect("a directory"));
         let mut test = Command::new(program());
         test.args(["test", "--validators", "1", "--fast", "--rpc-port", "0", "--", "sh", "-c", script]);
-        let mut runner = test.current_dir(root.path()).env("TMPDIR", temporary.path()).spawn().expect("it starts");
+        let mut runner = test
+            .current_dir(root.path())
+            .env("TMPDIR", temporary.path())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("it starts");
         until("the suite has its validator", || root.path().join("started").exists());
         let mut pids = node_pids(temporary.path());
         pids.extend(fs::read_to_string(root.path().join("started")).expect("written").trim().parse::<u32>());

@@ -104,6 +104,7 @@ mod tests {
 
     #[test]
     fn one_resolvable_entrypoint_is_enough() {
+        sundog_terminal::mute();
         let settings = parse(&format!("{UNRESOLVABLE}, localhost:8010,{UNRESOLVABLE}")).expect("one resolves");
         assert_eq!(settings.entrypoints(), [SocketAddr::from(([127, 0, 0, 1], 8_010))]);
         assert_eq!(settings.gossip_port(), 7);

@@ -217,6 +217,7 @@ mod tests {
 
     #[test]
     fn a_port_that_the_clusters_could_not_share_is_left_out() {
+        sundog_terminal::mute();
         let args: TestArgs = parse("--gossip-port 9 --faucet-port 8 --fast -q -- a".split(' ')).expect("valid");
         assert_eq!(args.localnet.words, ["--fast"]);
     }

@@ -116,6 +116,7 @@ mod tests {
 
     #[test]
     fn slots_grow_until_the_cluster_keeps_up() {
+        sundog_terminal::mute();
         let mut pace = Pace::new(false);
         assert_eq!([7, 19, 20].map(|blocks| pace.note(blocks)), [false, false, true]);
         assert_eq!((pace.slot_ms(), pace.is_settled), (Some(200), true));
@@ -126,6 +127,7 @@ mod tests {
 
     #[test]
     fn a_run_is_rejected_if_it_lacks_blocks_that_no_fault_explains() {
+        sundog_terminal::mute();
         let in_100_slots = |blocks| Progress { blocks, time: Duration::from_millis(100 * SHORTEST_SLOT_MS) };
         let skip = ["skip-48@sendTransaction:1".parse().expect("a fault")];
         let mut pace = Pace::new(false);

@@ -23,16 +23,29 @@ pub use sundog_watch::{junit, text};
 use std::{
     fmt::Display,
     io::{self, Write as _},
+    sync::atomic::{AtomicBool, Ordering},
 };
+
+static IS_MUTED: AtomicBool = AtomicBool::new(false);
+
+/// Discards what [`say`] and [`tell`] print from now on. A test calls this before it provokes a warning or a failure,
+/// because the test harness captures only `println!`, which panics on a closed pipe.
+pub fn mute() {
+    IS_MUTED.store(true, Ordering::Relaxed);
+}
 
 /// Prints a line for the user. If the reader has gone, that is no error.
 pub fn say(line: impl Display) {
-    let _ = writeln!(io::stdout().lock(), "{line}");
+    if !IS_MUTED.load(Ordering::Relaxed) {
+        let _ = writeln!(io::stdout().lock(), "{line}");
+    }
 }
 
 /// Tells the user something on standard error, apart from the output of a command.
 pub fn tell(line: impl Display) {
-    let _ = writeln!(io::stderr().lock(), "{line}");
+    if !IS_MUTED.load(Ordering::Relaxed) {
+        let _ = writeln!(io::stderr().lock(), "{line}");
+    }
 }
 
 /// Prints facts as JSON.

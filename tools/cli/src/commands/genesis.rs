@@ -209,6 +209,7 @@ mod tests {
 
     #[test]
     fn a_genesis_made_of_the_same_is_kept_and_another_is_replaced_only_by_force() {
+        sundog_terminal::mute();
         let directory = tempfile::tempdir().expect("a directory");
         let out = directory.path().join("out/genesis.bin");
         files::make_directory(&directory.path().join("out")).expect("a directory");

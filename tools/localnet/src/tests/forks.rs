@@ -236,6 +236,7 @@ fn a_providers_batch_limit_is_learned_once_from_its_error() {
 
 #[test]
 fn a_scan_brings_its_accounts_along_and_one_that_the_provider_refuses_is_local() {
+    sundog_terminal::mute();
     let rig = Rig::new();
     let source = rig.start();
     assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
@@ -256,6 +257,7 @@ fn a_scan_brings_its_accounts_along_and_one_that_the_provider_refuses_is_local()
 
 #[test]
 fn a_refused_scan_is_never_cached_and_other_errors_fail_the_call() {
+    sundog_terminal::mute();
     let rig = Rig::new();
     let (source, _) = rig.start_pinned(&rig.host).expect("a fork");
     for refusal in [

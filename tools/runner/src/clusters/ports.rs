@@ -104,6 +104,7 @@ mod tests {
 
     #[test]
     fn the_usual_ports_are_taken_if_they_are_free_and_no_port_was_chosen() {
+        sundog_terminal::mute();
         let (scratch, claim) = (tempfile::tempdir().expect("a directory"), PortClaim::take(67).expect("free ports"));
         let usual = [claim.port(0), claim.port(1)];
         let bind = |rpc_port| Ports::bind(rpc_port, usual, scratch.path()).expect("free ports");

@@ -122,6 +122,7 @@ mod tests {
 
     #[test]
     fn a_merge_passes_only_if_every_shard_finished_and_passed() {
+        sundog_terminal::mute();
         let directory = tempfile::tempdir().expect("a directory");
         let after = |report: Report, folder: &str| {
             report.write(&directory.path().join(folder)).expect("written");

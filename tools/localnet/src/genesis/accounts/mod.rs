@@ -368,6 +368,7 @@ mod tests {
 
     #[test]
     fn an_account_keeps_its_lamports_and_a_chains_own_ones_are_left_out() {
+        sundog_terminal::mute();
         let mut brought = Brought::default();
         let address = Address::new_from_array([3; 32]);
         brought.accounts.insert(address, Account { lamports: 1, data: vec![0; 10], ..Account::default() });

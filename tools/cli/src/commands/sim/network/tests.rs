@@ -205,6 +205,7 @@ fn both_protocols_share_a_page_on_which_a_stall_has_no_count_of_skipped_slots() 
 
 #[test]
 fn merged_shards_equal_the_whole_sweep_and_anything_else_fails() {
+    sundog_terminal::mute();
     const SWEEP: &str = "--compare --validators 4 --slots 4 --block-size 4 --erasure 4:4";
     let directory = tempfile::tempdir().unwrap();
     let saved = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();

@@ -1,114 +1,243 @@
-//! What several crates provide together: any half of a block's shreds restores it, the votes of three nodes make one
-//! chain, and recorded runs and snapshots of the reference give its states.
+//! The validator's main job, with one test for each mechanism. Start reading here.
+//!
+//! ```sh
+//! cargo test --release --test integration
+//! ```
+//!
+//! Most of these tests run in a [`World`]: full validators in virtual time, where a seed always gives the same history.
+//! The last one starts real processes. Either way, the cluster has three validators with stakes of 1000, 600 and 400.
 
-mod architecture;
-pub mod released_api;
-mod runs;
-mod snapshots;
-#[path = "released/66ceb08/program.rs"]
-mod written_against_66ceb08;
-
+use rand::{SeedableRng as _, seq::SliceRandom as _};
+use rand_chacha::ChaCha8Rng;
+use serde_json::json;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
+use sundog_gulfstream::{Source, Step};
 use sundog_poh::Chain;
+use sundog_tests::program::{Localnet, until};
 use sundog_turbine::{Codec, FecSet, RecoverError, Shredder};
 use sundog_types::{
-    Hash, Slot,
+    Hash, Pubkey, ShredIndex, Slot,
     entry::{self, Entry},
+    payments,
     shred::{Kind, Shred, Signed},
     sign::Identity,
+    transaction::encode_transaction,
 };
-use sundog_validator::{
-    payments,
-    sim::{World, WorldConfig},
-};
+use sundog_validator::sim::{World, WorldConfig};
 
-/// Entries of a slot with transfers between ticks, chained to `start`.
-fn entries(start: Hash) -> Vec<Entry> {
-    let payer = Keypair::new_from_array([1; 32]);
+const NODES: [usize; 3] = [0, 1, 2];
+
+/// Turbine erasure-codes a block, so a validator can lose any half of an FEC set and still replay it.
+#[test]
+fn a_block_is_reconstructed_from_any_32_of_its_64_shreds_and_from_no_fewer() {
+    let parent_hash = Hash::new_from_array([4; 32]);
+    let entries = record_transfers(parent_hash);
+    let set = shred(&entries);
+    assert_eq!((set.data.len(), set.code.len()), (32, 32));
+
+    for seed in 0..200 {
+        let mut shreds = random_shreds(&set, 32, seed);
+        assert!(matches!(Codec::new().recover(&shreds[..31]), Err(RecoverError::TooFew(31))), "seed {seed}");
+
+        shreds.extend(Codec::new().recover(&shreds).expect("32 shreds are enough"));
+        shreds.retain(|shred| shred.kind() == Kind::Data);
+        shreds.sort_by_key(|shred| shred.index());
+        assert!(shreds.iter().map(Shred::payload).eq(set.data.iter().map(Shred::payload)), "seed {seed}");
+
+        let bytes = Vec::from_iter(shreds.iter().map(Shred::data)).concat();
+        let recovered = entry::decode_batch(&bytes).expect("the data shreds hold the entries");
+        assert_eq!(recovered, entries, "seed {seed}");
+        assert!(sundog_poh::verify_entries(parent_hash, &recovered, u64::MAX).is_ok(), "seed {seed}");
+    }
+}
+
+/// Tower BFT confirms a block once more than two thirds of the stake has voted for it.
+#[test]
+fn votes_of_three_nodes_confirm_and_finalize_one_chain_and_those_of_half_the_stake_none() {
+    let mut world = cluster(3);
+    run_until(&mut world, "every node roots slot 20", |world| world.rooted_everywhere() >= Slot::new(20));
+
+    for host in &world.hosts {
+        assert!(host.voted.len() >= 40 && host.finalized >= Slot::new(16));
+        for vote in &host.votes {
+            let slot = Slot::new(vote.last_slot().expect("a vote has a slot"));
+            let mut bank_hashes = world.hosts.iter().filter_map(|other| other.blocks.get(&slot));
+            assert!(bank_hashes.all(|hash| *hash == vote.hash), "the nodes disagree on slot {slot}");
+        }
+    }
+    assert_eq!(world.outcome().conflict, None);
+
+    // Node 0 has half of the stake. Its last votes still land after it has died.
+    world.kill(0);
+    run_for_seconds(&mut world, 2);
+    let (confirmed, votes) = (view(&world, 1).confirmed.slot(), world.hosts[1].voted.len());
+
+    run_for_seconds(&mut world, 10);
+    assert!(world.hosts[1].voted.len() > votes, "the others keep voting");
+    assert_eq!(view(&world, 1).confirmed.slot(), confirmed, "but their votes confirm nothing");
+}
+
+/// Every node derives the same leader schedule from the stakes, and each leader gets four slots in a row.
+#[test]
+fn leaders_take_turns_of_four_slots_and_sign_the_blocks_that_the_schedule_gives_them() {
+    let mut world = cluster(1);
+    run_until(&mut world, "node 0 roots slot 48", |world| view(world, 0).root >= Slot::new(48));
+
+    let mut leaders = Vec::new();
+    for slot in (4..48).map(Slot::new) {
+        let leader = view(&world, 0).leaders.leader(slot).expect("the first epoch has a schedule");
+        assert_eq!(NODES.map(|node| view(&world, node).leaders.leader(slot)), [Some(leader); 3]);
+        assert!(is_signed_by(&world, slot, &leader), "slot {slot}");
+        leaders.push(leader);
+    }
+
+    for turn in leaders.chunks(4) {
+        assert_eq!(turn, [turn[0]; 4]);
+    }
+    assert_eq!(BTreeSet::from_iter(leaders), NODES.map(|node| identity(&world, node)).into(), "every node leads");
+}
+
+/// Nodes 1 and 2 start with only the address of node 0, their entrypoint.
+#[test]
+fn nodes_that_know_only_an_entrypoint_discover_each_other_through_gossip() {
+    let knows = |world: &World, node: usize, other: usize| {
+        view(world, node).peers.iter().any(|peer| peer.identity == identity(world, other))
+    };
+
+    let mut world = cluster(2);
+    world.kill(0);
+    run_for_seconds(&mut world, 5);
+    assert!(!knows(&world, 1, 2) && !knows(&world, 2, 1), "they cannot meet without the entrypoint");
+
+    world.start(0);
+    run_until(&mut world, "nodes 1 and 2 meet", |world| knows(world, 1, 2) && knows(world, 2, 1));
+    assert!(knows(&world, 0, 1) && knows(&world, 0, 2));
+}
+
+/// Solana has no mempool. Gulf Stream sends a transaction straight to the upcoming leaders.
+#[test]
+fn a_node_that_is_not_the_leader_forwards_a_transaction_to_the_one_that_is() {
+    let (rpc_node, leader) = (2, 0);
+    let mut world = cluster(4);
+    run_until(&mut world, "node 0 begins a turn", |world| {
+        let slot = world.clock_slot();
+        slot.get() >= 8 && view(world, rpc_node).leaders.leader(slot) == Some(identity(world, leader))
+    });
+
+    let (recipient, lamports) = (Pubkey::new_from_array([7; 32]), 1_000_000_000);
+    let blockhash = view(&world, rpc_node).confirmed.last_blockhash();
+    let transfer = payments::transfer(&World::faucet(world.config.seed), &recipient, lamports, blockhash);
+    world.start_film();
+    world.submit(rpc_node, vec![encode_transaction(&transfer).into()]);
+    run_until(&mut world, "every node confirms the transfer", |world| {
+        NODES.iter().all(|node| view(world, *node).confirmed.balance(&recipient) == lamports)
+    });
+
+    let marks = world.take_marks();
+    let steps = |node| Vec::from_iter(marks.of(node, &transfer.signatures[0]).into_iter().map(|mark| mark.step));
+    assert!(steps(rpc_node).contains(&Step::Forwarded(identity(&world, leader))));
+    assert!(steps(leader).contains(&Step::Received(Source::Forwarded(identity(&world, rpc_node)))));
+    assert!(steps(leader).iter().any(|step| matches!(step, Step::Executed(_))));
+}
+
+/// The same mechanisms work together over real sockets, while every link drops a tenth of Turbine's packets.
+#[test]
+fn three_processes_recover_lost_shreds_over_quic_and_finalize_the_same_block() {
+    const DROPPED: &str = r#"sundog_faults_total{what="lost"}"#;
+    const RECOVERED: &str = r#"sundog_turbine_taken_total{way="recovery"}"#;
+    const OVER_QUIC: &str = r#"sundog_transport_bytes_total{protocol="turbine",transport="quic",direction="in"}"#;
+    const OVER_UDP: &str = r#"sundog_transport_bytes_total{protocol="turbine",transport="udp",direction="in"}"#;
+
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let mut localnet = Localnet::start(directory.path(), &["--fast", "--faults"]);
+    localnet.wait_until_ready();
+    localnet.ask(&["link", "all", "all", "--protocol", "turbine", "--loss", "10"]);
+
+    for node in NODES {
+        until("the node's link drops packets", || localnet.metric(node, DROPPED) > 0);
+
+        // Turbine falls back to UDP until a connection is open, so we wait for an interval without any.
+        let counters = || [RECOVERED, OVER_QUIC, OVER_UDP].map(|name| localnet.metric(node, name));
+        let mut latest = counters();
+        until("the node recovers shreds from what QUIC alone delivers", || {
+            let [recovered, quic, udp] = std::mem::replace(&mut latest, counters());
+            latest[0] > recovered && latest[1] > quic && latest[2] == udp
+        });
+    }
+
+    // A block after this slot has crossed only lossy links.
+    let lossy_from = localnet.slot(0, "processed");
+    until("node 0 finalizes such a block", || localnet.slot(0, "finalized") > lossy_from);
+    let slot = localnet.slot(0, "finalized");
+    until("the others finalize it too", || NODES.iter().all(|node| localnet.slot(*node, "finalized") >= slot));
+
+    let blocks = NODES.map(|node| localnet.call(node, "getBlock", &json!([slot])).expect("a finalized block"));
+    assert!(blocks[0]["blockhash"].is_string());
+    assert_eq!([&blocks[1], &blocks[2]], [&blocks[0]; 2]);
+    localnet.down();
+}
+
+/// Records 40 transfers in a Proof of History chain, with a tick after each.
+fn record_transfers(start: Hash) -> Vec<Entry> {
+    let (payer, recipient) = (Keypair::new_from_array([1; 32]), Pubkey::new_from_array([2; 32]));
     let mut chain = Chain::new(start, Some(8));
     let mut entries = Vec::new();
-    for number in 0..40 {
-        let transfer = payments::transfer(&payer, &Keypair::new_from_array([2; 32]).pubkey(), number, start);
-        let mixin = sundog_poh::mixin(std::slice::from_ref(&transfer));
-        let step = chain.record(&mixin).expect("there is room before the tick");
-        entries.push(Entry { num_hashes: step.num_hashes, hash: step.hash, transactions: vec![transfer] });
+    for lamports in 0..40 {
+        let transactions = vec![payments::transfer(&payer, &recipient, lamports, start)];
+        let record = chain.record(&sundog_poh::mixin(&transactions)).expect("there is room before the tick");
+        entries.push(Entry { num_hashes: record.num_hashes, hash: record.hash, transactions });
+
         chain.advance(chain.remaining());
-        let step = chain.tick().expect("the tick is due");
-        entries.push(Entry { num_hashes: step.num_hashes, hash: step.hash, transactions: Vec::new() });
+        let tick = chain.tick().expect("the tick is due");
+        entries.push(Entry { num_hashes: tick.num_hashes, hash: tick.hash, transactions: Vec::new() });
     }
     entries
 }
 
-fn one_set(batch: &[u8]) -> FecSet {
+/// Shreds and signs entries as a leader does.
+fn shred(entries: &[Entry]) -> FecSet {
     let leader = Identity::new(Keypair::new_from_array([3; 32]));
-    let mut shredder = Shredder::new(Slot::new(9), Slot::new(8), 7, Hash::default()).expect("a child of its parent");
-    let mut sets = shredder.shred(batch, 5, false, &leader).expect("the slot has room");
-    assert_eq!(sets.len(), 1, "the batch fills one set");
+    let (slot, parent, shred_version, reference_tick) = (Slot::new(9), Slot::new(8), 7, 5);
+    let mut shredder = Shredder::new(slot, parent, shred_version, Hash::default()).expect("a valid parent");
+
+    let mut sets = shredder.shred(&entry::encode_batch(entries), reference_tick, false, &leader).expect("room");
+    assert_eq!(sets.len(), 1, "the entries fit into one FEC set");
     sets.remove(0)
 }
 
-/// The first `count` shreds of the set, in an order shuffled by `seed`.
-fn some_of(set: &FecSet, count: usize, mut seed: u64) -> Vec<Shred<Signed>> {
-    let mut shreds: Vec<Shred<Signed>> = set.data.iter().chain(&set.code).cloned().collect();
-    for place in (1..shreds.len()).rev() {
-        seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        shreds.swap(place, usize::try_from(seed >> 33).expect("31 bits") % (place + 1));
-    }
-    shreds.truncate(count);
-    shreds
+fn random_shreds(set: &FecSet, count: usize, seed: u64) -> Vec<Shred<Signed>> {
+    let shreds = [set.data.as_slice(), &set.code].concat();
+    shreds.choose_multiple(&mut ChaCha8Rng::seed_from_u64(seed), count).cloned().collect()
 }
 
-#[test]
-fn a_block_is_reconstructed_from_any_32_of_its_64_shreds_and_from_no_fewer() {
-    let start = Hash::new_from_array([4; 32]);
-    let made = entries(start);
-    let set = one_set(&entry::encode_batch(&made));
-    assert_eq!((set.data.len(), set.code.len()), (32, 32));
-    let codec = Codec::new();
-    for seed in 0..200 {
-        let mut shreds = some_of(&set, 32, seed);
-        if shreds.iter().any(|shred| shred.kind() == Kind::Code) {
-            shreds.extend(codec.recover(&shreds).expect("32 are enough"));
-        }
-        let data = shreds.iter().filter(|shred| shred.kind() == Kind::Data);
-        let data: BTreeMap<_, _> = data.map(|shred| (shred.index(), shred)).collect();
-        let originals: Vec<_> = set.data.iter().map(Shred::payload).collect();
-        assert_eq!(data.values().map(|shred| shred.payload()).collect::<Vec<_>>(), originals, "seed {seed}");
-        let bytes: Vec<u8> = data.values().flat_map(|shred| shred.data()).copied().collect();
-        let read = entry::decode_batch(&bytes).expect("what was encoded decodes");
-        assert_eq!(read, made);
-        assert!(sundog_poh::verify_entries(start, &read, u64::MAX).is_ok());
-    }
-    for seed in 0..50 {
-        assert!(matches!(codec.recover(&some_of(&set, 31, seed)), Err(RecoverError::TooFew(31))), "seed {seed}");
-    }
+fn cluster(seed: u64) -> World {
+    World::new(WorldConfig { seed, ..WorldConfig::default() })
 }
 
-#[test]
-fn votes_of_three_nodes_confirm_and_finalize_one_chain_and_those_of_half_the_stake_none() {
-    let mut world = World::new(WorldConfig { seed: 3, ..WorldConfig::default() });
-    let rooted = world.run_until(Duration::from_secs(60), |world| world.rooted_everywhere() >= Slot::new(20));
-    assert!(rooted, "{:?}", world.outcome());
-    for host in &world.hosts {
-        let named = host.votes.iter().filter_map(|vote| Some((Slot::new(vote.last_slot()?), vote.hash)));
-        for (slot, hash) in named {
-            for other in &world.hosts {
-                assert!(other.blocks.get(&slot).is_none_or(|known| *known == hash), "slot {slot}");
-            }
-        }
-        assert!(host.voted.len() >= 40, "a root takes 32 votes after it");
-        assert!(host.finalized >= Slot::new(16));
-    }
-    assert_eq!(world.outcome().conflict, None);
+/// Fails unless the condition holds within a minute of virtual time.
+#[track_caller]
+fn run_until(world: &mut World, what: &str, condition: impl FnMut(&World) -> bool) {
+    assert!(world.run_until(Duration::from_secs(60), condition), "expected that {what}: {:#?}", world.outcome());
+}
 
-    // 1000 of 2000 is less than two thirds: the others go on voting, but nothing becomes confirmed.
-    world.kill(0);
-    world.run_until(Duration::from_secs(2), |_| false);
-    let confirmed = |world: &World| world.hosts[1].view.as_ref().map(|view| view.confirmed.slot());
-    let (before, votes) = (confirmed(&world), world.hosts[1].voted.len());
-    world.run_until(Duration::from_secs(10), |_| false);
-    assert_eq!(confirmed(&world), before);
-    assert!(world.hosts[1].voted.len() > votes, "it still votes");
+fn run_for_seconds(world: &mut World, seconds: u64) {
+    world.run_until(Duration::from_secs(seconds), |_| false);
+}
+
+/// The state that a node shows to its RPC clients.
+fn view(world: &World, node: usize) -> &sundog_node::View {
+    world.hosts[node].view.as_ref().expect("a node publishes a view when it starts")
+}
+
+fn identity(world: &World, node: usize) -> Pubkey {
+    world.hosts[node].identity.pubkey()
+}
+
+/// Checks the signature of a block's first shred in node 0's ledger.
+fn is_signed_by(world: &World, slot: Slot, leader: &Pubkey) -> bool {
+    let ledger = world.hosts[0].node.as_ref().expect("node 0 is running").ledger();
+    let bytes = ledger.data_shred(slot, ShredIndex::new(0)).expect("a readable ledger").expect("a block in each slot");
+    Shred::raw(bytes).parse().expect("a valid shred").verify(leader, sundog_types::sign::verify).is_ok()
 }

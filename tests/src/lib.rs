@@ -1,18 +1,7 @@
 //! Tests of whole clusters, wire formats, stock clients, released versions and this layout.
 //!
 //! # Design
-//!
-//! ```text
-//!  architecture.rs   the repository's own shape                      reads files
-//!  simulation/       whole nodes in virtual time, one thread         drives validator::sim
-//!  integration.rs    blocks from half their shreds, votes of three   drives several crates
-//!  processes/        a localnet of real processes on loopback        builds and runs the program
-//!  vectors/          frozen bytes of the reference                   read by every crate's conformance tests
-//!  examples/record/  a localnet with Agave, under load               compares bank hashes, writes vectors/runs/
-//!  clients/          stock wallets' libraries against a localnet     started by .ci/run
-//! ```
-//!
-//! What concerns one crate is tested in that crate. These tests need a cluster, a client, or the whole repository.
+//! This library holds what the test executables share. `README.md` maps the tests.
 //!
 //! # Invariants
 //! - The same seed gives the same history, so that a failure here can be replayed.
@@ -21,6 +10,7 @@
 //! # What this crate does not know
 //! Private parts: everything it asserts is seen from outside, as by an operator or a client.
 
+pub mod program;
 pub mod programs;
 pub mod run;
 

@@ -26,7 +26,7 @@ def cargo(*arguments: str) -> list[Json]:
 
 def document_libraries() -> list[Json]:
     """Runs rustdoc against the release build. `cargo doc` would first check every dependency again."""
-    messages = cargo("build", "--release", "--message-format=json-render-diagnostics")
+    messages = cargo("build", "--release", "--bin=sundog", "--message-format=json-render-diagnostics")
     out_dirs = {message["package_id"]: message["out_dir"] for message in messages if "out_dir" in message}
     artifacts = [message for message in messages if message["reason"] == "compiler-artifact"]
     # A crate that build scripts use too is built twice, and their copy is not optimized.
@@ -34,11 +34,12 @@ def document_libraries() -> list[Json]:
     libraries = {a["package_id"]: a["filenames"][0] for a in artifacts if a["target"]["kind"][0].endswith("lib")}
     [metadata] = cargo("metadata", "--format-version=1")
     dependencies = {node["id"]: node["deps"] for node in metadata["resolve"]["nodes"]}
+    directories = sorted({Path(name).parent for artifact in artifacts for name in artifact["filenames"]})
     crates = []
     for package in metadata["packages"]:
         if package["id"] not in metadata["workspace_members"] or package["name"] == "sundog-tests":
             continue
-        flags = [f"-Ldependency={metadata['target_directory']}/release/deps"]
+        flags = [f"-Ldependency={directory}" for directory in directories]
         for dependency in dependencies[package["id"]]:
             if dependency["pkg"] in libraries:
                 flags.append(f"--extern={dependency['name']}={libraries[dependency['pkg']]}")

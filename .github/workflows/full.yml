@@ -1,4 +1,4 @@
-# Runs every part of `.ci/full` each night, and before a release.
+# Runs every part of `.ci/full` each night, and before a release. The part `stranger` installs the newest stable Rust.
 name: Full
 on:
   schedule:
@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [slow, searches, clients, surfpool, mutants, api, deny, macos, arm]
+        part: [slow, combinations, clients, surfpool, searches, mutants, api, deny, macos, arm, stranger]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
@@ -26,10 +26,11 @@ jobs:
       - if: matrix.part == 'arm'
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - run: .ci/full ${{ matrix.part }}
-      - if: failure() && matrix.part == 'searches'
+      - if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: failed-searches
+          name: failed-${{ matrix.part }}
           path: |
+            target/full
             target/shrunk.toml
             target/failed-combinations

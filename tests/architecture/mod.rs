@@ -162,7 +162,9 @@ fn a_run_counts_every_test_that_it_leaves_out() {
 #[test]
 fn the_nightly_workflow_runs_every_part_of_the_slow_tier() {
     let script = tree::read(".ci/full");
-    let parts = script.lines().find_map(|line| line.trim().strip_prefix("set -- ")).expect("the default parts");
+    let group = |name| script.lines().find_map(|line| line.strip_prefix(name)?.strip_suffix(')')).expect(name);
+    assert_eq!(group("PARTS=("), r#""${WAITING[@]}" "${COMPUTING[@]}" "${ALONE[@]}""#);
+    let parts = ["WAITING=(", "COMPUTING=(", "ALONE=("].map(group).join(" ");
     let matrix = format!("part: [{}]", parts.replace(' ', ", "));
     assert!(tree::read(".github/workflows/full.yml").contains(&matrix), "full.yml needs `{matrix}`");
 }

@@ -44,6 +44,7 @@ mod restart;
 mod resumed;
 mod rules;
 mod scenarios;
+mod scripts;
 mod sim;
 mod spy;
 #[cfg(target_os = "linux")]

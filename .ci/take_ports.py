@@ -1,7 +1,6 @@
 """Runs a command while the default ports of a localnet and of a validator are taken, as by another validator."""
 
 import contextlib
-import errno
 import socket
 import subprocess
 import sys
@@ -20,8 +19,8 @@ def main(command: list[str]) -> int:
                 tcp.listen(socket.SOMAXCONN)
                 udp.bind(("127.0.0.1", port))
             except OSError as error:
-                if error.errno != errno.EADDRINUSE:
-                    raise
+                # Whatever holds it now might let go during the run.
+                sys.exit(f"cannot take port {port}: {error}; stop the program that uses it")
         return subprocess.call(command)
 
 

@@ -15,7 +15,7 @@ use crate::{
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_types::{Pubkey, Slot, bounded::held_by};
+use sundog_types::{Pubkey, Slot, bounded::held_by, compact::CompactSort};
 
 /// Slots above the root that are reported, if the window of the root is not smaller: nearly an hour.
 pub const SPAN: u64 = 8_192;
@@ -196,7 +196,7 @@ impl PeerSlots {
                 None => self.unread += 1,
             }
         }
-        new.sort_unstable();
+        new.compact_sort();
         new
     }
 

@@ -6,6 +6,7 @@
 use crate::{CHECK_BATCH_MAX, DropReason, Effect, leaders::UpcomingLeaders};
 use bytes::Bytes;
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
+use sundog_types::compact::CompactCollect;
 use sundog_types::peer::{Addresses, Peer};
 use sundog_types::{Effects, Now, Pubkey};
 
@@ -33,7 +34,7 @@ impl Forwarding {
     }
 
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
-        self.addresses = peers.iter().map(|peer| (peer.identity, peer.addresses)).collect();
+        self.addresses = peers.iter().map(|peer| (peer.identity, peer.addresses)).collect_map();
     }
 
     /// Forwards a packet within the budget. It is charged once, however many leaders get it.

@@ -10,6 +10,7 @@ use crate::{VerifiedTransaction, signature_of};
 use crate::{container::TransactionContainer, leaders::UpcomingLeaders, vote_storage::VoteStorage};
 use bytes::Bytes;
 use std::time::Duration;
+use sundog_types::compact::CompactCollect;
 use sundog_types::stages::{Stage, Stages};
 use sundog_types::{Effects, Machine, Now, Pubkey, Signature, Slot, machine::earliest, transaction::size_limit};
 
@@ -393,7 +394,7 @@ impl Machine for Gulfstream {
             Input::Leaders(schedule) => self.leaders.schedule = schedule,
             Input::Peers(peers) => {
                 let staked = peers.iter().filter(|peer| peer.stake > 0);
-                self.sigverify.ingress.set_stakes(staked.map(|peer| (peer.identity, peer.stake)).collect());
+                self.sigverify.ingress.set_stakes(staked.map(|peer| (peer.identity, peer.stake)).collect_map());
                 self.forwarding.set_peers(&peers);
                 self.bundles.set_peers(&peers);
             }

@@ -6,7 +6,7 @@ use crate::{fork_choice::BlockKey, metrics::DropReason};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use std::sync::Arc;
-use sundog_types::{Hash, Pubkey, Slot, stakes::EpochStakes};
+use sundog_types::{Hash, Pubkey, Slot, compact::CompactSort, stakes::EpochStakes};
 
 #[doc(hidden)]
 pub use crate::compat::counted::Counted;
@@ -265,7 +265,7 @@ pub(crate) fn is_superminority(stake: u64, total: u64) -> bool {
 /// The newest slot that more than two thirds of `total` stake have at or below their root.
 pub fn supermajority_root(roots: impl IntoIterator<Item = (u64, Slot)>, total: u64) -> Option<Slot> {
     let mut roots: Vec<(Slot, u64)> = roots.into_iter().map(|(stake, slot)| (slot, stake)).collect();
-    roots.sort_unstable_by(|a, b| b.cmp(a));
+    roots.compact_sort_by(|a, b| b.cmp(a));
     let mut behind = 0_u64;
     roots.into_iter().find_map(|(slot, stake)| {
         behind = behind.saturating_add(stake);

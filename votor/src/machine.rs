@@ -9,6 +9,7 @@ use sundog_types::{
     Effects, Machine, Now, Pubkey, Slot,
     alpenglow::{Aggregate, BlockRef, Claim, Finality, Footer, REWARD_DELAY_SLOTS, Rank, Scheme, Vote},
     bounded::{BoundedMap, Evict},
+    compact::CompactCollect,
     consensus_report::Round,
     machine::earliest,
 };
@@ -180,7 +181,7 @@ impl Votor {
 
     fn review_all(&mut self, out: &mut Vec<Effect>) {
         let with_blocks = self.blocks.keys().map(|block| block.slot);
-        let slots: BTreeSet<Slot> = with_blocks.chain(self.expired.iter().copied()).collect();
+        let slots = with_blocks.chain(self.expired.iter().copied()).collect_set();
         slots.into_iter().for_each(|slot| self.review(slot, out));
     }
 

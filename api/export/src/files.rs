@@ -24,6 +24,7 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use sundog_types::compact::CompactSort;
 
 /// A range ends when its rows take so much memory, or after this time.
 const HELD_BYTES_MAX: usize = 128 << 20;
@@ -80,7 +81,7 @@ fn ranges(directory: &Path) -> io::Result<Vec<(u64, u64, PathBuf)>> {
     for entry in fs::read_dir(directory)? {
         ranges.extend(parse(entry?.path()));
     }
-    ranges.sort_unstable();
+    ranges.compact_sort();
     Ok(ranges)
 }
 

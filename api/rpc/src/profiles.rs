@@ -19,7 +19,7 @@ use std::{
     },
 };
 use sundog_ledger::Located;
-use sundog_types::{Pubkey, Signature, executed::StatusMeta};
+use sundog_types::{Pubkey, Signature, compact::CompactCollect, executed::StatusMeta};
 
 /// The most profiles of simulated transactions, and of sent ones, and the most bytes of each kind. The oldest are
 /// evicted. Surfpool keeps 200.
@@ -121,7 +121,7 @@ impl Profile {
         let Subject { bank, transaction, loaded, has_instructions } = subject;
         let message = &transaction.message;
         let keys: Vec<Pubkey> = [message.static_account_keys(), &loaded.writable, &loaded.readonly].concat();
-        let before: Accounts = keys.iter().map(|key| (*key, bank.account(key))).collect();
+        let before: Accounts = keys.iter().map(|key| (*key, bank.account(key))).collect_map();
         let mut readonly = BTreeMap::new();
         for (index, key) in keys.iter().enumerate() {
             if !message.is_maybe_writable_with_reserved_addresses(index, None::<&BTreeSet<Pubkey>>) {
@@ -187,7 +187,7 @@ fn profile_instructions(
     for (index, instruction) in instructions.iter().enumerate() {
         let named = instruction.accounts.iter().chain([&instruction.program_id_index]);
         let named = named.filter_map(|index| keys.get(usize::from(*index)));
-        let before: Accounts = named.map(|key| (*key, accounts[key].clone())).collect();
+        let before: Accounts = named.map(|key| (*key, accounts[key].clone())).collect_map();
         let mut step = if index + 1 == instructions.len() {
             Step::of_simulation(whole, &before)
         } else {

@@ -24,6 +24,7 @@ use std::{
     },
     vec,
 };
+use sundog_types::compact::CompactCollect;
 
 /// The memory that a parsed body takes, as a multiple of its length: a one-digit number and a comma become a value of
 /// 32 bytes.
@@ -344,7 +345,7 @@ impl Rpc {
             bodies: self.bodies.load(Ordering::Relaxed),
             errors: self.errors.load(Ordering::Relaxed),
             unknown: self.unknown.load(Ordering::Relaxed),
-            calls: METHODS.iter().map(|(name, _)| *name).zip(counts).collect(),
+            calls: METHODS.iter().map(|(name, _)| *name).zip(counts).collect_map(),
         }
     }
 }

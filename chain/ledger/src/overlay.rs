@@ -5,7 +5,7 @@ use crate::{
     AddressRecord, Block, FrozenBlock, HISTORY_LIMIT, Ledger, LedgerError, Located, Page, SlotMeta, history::memo,
 };
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_types::{Pubkey, Signature, Slot, executed::ExecutedTransaction};
+use sundog_types::{Pubkey, Signature, Slot, compact::CompactCollect, executed::ExecutedTransaction};
 
 /// A ledger with unwritten blocks on top. Each read is that of [`Ledger`] with the same name.
 pub struct Overlay<'a> {
@@ -17,7 +17,7 @@ impl<'a> Overlay<'a> {
     /// `unwritten` is in the order of its writes, so a later duplicate block replaces an earlier one.
     #[must_use]
     pub fn new(ledger: &'a Ledger, unwritten: Vec<Arc<FrozenBlock>>) -> Self {
-        Self { ledger, unwritten: unwritten.into_iter().map(|block| (block.slot, block)).collect() }
+        Self { ledger, unwritten: unwritten.into_iter().map(|block| (block.slot, block)).collect_map() }
     }
 
     /// The metadata of a slot.

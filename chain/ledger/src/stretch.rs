@@ -2,7 +2,7 @@
 
 use crate::{Ledger, LedgerError};
 use bytes::Bytes;
-use sundog_types::Slot;
+use sundog_types::{Slot, compact::CompactSort};
 
 /// A rooted block as shreds.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -41,7 +41,7 @@ impl Ledger {
         let last = first.saturating_add(span);
         let mut rooted = self.rooted_slots(first, last, limit)?;
         rooted.extend(unmarked.iter().filter(|slot| (first..=last).contains(slot)));
-        rooted.sort_unstable();
+        rooted.compact_sort();
         rooted.dedup();
         let mut bytes = 0;
         for slot in rooted {

@@ -6,7 +6,7 @@ use crate::{
     results::{TransactionReader, block_transactions},
     standalone::Standalone,
 };
-use sundog_types::{Signature, Slot, executed::ExecutedTransaction, store::Batch};
+use sundog_types::{Signature, Slot, compact::CompactSort, executed::ExecutedTransaction, store::Batch};
 
 impl Ledger {
     /// Where a signature is: slot and position in the block, newest slot first.
@@ -34,7 +34,7 @@ impl Ledger {
         for place in (Standalone { store: &*self.store }).places(signature)? {
             check(place)?;
         }
-        found.sort_by_key(|located| std::cmp::Reverse((located.slot, located.index)));
+        found.compact_sort_by_key(|located| std::cmp::Reverse((located.slot, located.index)));
         Ok(found)
     }
 

@@ -4,7 +4,7 @@
 //! both. Only the chain of bank hashes tells the two apart.
 
 use crate::{Checkpoint, HEADERS_MAX};
-use sundog_types::{Hash, Slot, header::Header};
+use sundog_types::{Hash, Slot, compact::CompactSort, header::Header};
 
 /// Marks a checkpoint that holds an anchor instead of a hash of stakes.
 const TAG: [u8; 4] = *b"bank";
@@ -104,7 +104,7 @@ pub fn verify_ancestry(
     fetch: &mut dyn FnMut(Slot, Slot) -> Option<HeaderPage>,
 ) -> Result<(), AncestryError> {
     let mut anchors = anchors.to_vec();
-    anchors.sort_by_key(|anchor| (anchor.slot.get().abs_diff(slot.get()), *anchor));
+    anchors.compact_sort_by_key(|anchor| (anchor.slot.get().abs_diff(slot.get()), *anchor));
     anchors.dedup();
     let mut nearest = None;
     for anchor in anchors {

@@ -7,6 +7,7 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::collections::BTreeMap;
 use sundog_types::{
     Hash, Pubkey, Slot,
+    compact::CompactSort,
     header::Header,
     sign,
     stakes::EpochStakes,
@@ -135,7 +136,7 @@ impl<'a> Tally<'a> {
     /// If more than two thirds have voted, the highest slot that so many have rooted.
     pub(crate) fn supermajority(&self) -> Option<Option<Slot>> {
         let mut by_root: Vec<_> = self.voters.values().collect();
-        by_root.sort_unstable();
+        by_root.compact_sort();
         let (mut sum, total) = (0, u128::from(self.stakes.total()));
         by_root.into_iter().rev().find_map(|(root, stake)| {
             sum += stake;

@@ -3,7 +3,10 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use sundog_types::Hash;
+use sundog_types::{
+    Hash,
+    compact::{CompactCollect, CompactSort},
+};
 
 /// A hash is kept for this many further blocks.
 pub const BLOCKHASHES_MAX: u64 = 300;
@@ -33,7 +36,7 @@ impl BlockhashQueue {
     /// Starts with the genesis hash, at index 0.
     pub(crate) fn new(genesis_hash: Hash, lamports_per_signature: u64) -> Self {
         let registered = Registered { index: 0, lamports_per_signature };
-        Self { hashes: BTreeMap::from([(genesis_hash, registered)]), last: genesis_hash, last_index: 0 }
+        Self { hashes: [(genesis_hash, registered)].into_iter().collect_map(), last: genesis_hash, last_index: 0 }
     }
 
     /// Registers the hash of a block's last tick.
@@ -74,7 +77,7 @@ impl BlockhashQueue {
     /// The newest hashes with their lamports per signature, for the RecentBlockhashes sysvar (protocol/banks.md#sysvars).
     pub(crate) fn newest(&self) -> Vec<(Hash, u64)> {
         let mut newest: Vec<_> = self.hashes.iter().collect();
-        newest.sort_by_key(|(_, registered)| std::cmp::Reverse(registered.index));
+        newest.compact_sort_by_key(|(_, registered)| std::cmp::Reverse(registered.index));
         newest.into_iter().take(SYSVAR_ENTRIES).map(|(hash, known)| (*hash, known.lamports_per_signature)).collect()
     }
 }

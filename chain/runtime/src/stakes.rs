@@ -9,6 +9,7 @@ use solana_vote_interface::state::{VoteStateV4, VoteStateVersions};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_types::{
     Pubkey,
+    compact::CompactCollect,
     stakes::{EpochStakes, VoteStake},
 };
 pub use svm_stake::stake_history::StakeHistory;
@@ -178,7 +179,7 @@ impl Stakes {
             let authorized_voter = state.authorized_voters.get_authorized_voter(epoch)?;
             (stake > 0).then_some((*key, VoteStake { node: state.node_pubkey, authorized_voter, stake }))
         };
-        EpochStakes { by_vote_account: self.votes.iter().filter_map(voter).collect() }
+        EpochStakes { by_vote_account: self.votes.iter().filter_map(voter).collect_map() }
     }
 
     /// Every vote account as clients and the tower see it, by address.

@@ -12,7 +12,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
-use sundog_types::{Hash, Signature};
+use sundog_types::{Hash, Signature, compact::CompactSort};
 
 /// The most blocks remembered: twice the lifetime of a blockhash. A durable nonce cannot be used again anyway once it
 /// has advanced.
@@ -159,7 +159,7 @@ pub(crate) struct StatusCache {
 
 impl StatusCache {
     pub(crate) fn restore(mut blocks: Vec<BlockStatuses>, earlier: Option<Earlier>) -> Self {
-        blocks.sort_by_key(|block| block.slot);
+        blocks.compact_sort_by_key(|block| block.slot);
         let mut cache = Self { earlier: earlier.map(Arc::new), ..Self::default() };
         blocks.into_iter().for_each(|block| cache.push(Arc::new(block)));
         cache

@@ -24,6 +24,7 @@
 pub mod alpenglow;
 pub mod block;
 pub mod bounded;
+pub mod compact;
 mod compat;
 mod consensus_kind;
 pub mod consensus_report;

@@ -7,7 +7,7 @@
 //! sample is the most accurate one.
 
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
-use sundog_types::{Now, Pubkey, bounded::held_by, ping::Place};
+use sundog_types::{Now, Pubkey, bounded::held_by, compact::CompactSort, ping::Place};
 
 /// How many peers we sample. Further ones are ignored until an entry expires, so that a flood of new identities cannot
 /// evict established peers.
@@ -87,7 +87,7 @@ impl Clocks {
         let we_are_behind: Vec<i64> = skews.filter(|skew| *skew < -SKEW_MAX_MS).collect();
 
         let mut majority = [we_are_ahead, we_are_behind].into_iter().find(|side| side.len() * 2 > self.peers.len())?;
-        majority.sort_unstable();
+        majority.compact_sort();
         Some(ClockOff { by_ms: majority[majority.len() / 2], agreeing: majority.len(), known: self.peers.len() })
     }
 

@@ -10,7 +10,7 @@ use crate::{cluster_info::ClusterInfo, context::Context, drops::DropReason, push
 use bytes::Bytes;
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
-use sundog_types::Now;
+use sundog_types::{Now, compact::CompactSort};
 
 /// How far a caller's wallclock may be from ours, in milliseconds.
 pub const CALLER_SKEW_MS: u64 = 15_000;
@@ -89,7 +89,7 @@ impl Pull {
         let (mut missing, over_scan) = self.find_missing(now, request, table, rng);
 
         // Contact infos go first, because the caller drops the values of origins that it does not know.
-        missing.sort_by_key(|value| value.label().kind != Kind::ContactInfo);
+        missing.compact_sort_by_key(|value| value.label().kind != Kind::ContactInfo);
 
         // Each datagram is a range of `missing`, and weighs as much as its most important value.
         let mut candidates = Vec::new();
@@ -110,7 +110,7 @@ impl Pull {
         }
 
         // Sampling has shuffled the datagrams, so bring the contact infos back to the front.
-        selected.sort_by_key(|datagram| datagram.start);
+        selected.compact_sort_by_key(|datagram| datagram.start);
         let values: Vec<Bytes> = selected.into_iter().flatten().map(|index| missing[index].bytes().clone()).collect();
         Answer { over_budget: missing.len() - values.len(), values, over_scan }
     }

@@ -35,6 +35,7 @@ use std::{
 use sundog_types::{
     Hash, Now, Pubkey, Slot,
     bounded::{Recent, before},
+    compact::CompactCollect,
 };
 
 /// How long hashes of values that left the table are kept.
@@ -276,7 +277,7 @@ impl Table {
     pub fn set_stakes(&mut self, stakes: Stakes) {
         self.stakes = stakes;
         let others = self.origins.keys().filter(|node| **node != self.me);
-        self.by_stake = others.map(|node| (self.stake(node), *node)).collect();
+        self.by_stake = others.map(|node| (self.stake(node), *node)).collect_set();
     }
 
     /// Stake of a node, in lamports.

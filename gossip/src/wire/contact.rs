@@ -1,12 +1,10 @@
 //! Contact infos: who a node is and where it listens (protocol/gossip.md#contact-info).
 
 use super::codec::{DecodeError, Wire, write_varint};
-use std::{
-    collections::BTreeSet,
-    net::{IpAddr, SocketAddr},
-};
+use std::net::{IpAddr, SocketAddr};
 use sundog_types::{
     Pubkey,
+    compact::{CompactCollect, CompactSort},
     peer::{Addresses, Version},
     read::Reader,
 };
@@ -64,7 +62,7 @@ impl ContactInfo {
         let mut listed: Vec<(u16, u8, IpAddr)> = keyed
             .filter_map(|(key, socket)| socket.filter(usable).map(|socket| (socket.port(), key, socket.ip())))
             .collect();
-        listed.sort_unstable();
+        listed.compact_sort();
         let (mut addresses, mut sockets, mut last) = (Vec::new(), Vec::new(), 0);
         for (port, key, ip) in listed {
             let known = addresses.iter().position(|known| *known == ip);
@@ -124,9 +122,9 @@ impl ContactInfo {
     }
 
     fn is_consistent(&self) -> bool {
-        let distinct: BTreeSet<&IpAddr> = self.addresses.iter().collect();
-        let keys: BTreeSet<u8> = self.sockets.iter().map(|entry| entry.key).collect();
-        let used: BTreeSet<u8> = self.sockets.iter().map(|entry| entry.address).collect();
+        let distinct = self.addresses.iter().collect_set();
+        let keys = self.sockets.iter().map(|entry| entry.key).collect_set();
+        let used = self.sockets.iter().map(|entry| entry.address).collect_set();
         let last_port: u64 = self.sockets.iter().map(|entry| u64::from(entry.offset)).sum();
         distinct.len() == self.addresses.len()
             && keys.len() == self.sockets.len()

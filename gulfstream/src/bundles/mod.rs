@@ -24,7 +24,7 @@ use crate::{DropReason, Effect, leaders::UpcomingLeaders};
 use bytes::Bytes;
 use offers::Offers;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
-use sundog_types::{Effects, Now, Pubkey, Signature, Slot, machine::earliest, peer::Peer};
+use sundog_types::{Effects, Now, Pubkey, Signature, Slot, compact::CompactCollect, machine::earliest, peer::Peer};
 use wire::Body;
 
 /// Sundog's client id in gossip. No other client understands these messages.
@@ -66,7 +66,7 @@ impl Bundles {
 
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
         let sundogs = peers.iter().filter(|peer| peer.version.client == CLIENT_ID);
-        self.peers = sundogs.filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?))).collect();
+        self.peers = sundogs.filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?))).collect_map();
     }
 
     pub(crate) fn on_submit(&mut self, now: Now, packet: &Bytes, last_valid: Option<u64>) -> Result<(), DropReason> {

@@ -5,9 +5,10 @@
 
 use super::wire::{Body, Bundle, Message, OfferId, Rejection};
 use crate::leaders::UpcomingLeaders;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::{sync::Arc, time::Duration};
 use sundog_types::bounded::{BoundedMap, Evict};
+use sundog_types::compact::CompactCollect;
 use sundog_types::{Now, Pubkey, Signature, Slot, transaction::first_signature};
 
 /// Bundles that are pending at once: 10 MB at most. When it is full, a new one is [`Status::Overloaded`].
@@ -121,7 +122,7 @@ impl Offers {
         if self.pending.is_empty() {
             return;
         }
-        let confirmed: BTreeSet<&Signature> = signatures.iter().collect();
+        let confirmed = signatures.iter().collect_set();
         self.finish_where(|pending| {
             let mut ours = pending.bundle.packets.iter().filter_map(|packet| first_signature(packet));
             ours.any(|signature| confirmed.contains(&signature)).then_some(Status::Confirmed)

@@ -12,7 +12,7 @@ use sundog_net::client::Client;
 use sundog_platform::usage::{disk_bytes, memory_bytes};
 use sundog_storage::files;
 use sundog_terminal::{say, say_json};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactSort};
 
 /// New accounts in a block.
 const PER_BLOCK: u64 = 500;
@@ -92,7 +92,7 @@ fn measure(accounts: u64) -> anyhow::Result<Size> {
             let is_whole = answer.as_array().map_or(answer["value"].is_object(), |list| list.len() as u64 == ANSWERED);
             ensure!(is_whole, "{method} did not return the data that was written; please report this bug");
         }
-        times.sort_unstable();
+        times.compact_sort();
         Ok(times[times.len() / 2].as_secs_f64() * 1e3)
     };
     Ok(Size {

@@ -18,6 +18,7 @@ use sundog_platform::{
 };
 use sundog_storage::{files, ledger_files::renew::renew};
 use sundog_terminal::{say, say_json, tell};
+use sundog_types::compact::CompactCollect;
 
 const PATIENCE: Duration = Duration::from_secs(600);
 
@@ -112,7 +113,7 @@ fn join(localnet: &OwnLocalnet, node: usize, peers: &'static str, victim: Option
         log.lines()
             .filter(|line| line.contains(words))
             .filter_map(|line| line.split_once(field)?.1.split(' ').next())
-            .collect()
+            .collect_set()
     };
     let bytes: f64 = values(PROVEN, "bytes=").first().context("the new node did not fetch any state")?.parse()?;
     let memory_mb = nodes[node].pid.and_then(memory_bytes).map(|bytes| bytes / 1_000_000);

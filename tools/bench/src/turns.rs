@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 use std::time::{Duration, Instant};
+use sundog_types::compact::CompactSort;
 
 /// Number of stretches of time, over which the median is taken.
 const STRETCHES: u32 = 7;
@@ -44,7 +45,7 @@ pub(super) fn rates_of_all(stretch: Duration, mut works: Vec<Work<'_>>) -> Vec<R
         }
     }
     let median = |mut rates: Vec<f64>| {
-        rates.sort_by(f64::total_cmp);
+        rates.compact_sort_by(f64::total_cmp);
         Rate { median: rates[rates.len() / 2], lowest: rates[0], highest: rates[rates.len() - 1] }
     };
     rates.into_iter().map(median).collect()

@@ -3,7 +3,7 @@
 use rand::{SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 use std::cmp::Reverse;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactSort};
 
 const OFFLINE_DRAWS_MAX: usize = 64;
 
@@ -64,7 +64,7 @@ impl Cluster {
     #[must_use]
     pub fn new(mut validators: Vec<Validator>, geography: Geography) -> Self {
         assert!((2..=Self::NODES_MAX).contains(&validators.len()) && validators.iter().all(|each| each.stake > 0));
-        validators.sort_by_key(|validator| Reverse(validator.stake));
+        validators.compact_sort_by_key(|validator| Reverse(validator.stake));
         Self {
             stakes: validators.iter().map(|validator| validator.stake).collect(),
             regions: locate(&validators, &geography),

@@ -7,7 +7,7 @@
 use crate::{Cluster, Plan};
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
-use sundog_types::schedule::LEADER_WINDOW_SLOTS;
+use sundog_types::{compact::CompactSort, schedule::LEADER_WINDOW_SLOTS};
 
 /// A Tower roots a block once this many more leaders have built on it.
 pub(crate) const ROOTING_WINDOWS: usize = 8;
@@ -42,7 +42,8 @@ fn rank(cluster: &Cluster) -> Vec<(usize, u128)> {
         remoteness.push(cluster.online_nodes().map(weighted).sum::<f64>() as u128);
     }
     let mut nodes: Vec<usize> = (0..cluster.nodes()).collect();
-    nodes.sort_by_key(|&node| (!cluster.online[node], remoteness[cluster.regions[node]], cluster.regions[node]));
+    nodes
+        .compact_sort_by_key(|&node| (!cluster.online[node], remoteness[cluster.regions[node]], cluster.regions[node]));
 
     let (mut ranked, mut cumulative) = (Vec::new(), 0);
     for node in nodes {

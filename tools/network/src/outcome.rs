@@ -9,7 +9,7 @@ use crate::{
     world::World,
 };
 use serde::{Deserialize, Serialize};
-use sundog_types::Slot;
+use sundog_types::{Slot, compact::CompactSort};
 
 /// What a run measured.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -140,7 +140,7 @@ fn regions(cluster: &Cluster) -> Vec<RegionShare> {
         shares.push(RegionShare { name: region.name.clone(), nodes: members.len(), stake_percent });
     }
     shares.retain(|share| share.nodes > 0);
-    shares.sort_by(|one, other| other.stake_percent.total_cmp(&one.stake_percent));
+    shares.compact_sort_by(|one, other| other.stake_percent.total_cmp(&one.stake_percent));
     shares
 }
 

@@ -1,9 +1,9 @@
 //! Which branches of the tower and of fork choice a run has reached. It is read from outside, from their decisions.
 
-use crate::maps::map_of;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_tower::{Abstain, Consensus, Decision, Reset, Verdict, switch::Switch};
+use sundog_types::compact::CompactCollect;
 
 /// How the heaviest block has moved.
 const MOVES: [&str; 5] = ["same", "descendant", "ancestor", "other_fork", "other_version"];
@@ -92,7 +92,7 @@ impl Coverage {
             .iter()
             .flat_map(|[_, last]| PARTS.iter().zip(last))
             .map(|(part, name)| (format!("{part}.{name}"), true));
-        map_of(all.chain(reached).chain(RARE.map(str::to_owned).into_iter().zip(self.rare)))
+        all.chain(reached).chain(RARE.map(str::to_owned).into_iter().zip(self.rare)).collect_map()
     }
 }
 

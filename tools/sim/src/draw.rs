@@ -4,6 +4,7 @@ use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use sundog_faults::{LinkOrder, Treatment, Verb};
 use sundog_scenario::{At, RECOVERS, Scenario, Step};
+use sundog_types::compact::CompactSort;
 
 /// Periods one after the other in which the network is whole, parted in two or three, or cut one way.
 pub fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, longest: u64) -> Vec<Step> {
@@ -40,7 +41,7 @@ pub fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, 
 /// A scenario of these steps, after whose last slot the cluster must recover.
 pub fn ending_at(end: u64, mut steps: Vec<Step>) -> Scenario {
     steps.retain(|step| step.at < Some(At(end as u32)));
-    steps.sort_by_key(|step| step.at);
+    steps.compact_sort_by_key(|step| step.at);
     let mut scenario = Scenario { slots: Some(end as u32), steps, ..Scenario::default() };
     scenario.rules.end.extend(RECOVERS.parse());
     scenario.rules.set_allow_halt(true);

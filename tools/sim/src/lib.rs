@@ -29,7 +29,6 @@ mod engine;
 mod film;
 pub mod gossip;
 mod invariants;
-mod maps;
 mod network;
 pub mod page;
 mod recovery;

@@ -15,7 +15,7 @@ use std::{
 };
 use sundog_faults::Span;
 use sundog_scenario::{At, Broken, NO_NODE_FAILS, Scenario};
-use sundog_types::ConsensusKind;
+use sundog_types::{ConsensusKind, compact::CompactSort};
 
 /// Scenarios that wait to be varied. When it is full, the oldest goes: what it reached is the least rare.
 const PROMISING_MAX: usize = 256;
@@ -174,7 +174,7 @@ impl Search {
                 [*at, *slots] = [*at, *slots].map(|number| number.saturating_add_signed(rng.gen_range(-4..=4)).max(1));
             }
         }
-        scenario.steps.sort_by_key(|step| step.at);
+        scenario.steps.compact_sort_by_key(|step| step.at);
         Some((seed, scenario))
     }
 }

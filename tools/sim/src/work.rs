@@ -5,6 +5,7 @@ use sundog_turbine::{RecoverError, RecoverJob, VerifyItem};
 use sundog_types::{
     Hash, Pubkey, Signature,
     alpenglow::Scheme,
+    compact::CompactSort,
     shred::{Shred, Signed, seal::SHREDS_PER_SET},
     sign::Verifier,
 };
@@ -57,7 +58,7 @@ impl Work {
         let mut set = job.shreds.clone();
         let (id, outcome) = job.run();
         set.extend(outcome.iter().flatten().cloned());
-        set.sort_by_key(Shred::leaf_index);
+        set.compact_sort_by_key(Shred::leaf_index);
         set.dedup_by_key(|shred| shred.leaf_index());
         if outcome.is_ok() && set.len() == SHREDS_PER_SET {
             if self.sets.len() >= SETS_MAX {

@@ -1,7 +1,7 @@
 //! A tree of blocks by slot.
 
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_types::Slot;
+use sundog_types::{Slot, compact::CompactCollect};
 
 /// The most blocks that consensus tracks. A caller of [`Forks::insert`] enforces its own limit.
 pub const MAX_BLOCKS: usize = crate::fork_tree::MAX_BLOCKS;
@@ -25,7 +25,7 @@ impl<T> Forks<T> {
     /// A tree with only its root.
     pub fn new(root: Slot, block: T) -> Self {
         let node = Node { parent: root, children: BTreeSet::new(), block };
-        Self { root, nodes: BTreeMap::from([(root, node)]) }
+        Self { root, nodes: [(root, node)].into_iter().collect_map() }
     }
     /// The root's slot.
     pub fn root(&self) -> Slot {

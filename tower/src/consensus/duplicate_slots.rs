@@ -6,7 +6,7 @@
 use super::marked::mark;
 use crate::{Effect, fork_choice::BlockKey, fork_tree::Forks};
 use std::collections::BTreeSet;
-use sundog_types::{Effects, Slot};
+use sundog_types::{Effects, Slot, compact::CompactCollect};
 
 /// Dead and duplicate slots above the root.
 #[derive(Default)]
@@ -71,7 +71,7 @@ impl DuplicateSlotsTracker {
         }
 
         if let Some(last_vote) = last_vote.filter(|voted| forks.is_on_fork(slot, *voted)) {
-            let ancestors = forks.ancestors(slot).collect();
+            let ancestors = forks.ancestors(slot).collect_set();
             self.purged_vote = Some(PurgedVote { slot: last_vote, ancestors, duplicate: slot, is_proven });
         } else if let Some(vote) = self.purged_vote.as_mut().filter(|vote| vote.ancestors.contains(&slot)) {
             // Our fork left the cluster's earlier than we thought.

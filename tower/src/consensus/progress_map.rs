@@ -8,7 +8,7 @@ use crate::commitment::{Commitment, DUPLICATE, exceeds};
 use crate::fork_choice::{BlockKey, ForkChoice};
 use crate::{Abstain, Block, DropReason, Tower, VoterState, fork_tree::Forks, propagated::Propagation};
 use std::collections::BTreeSet;
-use sundog_types::{Hash, Now, Pubkey, Slot};
+use sundog_types::{Hash, Now, Pubkey, Slot, compact::CompactCollect};
 
 /// The tree of frozen banks, with one version of each slot.
 pub(super) struct ProgressMap {
@@ -125,7 +125,7 @@ impl ProgressMap {
 
     /// Removes a block and its descendants, and returns their slots.
     pub(super) fn purge(&mut self, slot: Slot) -> BTreeSet<Slot> {
-        let purged: BTreeSet<Slot> = self.forks.slots().filter(|other| self.forks.is_on_fork(slot, *other)).collect();
+        let purged = self.forks.slots().filter(|other| self.forks.is_on_fork(slot, *other)).collect_set();
         for &leaf in purged.iter().rev() {
             self.remove_leaf(leaf);
         }

@@ -11,7 +11,7 @@ use std::{
     fmt,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
-use sundog_types::{Hash, Pubkey, peer::Peer, shred::ShredId, stakes::EpochStakes};
+use sundog_types::{Hash, Pubkey, compact::CompactCollect, peer::Peer, shred::ShredId, stakes::EpochStakes};
 
 /// The most orders that one validator caches. An order is needed when its shred arrives, and again after the signature
 /// check, a few dozen shreds later. Each takes up to 200 kB with 5,000 nodes. When full, the oldest is evicted.
@@ -133,7 +133,7 @@ impl TreeCache {
 
         let on_our_chain = peers.iter().filter(|peer| peer.shred_version == shred_version);
         let contacts = on_our_chain.filter_map(|peer| Some((peer.identity, Route::of(&peer.addresses)?)));
-        insert(cached, SOURCES_MAX, (Arc::clone(peers), shred_version), contacts.collect())
+        insert(cached, SOURCES_MAX, (Arc::clone(peers), shred_version), contacts.collect_map())
     }
 
     /// The list of nodes as `key.me` sees it.

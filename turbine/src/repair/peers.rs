@@ -9,6 +9,7 @@ use std::{net::SocketAddr, time::Duration};
 use sundog_types::{
     Now, Pubkey, Slot,
     bounded::{BoundedMap, Evict},
+    compact::CompactSort,
     peer::Peer,
 };
 
@@ -184,7 +185,7 @@ impl RepairPeers {
         let mut fit: Vec<_> =
             peers.iter().filter(fit).filter_map(|peer| Some((peer, peer.addresses.serve_repair?))).collect();
         if fit.len() > PEERS_MAX {
-            fit.sort_by_key(|(peer, _)| (std::cmp::Reverse(peer.stake), peer.identity));
+            fit.compact_sort_by_key(|(peer, _)| (std::cmp::Reverse(peer.stake), peer.identity));
             fit.truncate(PEERS_MAX);
         }
         for (peer, address) in fit {

@@ -18,6 +18,7 @@ use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
     Hash, Now, Pubkey, ShredIndex, Slot,
     alpenglow::{BlockRef, Outline, prefix},
+    compact::{CompactCollect, CompactSort},
     peer::Peer,
     ping::{AddressProofs, AddressStatus, Ping, PingPause, Place},
     rate::Rate,
@@ -131,10 +132,10 @@ impl Serve {
     pub fn set_peers(&mut self, peers: &[Peer]) {
         let mut staked: Vec<_> = peers.iter().filter(|peer| peer.stake > 0).collect();
         if staked.len() > STAKED_MAX {
-            staked.sort_by_key(|peer| (std::cmp::Reverse(peer.stake), peer.identity));
+            staked.compact_sort_by_key(|peer| (std::cmp::Reverse(peer.stake), peer.identity));
             staked.truncate(STAKED_MAX);
         }
-        self.staked = staked.into_iter().map(|peer| peer.identity).collect();
+        self.staked = staked.into_iter().map(|peer| peer.identity).collect_set();
     }
 
     /// Takes a datagram and returns what to send back to its sender: nothing for a valid pong.

@@ -10,7 +10,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_types::{Now, Pubkey, peer::Peer};
+use sundog_types::{Now, Pubkey, compact::CompactCollect, peer::Peer};
 
 /// Peers that are remembered because they failed: more than a cluster has staked nodes. Full: the one that would be
 /// free again first is forgotten.
@@ -65,7 +65,7 @@ impl SyncPeers {
     }
 
     pub(crate) fn set_registry(&mut self, peers: Arc<Vec<Peer>>) {
-        self.listed = peers.iter().map(|peer| peer.identity).collect();
+        self.listed = peers.iter().map(|peer| peer.identity).collect_set();
         self.registry = peers;
     }
 

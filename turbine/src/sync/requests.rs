@@ -13,6 +13,7 @@ use crate::small_map::SmallMap;
 use std::{collections::BTreeSet, time::Duration};
 use sundog_types::{
     Hash, Now, Pubkey, Slot,
+    compact::CompactCollect,
     shred::{MAX_SHREDS_PER_SLOT, variant::DATA_SHRED_SIZE},
 };
 
@@ -159,7 +160,7 @@ impl Requests {
 
     /// Links on which an answer is overdue.
     pub(crate) fn late(&self, now: Now) -> BTreeSet<LinkId> {
-        self.open.values().filter(|open| now.reached(open.deadline())).map(|open| open.link).collect()
+        self.open.values().filter(|open| now.reached(open.deadline())).map(|open| open.link).collect_set()
     }
 
     pub(crate) fn deadline(&self) -> Option<Now> {

@@ -17,7 +17,7 @@ use std::{
     collections::{BTreeSet, VecDeque},
     time::Duration,
 };
-use sundog_types::{Now, Slot};
+use sundog_types::{Now, Slot, compact::CompactCollect};
 
 /// Requests that one link may have open here: two ranges, as many as this node itself requests, plus disputed blocks
 /// and some single wanted ones. Any more are refused with [`Refusal::TooManyMessages`].
@@ -172,7 +172,7 @@ impl Server {
     /// Links with a request that has waited for the budget too long.
     pub(crate) fn late(&self, now: Now) -> BTreeSet<LinkId> {
         let late = |request: &&Incoming| now.reached(request.at.after(WAIT));
-        self.waiting.iter().filter(late).map(|request| request.link).collect()
+        self.waiting.iter().filter(late).map(|request| request.link).collect_set()
     }
 
     pub(crate) fn deadline(&self, now: Now) -> Option<Now> {

@@ -8,6 +8,7 @@ use crate::sender::Sender;
 use std::net::{IpAddr, SocketAddr};
 use sundog_types::{
     Pubkey, Slot,
+    compact::CompactSort,
     read::{ReadError, Reader, write_varint},
     shred::Kind,
 };
@@ -92,7 +93,7 @@ impl Timeline {
         let left_out = self.left_out.saturating_add((self.arrivals.len() - arrivals.len()) as u32);
 
         let mut senders: Vec<Sender> = arrivals.iter().filter_map(|arrival| arrival.how.sender()).collect();
-        senders.sort_unstable();
+        senders.compact_sort();
         senders.dedup();
 
         let mut out = vec![VERSION];

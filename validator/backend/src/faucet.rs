@@ -16,6 +16,7 @@ use sundog_runtime::Bank;
 use sundog_types::{
     Hash, Pubkey, Signature,
     bounded::{BoundedMap, Evict},
+    compact::CompactSort,
     payments::{numbered_transfer, transfer},
 };
 
@@ -131,7 +132,7 @@ fn blockhashes(bank: &Bank, node_index: usize, nodes: usize) -> Vec<Hash> {
     let mut hashes: Vec<Hash> = with_fee.map(|(hash, _)| *hash).collect();
 
     let owner = |hash: &Hash| bank.last_valid_block_height(hash).unwrap_or_default() as usize % nodes.max(1);
-    hashes.sort_by_key(|hash| owner(hash) != node_index);
+    hashes.compact_sort_by_key(|hash| owner(hash) != node_index);
     hashes
 }
 

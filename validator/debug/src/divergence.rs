@@ -12,7 +12,10 @@ use sundog_runtime::{
     bank::retained::{Invocation, Recording},
     genesis::code_address,
 };
-use sundog_types::Pubkey;
+use sundog_types::{
+    Pubkey,
+    compact::{CompactCollect, CompactSort},
+};
 
 /// The most bytes of a change that are shown.
 const SHOWN_BYTES_MAX: usize = 16;
@@ -30,7 +33,7 @@ pub(crate) fn compare(traced: &Traced, other: &Recording, others: &[Invocation])
 
     let own = &traced.recording;
     let mut changes = Vec::new();
-    for address in own.accounts.keys().chain(other.accounts.keys()).chain(&causes).collect::<BTreeSet<_>>() {
+    for address in own.accounts.keys().chain(other.accounts.keys()).chain(&causes).collect_set() {
         let change = match *address {
             sysvar::clock::ID => {
                 Some(format!("{} -> {}", clock(other), clock(own))).filter(|_| clock(other) != clock(own))
@@ -48,7 +51,7 @@ pub(crate) fn compare(traced: &Traced, other: &Recording, others: &[Invocation])
             });
         }
     }
-    changes.sort_by_key(|change| !change.is_cause);
+    changes.compact_sort_by_key(|change| !change.is_cause);
     (parting.map(|(call, step)| call.place(step)).unwrap_or_default(), changes)
 }
 
@@ -71,7 +74,7 @@ fn causes((call, step): Parting<'_>, other: &Recording) -> BTreeSet<Pubkey> {
     let own = &call.traced.recording;
     let Some(step) = step else {
         let program = call.invocation.program;
-        return account(own, &program).and_then(code_address).into_iter().chain([program]).collect();
+        return account(own, &program).and_then(code_address).into_iter().chain([program]).collect_set();
     };
     let flow = match effect(call.invocation, step) {
         Effect::Branch { left, right } => call.flow(step, &[left, right.unwrap_or(left)], u8::MAX),
@@ -79,7 +82,7 @@ fn causes((call, step): Parting<'_>, other: &Recording) -> BTreeSet<Pubkey> {
         _ => return BTreeSet::new(),
     };
 
-    let mut causes = BTreeSet::from_iter(flow.reads_clock.then_some(sysvar::clock::ID));
+    let mut causes = flow.reads_clock.then_some(sysvar::clock::ID).into_iter().collect_set();
     for (address, start) in &call.invocation.accounts {
         let missing = Account::default();
         let [own, other] = [own, other].map(|recording| account(recording, address).unwrap_or(&missing));

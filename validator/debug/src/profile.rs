@@ -9,7 +9,7 @@ use crate::{
 };
 use indexmap::{IndexMap, IndexSet};
 use std::{cmp::Reverse, collections::HashMap, rc::Rc};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactSort};
 
 /// The most distinct call stacks. Beyond it, a new stack's units go to its deepest known caller, so the sum still holds.
 const STACKS_MAX: usize = 20_000;
@@ -160,14 +160,14 @@ impl Tree {
 
             // A recursive function counts once in its total.
             functions[label].own += units;
-            labels.sort_unstable();
+            labels.compact_sort();
             labels.dedup();
             for label in labels {
                 functions[label].total += units;
             }
         }
         functions.retain(|function| function.total > 0);
-        functions.sort_by_key(|function| Reverse((function.own, function.total)));
+        functions.compact_sort_by_key(|function| Reverse((function.own, function.total)));
         Profile { units: self.nodes.values().sum(), functions, stacks }
     }
 }

@@ -13,7 +13,7 @@ use std::{
     rc::Rc,
     time::{Duration, SystemTime},
 };
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactCollect};
 
 /// Builds a program with line tables.
 pub const BUILD_COMMAND: &str = "CARGO_PROFILE_RELEASE_DEBUG=2 cargo build-sbf";
@@ -204,7 +204,7 @@ fn modified(file: &Path) -> Option<SystemTime> {
 }
 
 fn entries(directory: &Path) -> BTreeSet<PathBuf> {
-    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
+    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect_set()
 }
 
 /// A file's name up to its first dot.

@@ -4,6 +4,7 @@ use crate::{proxy, resolver::DirectResolver};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::time::Duration;
+use sundog_types::compact::CompactSort;
 use ureq::unversioned::transport::DefaultConnector;
 
 /// The longest answer, in bytes: a hundred accounts can have several megabytes each.
@@ -127,7 +128,7 @@ impl Client {
     pub fn call_each<P: Serialize>(&self, method: &str, params: &[P]) -> Result<Vec<bool>, CallError> {
         let requests = params.iter().enumerate().map(|(id, params)| Request { jsonrpc: "2.0", id, method, params });
         let mut answers: Vec<Answer<serde::de::IgnoredAny>> = self.post(&requests.collect::<Vec<_>>())?;
-        answers.sort_by_key(|answer| answer.id);
+        answers.compact_sort_by_key(|answer| answer.id);
         Ok(answers.iter().map(|answer| answer.result.is_some()).collect())
     }
 

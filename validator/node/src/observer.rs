@@ -2,7 +2,7 @@
 
 use super::{Effect, Event, View, Witness};
 use solana_transaction_error::TransactionError;
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
 use sundog_telemetry::{
@@ -11,6 +11,7 @@ use sundog_telemetry::{
 use sundog_types::{
     Hash, Pubkey, Slot, alpenglow,
     bounded::{BoundedMap, Evict},
+    compact::{CompactCollect, CompactSort},
     executed::ExecutedTransaction,
     health::Health,
     vote::is_simple_vote,
@@ -101,7 +102,7 @@ impl Observer {
         if self.witness.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {
             self.gossip_at = self.witness.at;
             let knows = view.peers.iter().map(|peer| Who::of(&peer.identity)).filter(|peer| *peer != self.witness.me);
-            let pushes: BTreeSet<Who> = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| Who::of(peer)).collect();
+            let pushes = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| Who::of(peer)).collect_set();
             self.witness.note(What::Gossip { knows: knows.collect(), pushes: pushes.into_iter().collect() });
         }
         let noted = self.view.as_ref().map_or(&[][..], |before| before.rounds());
@@ -233,7 +234,7 @@ impl View {
             stakes.entry(peer.identity).or_default();
         }
         let mut members: Vec<Member> = stakes.iter().map(|(identity, stake)| Member::new(identity, *stake)).collect();
-        members.sort_by_key(|member| std::cmp::Reverse(member.stake));
+        members.compact_sort_by_key(|member| std::cmp::Reverse(member.stake));
         members
     }
 }

@@ -14,16 +14,14 @@ use crate::{
     restart::{fingerprint, invalid, leader_of},
     survey::discard_unrooted,
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 use sundog_faults::hard_fork::{BlockId, StoppedNode};
 use sundog_ledger::{Block, FrozenBlock, Ledger, Restarts};
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_types::{
     Slot,
     alpenglow::{BlockRef, Outline},
+    compact::CompactCollect,
     schedule::Leaders,
     shred::Shred,
     sign::Verifier,
@@ -66,7 +64,7 @@ pub fn heaviest_tip(nodes: &[StoppedNode]) -> Option<(usize, Slot)> {
 
     let mut best = None;
     for (index, node) in nodes.iter().enumerate() {
-        let parents = BTreeSet::from_iter(node.parents.values());
+        let parents = node.parents.values().collect_set();
         for tip in node.parents.keys().chain(&node.root).filter(|slot| !parents.contains(slot)) {
             let Some(fork) = fork_in(node, *tip) else { continue };
             let weight = Vec::from_iter(fork.iter().map(|block| weights.get(block).copied().unwrap_or(0)));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use sundog_faults::hard_fork::StoppedNode;
 use sundog_ledger::Ledger;
 use sundog_runtime::{Bank, RootedAccounts};
-use sundog_types::{Pubkey, Slot, alpenglow::Vote, shred::Shred, store::Store};
+use sundog_types::{Pubkey, Slot, alpenglow::Vote, compact::CompactCollect, shred::Shred, store::Store};
 
 /// Rows removed in one batch.
 const PURGE_ROWS: usize = 4_096;
@@ -46,7 +46,7 @@ pub fn survey(
     }
     let bank = Bank::restore(Arc::new(RootedAccounts::new(store))).map_err(|e| BootError::Bank(e.to_string()))?;
     if let Some(stakes) = bank.epoch_stakes(bank.epoch()) {
-        found.stakes = identities.iter().map(|identity| stakes.of_node(identity)).enumerate().collect();
+        found.stakes = identities.iter().map(|identity| stakes.of_node(identity)).enumerate().collect_map();
     }
     Ok(found)
 }

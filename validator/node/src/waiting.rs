@@ -1,12 +1,11 @@
 //! Waiting, after a coordinated restart, until enough of the stake is online.
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    fmt,
-    net::SocketAddr,
-    time::Duration,
+use std::{collections::BTreeMap, fmt, net::SocketAddr, time::Duration};
+use sundog_types::{
+    Now, Pubkey, Slot,
+    compact::{CompactCollect, CompactSort},
+    peer::Peer,
 };
-use sundog_types::{Now, Pubkey, Slot, peer::Peer};
 
 /// The cluster goes on once this much of the stake is online, in percent (protocol/votes.md#levels): more than the two
 /// thirds that it needs, as some of it will not come back at once.
@@ -61,10 +60,10 @@ impl Wait {
     /// is time to say so.
     pub(super) fn look(&mut self, now: Now, me: Pubkey, stakes: &BTreeMap<Pubkey, u64>, peers: &[Peer]) -> bool {
         let seen = peers.iter().filter(|peer| now.since(peer.last_seen) <= SEEN_WITHIN).map(|peer| peer.identity);
-        let here: BTreeSet<Pubkey> = seen.chain([me]).collect();
+        let here = seen.chain([me]).collect_set();
         let staked = stakes.iter().filter(|(_, stake)| **stake > 0).map(|(node, stake)| (*node, *stake));
         let (present, mut missing): (Vec<_>, Vec<_>) = staked.partition(|(node, _)| here.contains(node));
-        missing.sort_by_key(|(node, stake)| (std::cmp::Reverse(*stake), *node));
+        missing.compact_sort_by_key(|(node, stake)| (std::cmp::Reverse(*stake), *node));
         let sum = |nodes: &[(Pubkey, u64)]| nodes.iter().map(|(_, stake)| u128::from(*stake)).sum::<u128>();
         self.attendance.present = sum(&present);
         self.attendance.total = sum(&present) + sum(&missing);

@@ -14,6 +14,7 @@ use std::{
 use sundog_gossip::KnownPeer;
 use sundog_types::{
     Pubkey,
+    compact::{CompactCollect, CompactSort},
     peer::{Peer, outset_after},
 };
 
@@ -96,11 +97,11 @@ impl KnownPeers {
         }
         let others = now.iter().filter(|peer| peer.identity != *me);
         let mut here: Vec<_> = others.filter_map(|peer| Some((peer, peer.addresses.gossip?))).collect();
-        here.sort_by_key(|(peer, _)| std::cmp::Reverse((peer.stake, peer.last_seen)));
+        here.compact_sort_by_key(|(peer, _)| std::cmp::Reverse((peer.stake, peer.last_seen)));
         let here = here.into_iter().map(|(peer, gossip)| KnownPeer { identity: peer.identity, gossip });
         let mut peers: Vec<KnownPeer> = here.take(KNOWN_MAX).collect();
-        let named: BTreeSet<Pubkey> = peers.iter().map(|peer| peer.identity).collect();
-        let places: BTreeSet<SocketAddr> = peers.iter().map(|peer| peer.gossip).collect();
+        let named = peers.iter().map(|peer| peer.identity).collect_set();
+        let places = peers.iter().map(|peer| peer.gossip).collect_set();
         let room = KNOWN_MAX - peers.len();
         let gone = |peer: &&KnownPeer| !named.contains(&peer.identity) && !places.contains(&peer.gossip);
         let before: Vec<KnownPeer> = self.peers.iter().filter(gone).copied().take(room).collect();
@@ -124,7 +125,7 @@ impl KnownPeers {
         let entry = |peer: &KnownPeer| Entry { identity: peer.identity.to_string(), gossip: peer.gossip };
         let content = Content { outset_us: self.outset_us, peers: self.peers.iter().map(entry).collect() };
         crate::unflushed::write_json(&self.path, &content)?;
-        self.written = self.peers.iter().copied().collect();
+        self.written = self.peers.iter().copied().collect_set();
         self.written_at = Some(Instant::now());
         Ok(())
     }

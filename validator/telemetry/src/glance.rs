@@ -5,7 +5,10 @@ use crate::{
     overload,
 };
 use std::collections::{BTreeMap, VecDeque};
-use sundog_types::ConsensusKind;
+use sundog_types::{
+    ConsensusKind,
+    compact::{CompactCollect, CompactSort},
+};
 
 /// Events that are kept: more than a tall terminal shows.
 const EVENTS_MAX: usize = 200;
@@ -52,10 +55,10 @@ impl Glance {
         }
         self.about = batch.about;
         let ids = self.about.members.iter().map(|member| member.id);
-        self.rows = ids.map(|id| (id, self.rows.remove(&id).unwrap_or_default())).collect();
+        self.rows = ids.map(|id| (id, self.rows.remove(&id).unwrap_or_default())).collect_map();
         self.progress.retain(|id, _| self.rows.contains_key(id));
         batch.notes.into_iter().for_each(|note| self.note(note));
-        self.events.make_contiguous().sort_by_key(|(at, _)| *at);
+        self.events.make_contiguous().compact_sort_by_key(|(at, _)| *at);
         self.events.drain(..self.events.len().saturating_sub(EVENTS_MAX));
         while self.leaders.len() > LEADERS_MAX {
             self.leaders.pop_first();

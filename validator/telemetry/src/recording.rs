@@ -6,8 +6,11 @@ use crate::{
 };
 use serde::Serialize;
 use serde_json::json;
-use std::collections::{BTreeMap, BTreeSet};
-use sundog_types::{Signature, Slot};
+use std::collections::BTreeMap;
+use sundog_types::{
+    Signature, Slot,
+    compact::{CompactCollect, CompactSort},
+};
 
 /// The most bytes of answers in a recording, before it is packed. Transactions come before shreds, newer before older.
 const ANSWER_BYTES_MAX: usize = 32 << 20;
@@ -51,7 +54,7 @@ impl Recording {
         let failures = ask(Question::Failures);
         let failed = failures.iter().filter_map(|answer| answer.facts.as_array()).flatten();
         let failed = failed.filter_map(|failure| failure["signature"].as_str()?.parse().ok());
-        let first: BTreeSet<Signature> = named.iter().copied().chain(failed).collect();
+        let first = named.iter().copied().chain(failed).collect_set();
         let first = [Question::Failures].into_iter().chain(first.into_iter().map(Question::Transaction));
 
         let blocks = batch.notes.iter().rev().filter_map(|note| match &note.what {
@@ -92,7 +95,7 @@ impl Recording {
             What::Block { key, .. } => self.numbering.reachable(key.0),
             _ => None,
         });
-        for slot in BTreeSet::from_iter(slots).into_iter().rev().take(POH_BLOCKS_MAX) {
+        for slot in slots.into_iter().collect_set().into_iter().rev().take(POH_BLOCKS_MAX) {
             let mut answers = explore(&format!("poh/{slot}"));
             rank_poh_answers(&mut answers);
             answers.truncate(1);
@@ -104,7 +107,7 @@ impl Recording {
 /// Replays the notes a second at a time, and returns each change of the diagnosis with its time.
 fn diagnoses(batch: &Batch, numbering: &Numbering) -> Vec<(u64, Diagnosis)> {
     let mut notes: Vec<_> = batch.notes.iter().collect();
-    notes.sort_by_key(|note| note.at);
+    notes.compact_sort_by_key(|note| note.at);
     let mut glance = Glance::default();
     glance.numbering.clone_from(numbering);
 

@@ -1,5 +1,7 @@
 //! Completes a connection string as libpq does: from the service file, the environment and the password file.
 
+use sundog_types::compact::CompactCollect;
+
 use super::conninfo::{self, Conninfo, KEYWORDS};
 use std::{
     env, fs, io,
@@ -18,7 +20,7 @@ impl Settings {
         let given = conninfo::parse(text)?;
         let variables = KEYWORDS.iter().filter(|(_, variable)| !variable.is_empty());
         let mut all: Conninfo =
-            variables.filter_map(|(keyword, name)| Some((*keyword, env::var(name).ok()?))).collect();
+            variables.filter_map(|(keyword, name)| Some((*keyword, env::var(name).ok()?))).collect_map();
         if let Some(name) = given.get("service").or(all.get("service")).filter(|name| !name.is_empty()) {
             all.extend(service(name)?);
         }

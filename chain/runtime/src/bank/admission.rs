@@ -11,6 +11,7 @@ use solana_vote_interface::state::VoteStateV4;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_types::{
     Pubkey,
+    compact::{CompactCollect, CompactSort},
     executed::{Reward, RewardKind},
     stakes::EpochStakes,
 };
@@ -104,7 +105,7 @@ fn has_admission(state: &BankState) -> bool {
 /// The vote accounts that may have epoch stake and earn rewards (protocol/epochs.md#admission).
 pub(super) fn admitted(state: &BankState) -> BTreeSet<Pubkey> {
     if !has_admission(state) {
-        return state.stakes.votes.keys().copied().collect();
+        return state.stakes.votes.keys().copied().collect_set();
     }
     let minimum = minimum_balance(state);
     let with_key = state.stakes.votes.iter().filter(|(_, vote)| vote.bls_pubkey_compressed.is_some());
@@ -153,7 +154,7 @@ pub(super) fn exclusion(state: &BankState, key: &Pubkey) -> Option<Exclusion> {
 /// The terms that the vote accounts of an epoch's stakes have now.
 fn present_terms(state: &BankState, stakes: &EpochStakes) -> EpochTerms {
     let terms = |key: &Pubkey| Some((*key, Terms::of(state.stakes.votes.get(key)?)));
-    stakes.by_vote_account.keys().filter_map(terms).collect()
+    stakes.by_vote_account.keys().filter_map(terms).collect_map()
 }
 
 /// Whether the terms that still apply are those that the vote accounts have now.
@@ -165,15 +166,15 @@ pub(super) fn has_present_terms(state: &BankState) -> bool {
 /// Gives a rebuilt bank the terms that its vote accounts have now.
 pub(super) fn assume_present_terms(state: &mut BankState) {
     let stakes = state.epoch_stakes.iter().filter(|_| has_admission(state));
-    state.epoch_terms = stakes.map(|(epoch, stakes)| (*epoch, Arc::new(present_terms(state, stakes)))).collect();
+    state.epoch_terms = stakes.map(|(epoch, stakes)| (*epoch, Arc::new(present_terms(state, stakes)))).collect_map();
 }
 
 /// At most `limit` accounts with the most stake. Accounts that tie across the limit are all left out, so that no address
 /// has an advantage.
 fn largest(mut stakes: Vec<(u64, Pubkey)>, limit: usize) -> BTreeSet<Pubkey> {
-    stakes.sort_unstable_by_key(|(stake, _)| std::cmp::Reverse(*stake));
+    stakes.compact_sort_by_key(|(stake, _)| std::cmp::Reverse(*stake));
     let floor = stakes.get(limit).map_or(0, |(stake, _)| *stake);
-    stakes.into_iter().filter(|(stake, _)| *stake > floor).map(|(_, key)| key).collect()
+    stakes.into_iter().filter(|(stake, _)| *stake > floor).map(|(_, key)| key).collect_set()
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ use std::{
     ops::Range,
     sync::{Arc, OnceLock},
 };
-use sundog_types::{Hash, Pubkey};
+use sundog_types::{Hash, Pubkey, compact::CompactSort};
 
 /// The least work for which waking a thread is worthwhile, about a millisecond, in requested compute units: eight
 /// instructions with the default limit.
@@ -137,7 +137,7 @@ pub(super) fn run<'a>(
     if heavy == 0 {
         return chunks.into_par_iter().map(|chunk| batch.run(chunk)).collect();
     }
-    chunks.sort_by_key(|chunk| Reverse(chunk.iter().map(|(_, ready)| ready.units()).max()));
+    chunks.compact_sort_by_key(|chunk| Reverse(chunk.iter().map(|(_, ready)| ready.units()).max()));
     chunks.into_iter().par_bridge().map(|chunk| batch.run(chunk)).collect()
 }
 

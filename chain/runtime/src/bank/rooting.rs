@@ -25,7 +25,7 @@ use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
 };
-use sundog_types::{Pubkey, store::Batch};
+use sundog_types::{Pubkey, compact::CompactCollect, store::Batch};
 
 impl Bank {
     /// The writes that make this bank the rooted one in the store: the accounts that changed since the last write, and
@@ -185,9 +185,9 @@ fn staking(accounts: &RootedAccounts, whole: &Lattice) -> Result<Vec<(Pubkey, Ac
 }
 
 fn to_owned<T: Clone>(by_epoch: &BTreeMap<u64, Arc<T>>) -> BTreeMap<u64, T> {
-    by_epoch.iter().map(|(epoch, value)| (*epoch, T::clone(value))).collect()
+    by_epoch.iter().map(|(epoch, value)| (*epoch, T::clone(value))).collect_map()
 }
 
 fn into_shared<T>(by_epoch: BTreeMap<u64, T>) -> BTreeMap<u64, Arc<T>> {
-    by_epoch.into_iter().map(|(epoch, value)| (epoch, Arc::new(value))).collect()
+    by_epoch.into_iter().map(|(epoch, value)| (epoch, Arc::new(value))).collect_map()
 }

@@ -20,7 +20,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
-use sundog_types::{ConsensusKind, Pubkey};
+use sundog_types::{ConsensusKind, Pubkey, compact::CompactCollect};
 
 /// Default number of slots in an epoch: 55 minutes at 400 ms.
 pub const DEFAULT_SLOTS_PER_EPOCH: u64 = 8_192;
@@ -226,7 +226,7 @@ impl LocalnetGenesis {
             return Err(BuildError::NoStake(idle.identity));
         }
         let keys = self.validators.iter().flat_map(|v| [v.identity, v.vote, v.stake]);
-        let mut seen = BTreeSet::from([self.faucet]);
+        let mut seen = [self.faucet].into_iter().collect_set();
         for key in keys {
             if !seen.insert(key) {
                 return Err(BuildError::SameKey(key));

@@ -10,7 +10,7 @@ use solana_account::{Account, AccountSharedData, ReadableAccount as _};
 use solana_message::v0::LoadedAddresses;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_cheats::program::data_address;
-use sundog_types::{Hash, Pubkey, Signature, Slot, transaction::encode_transaction};
+use sundog_types::{Hash, Pubkey, Signature, Slot, compact::CompactCollect, transaction::encode_transaction};
 
 /// Account data up to this size is copied. The SVM leaves 10 KiB of room behind data that it writes, which a handle would
 /// keep alive.
@@ -159,7 +159,7 @@ impl Execution {
         Recording {
             verdict: self.verdict.clone(),
             accounts: self.accounts(),
-            sysvars: setting.sysvars.iter().map(|sysvar| (sysvar.address, sysvar.data())).collect(),
+            sysvars: setting.sysvars.iter().map(|sysvar| (sysvar.address, sysvar.data())).collect_map(),
             transaction: self.transaction.to_vec(),
             loaded: self.loaded.clone(),
             nonce: self.nonce,
@@ -170,7 +170,7 @@ impl Execution {
             deployment_gates: setting.deployment_gates.clone(),
             rent: setting.rent.clone(),
             settings: setting.settings,
-            stakes: setting.stakes.by_vote_account.iter().map(|(key, vote)| (*key, vote.stake)).collect(),
+            stakes: setting.stakes.by_vote_account.iter().map(|(key, vote)| (*key, vote.stake)).collect_map(),
         }
     }
 

@@ -19,7 +19,7 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
 };
-use sundog_types::Signature;
+use sundog_types::{Signature, compact::CompactSort};
 
 /// Executions in blocks: 10,000 transactions, a fifth of which ran on two forks. When full, the oldest is evicted.
 pub const LANDED_MAX: usize = 12_000;
@@ -118,7 +118,7 @@ impl Retained {
                 found.extend(chunk.into_iter().filter(|(id, execution)| *id < end && is_wanted(execution)));
             }
         }
-        found.sort_by_key(|(id, _)| *id);
+        found.compact_sort_by_key(|(id, _)| *id);
         found
     }
 }

@@ -10,7 +10,7 @@ use solana_account::{Account, AccountSharedData};
 use solana_precompile_error::PrecompileError;
 use solana_sdk_ids as ids;
 use std::sync::Arc;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactCollect};
 
 /// The most accounts that a transaction may use.
 const ACCOUNT_LOCKS_MAX: usize = 128;
@@ -40,7 +40,7 @@ impl Features {
     /// The gates that count as active under these rules. Gates of other releases never do.
     pub(crate) fn active(rules: Rules, activated: &dyn Fn(&Pubkey) -> Option<u64>) -> Active {
         let since = |id, support| activated(id).or((support == Support::Permanent).then_some(0));
-        rules.gates().iter().filter_map(|gate| Some((gate.id, since(&gate.id, gate.support)?))).collect()
+        rules.gates().iter().filter_map(|gate| Some((gate.id, since(&gate.id, gate.support)?))).collect_map()
     }
 
     pub(crate) fn new(rules: Rules, active: Active) -> Self {

@@ -1,7 +1,10 @@
 //! The validators of an epoch in the order that certificates use, and the checks on certificates.
 
 use super::{BlsCache, Certificate, Key, Rank, Scheme, Signature, Signers, Vote};
-use crate::{Pubkey, StakeThreshold};
+use crate::{
+    Pubkey, StakeThreshold,
+    compact::{CompactCollect, CompactSort},
+};
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// A validator that may vote in an epoch.
@@ -48,9 +51,9 @@ impl Ranks {
         let names = |member: &Member| [member.key.bytes().to_vec(), member.node.to_bytes().to_vec()];
         members.iter().flat_map(names).for_each(|name| *uses.entry(name).or_default() += 1);
         members.retain(|member| names(member).iter().all(|name| uses[name] == 1));
-        members.sort_by_key(|member| (Reverse(member.stake), *member.key.bytes()));
+        members.compact_sort_by_key(|member| (Reverse(member.stake), *member.key.bytes()));
         assert!(Rank::try_from(members.len()).is_ok(), "every validator has a rank");
-        let by_node = members.iter().map(|member| member.node).zip(0..).collect();
+        let by_node = members.iter().map(|member| member.node).zip(0..).collect_map();
         let total = members.iter().map(|member| member.stake).fold(0, u64::saturating_add);
         Self { members, by_node, total }
     }

@@ -11,6 +11,7 @@ use serde::Serialize;
 use std::{fmt, path::PathBuf, time::Duration};
 use sundog_localnet::{Cluster, Layout, OwnLocalnet};
 use sundog_terminal::{say, say_json};
+use sundog_types::compact::CompactSort;
 
 /// Arguments of `sundog bench slot`.
 #[derive(Args)]
@@ -105,7 +106,7 @@ impl Report {
         for (name, used) in after.threads_since(before) {
             threads.push(ThreadCost { name, cpu_us: each(0, used.cpu_ns) / 1e3, wakeups: each(0, used.wakeups) });
         }
-        threads.sort_by(|one, other| other.cpu_us.total_cmp(&one.cpu_us));
+        threads.compact_sort_by(|one, other| other.cpu_us.total_cmp(&one.cpu_us));
 
         Self {
             blocks: blocks / after.nodes,

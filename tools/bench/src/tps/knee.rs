@@ -2,6 +2,7 @@
 
 use super::report::Report;
 use serde::Serialize;
+use sundog_types::compact::CompactSort;
 
 /// The highest rate that can be asked for.
 pub(super) const RATE_MAX: u32 = 200_000;
@@ -57,7 +58,7 @@ pub(super) fn median(
     mut run: impl FnMut(u32) -> anyhow::Result<Report>,
 ) -> anyhow::Result<Knee> {
     let mut found = (0..searches).map(|_| find(first, &mut run)).collect::<anyhow::Result<Vec<_>>>()?;
-    found.sort_by_key(|search| search.knee);
+    found.compact_sort_by_key(|search| search.knee);
     Ok(found.swap_remove((found.len() - 1) / 2))
 }
 

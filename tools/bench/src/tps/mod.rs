@@ -38,6 +38,7 @@ use sundog_localnet::{Cluster, ClusterNode, Layout, OwnLocalnet};
 use sundog_net::client::Client;
 use sundog_storage::files;
 use sundog_terminal::{say, say_json};
+use sundog_types::compact::CompactCollect;
 use tip::Tip;
 
 /// How long to wait for confirmations after the last transaction if no node answers for the transactions.
@@ -248,7 +249,7 @@ impl<'a> Bench<'a> {
             verification_us,
             client_cpu_percent: after.client_percent_since(&before, elapsed),
             stages: after.stages_since(&before),
-            unconfirmed: unconfirmed.into_iter().filter(|(_, count)| *count > 0).collect(),
+            unconfirmed: unconfirmed.into_iter().filter(|(_, count)| *count > 0).collect_map(),
             node_drops: after.drops_since(&before),
             minutes: minutes.ended,
             heavy,

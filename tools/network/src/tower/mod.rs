@@ -18,6 +18,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use sundog_tower::{Block, Consensus, ConsensusConfig, Effect, Input, RootFork, VoterState};
 use sundog_types::{
     Machine as _, Pubkey, Signature, Slot,
+    compact::CompactCollect,
     schedule::LEADER_WINDOW_SLOTS,
     sign::{Sign, SignRole},
     stakes::EpochStakes,
@@ -102,7 +103,7 @@ impl Towers {
             pools,
             stakes,
             total_stake: cluster.total_stake(),
-            banks: BTreeMap::from([(Slot::ZERO, accounts)]),
+            banks: [(Slot::ZERO, accounts)].into_iter().collect_map(),
             gossip: PushGraph::new(cluster, world.plan.seed),
             calendar: Calendar::new(),
         }

@@ -21,9 +21,9 @@ pub use plan::scenario;
 
 use super::{SimStage, World};
 use serde::Serialize;
-use std::collections::BTreeSet;
 use sundog_faults::{Act, Fault, Flaw, NodeFault, Verb};
 use sundog_scenario::{Report, Scenario};
+use sundog_types::compact::CompactCollect;
 
 /// The settings of a run. What is left open is drawn from the seed.
 #[derive(Clone, Copy, Debug)]
@@ -94,7 +94,7 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
         stakes: scenario.cluster.stakes.clone(),
         lie: scenario.verbs().find_map(lie),
         slots: world.clock_slot().get(),
-        blocks: blocks.collect::<BTreeSet<_>>().len(),
+        blocks: blocks.collect_set().len(),
         votes: world.hosts.iter().map(|host| host.voted.len()).sum(),
         crashes: count(|verb| matches!(verb, Verb::Act(_, Act::Kill | Act::PowerCut { .. }))),
         cuts: count(|verb| {

@@ -5,9 +5,10 @@ use super::{
     tally::{CLASSES, KINDS, Probe, Tally, Traffic},
     world::GossipWorld,
 };
-use crate::{Network, maps::map_of, page::percentile};
+use crate::{Network, page::percentile};
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
+use sundog_types::compact::{CompactCollect, CompactSort};
 
 /// In worlds up to this size, the values of all nodes are kept. In larger ones, membership is given and only
 /// [`TRACKED`] nodes publish.
@@ -158,14 +159,14 @@ impl Plan {
             let copies = world.tally.pushed[kind] as f64 / published / (self.nodes - 1) as f64;
             (published > 0.0).then_some((*name, copies))
         };
-        map_of(KINDS.iter().enumerate().filter_map(copies))
+        KINDS.iter().enumerate().filter_map(copies).collect_map()
     }
 
     /// Bytes per second and node, by class of datagram.
     fn bytes(&self, world: &GossipWorld, of: fn(&Traffic) -> &[u64; CLASSES.len()]) -> BTreeMap<&'static str, f64> {
         let per = (self.nodes as u64 * self.window_s) as f64;
         let total = |class| world.hosts.iter().map(|host| of(&host.traffic)[class]).sum::<u64>() as f64;
-        map_of(CLASSES.iter().enumerate().map(|(class, name)| (*name, total(class) / per)))
+        CLASSES.iter().enumerate().map(|(class, name)| (*name, total(class) / per)).collect_map()
     }
 }
 
@@ -181,7 +182,7 @@ impl Spread {
         let now = world.engine.now();
         let judged: Vec<&Probe> = world.probes.iter().filter(|probe| now.since(probe.at) >= age).collect();
         let mut times: Vec<u16> = judged.iter().flat_map(|probe| arrivals(world, probe)).collect();
-        times.sort_unstable();
+        times.compact_sort();
         let share = |ms: usize| {
             let reached = times.partition_point(|time| usize::from(*time) <= ms);
             reached as f64 / times.len().max(1) as f64

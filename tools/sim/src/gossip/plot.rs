@@ -1,7 +1,9 @@
 //! Draws rows as a picture.
 
+use sundog_types::compact::CompactCollect;
+
 use super::{Plan, Row};
-use std::{collections::BTreeSet, fmt::Write as _};
+use std::fmt::Write as _;
 
 /// Width and height of the picture.
 const SIZE: (f64, f64) = (800.0, 420.0);
@@ -29,8 +31,8 @@ pub fn plot(rows: &[Row]) -> String {
          font-size=\"12\" fill=\"{GREY}\">\n<title>Share of nodes that a new vote has reached, over rounds of 100 ms</title>\n"
     );
     axes(&mut text);
-    let sizes: BTreeSet<usize> = rows.iter().map(|row| row.plan.nodes).collect();
-    let losses: BTreeSet<u32> = rows.iter().map(|row| row.plan.loss_percent).collect();
+    let sizes = rows.iter().map(|row| row.plan.nodes).collect_set();
+    let losses = rows.iter().map(|row| row.plan.loss_percent).collect_set();
     for (number, row) in rows.iter().enumerate() {
         let Plan { nodes, loss_percent, churn_percent, .. } = row.plan;
         let colour = COLOURS[sizes.range(..nodes).count() % COLOURS.len()];

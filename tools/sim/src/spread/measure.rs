@@ -8,7 +8,7 @@ use crate::{Network, engine::Play as _, page::percentile};
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_turbine::Input;
-use sundog_types::{Now, Slot, shred::variant::DATA_SHRED_SIZE};
+use sundog_types::{Now, Slot, compact::CompactSort, shred::variant::DATA_SHRED_SIZE};
 
 /// Time between two blocks.
 const SLOT: Duration = Duration::from_millis(400);
@@ -82,7 +82,7 @@ pub fn measure(plan: &Plan) -> Row {
     let complete_without_repair = share(&Run::of(plan, false).times());
     let run = Run::of(plan, true);
     let mut times = run.times();
-    times.sort_by_key(|time| time.unwrap_or(u64::MAX));
+    times.compact_sort_by_key(|time| time.unwrap_or(u64::MAX));
     let world = &run.world;
     let living = world.hosts.iter().filter(|host| host.alive);
     let (count, all_sets) = (living.clone().count() as u64, plan.slots * plan.sets as u64);

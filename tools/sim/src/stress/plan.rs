@@ -5,7 +5,7 @@ use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
 use std::{fmt, time::Duration};
-use sundog_types::cost::UNITS_MAX;
+use sundog_types::{compact::CompactSort, cost::UNITS_MAX};
 
 /// Far fewer slots than a real validator may keep, so that a short absence outlasts them.
 const SHORT_RETENTION_SLOTS: u64 = 96;
@@ -97,7 +97,7 @@ impl Plan {
         if plan.stakes.len() > 1 {
             plan.draw_outage(rng);
         }
-        plan.episodes.sort_by_key(|episode| episode.start);
+        plan.episodes.compact_sort_by_key(|episode| episode.start);
         plan
     }
 
@@ -194,7 +194,7 @@ impl Plan {
     fn some_hosts(&self, rng: &mut ChaCha8Rng) -> Vec<usize> {
         let count = rng.gen_range(1..self.stakes.len().max(2));
         let mut hosts = rand::seq::index::sample(rng, self.stakes.len(), count).into_vec();
-        hosts.sort_unstable();
+        hosts.compact_sort();
         hosts
     }
 }

@@ -12,6 +12,7 @@ use std::{
 use sundog_tower::{Consensus, DuplicateRepair, SavedTower};
 use sundog_types::{
     Pubkey, Signature, Slot,
+    compact::CompactCollect,
     sign::{Identity, Sign, SignRole},
 };
 
@@ -74,7 +75,7 @@ impl Host {
             machine: None,
             disk: None,
             writing: None,
-            have: BTreeSet::from([0]),
+            have: [0].into_iter().collect_set(),
             partial: BTreeSet::new(),
             executed: BTreeMap::new(),
             versions: DuplicateRepair::default(),

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use sundog_faults::Verb;
 use sundog_scenario::{Scenario, Without};
 use sundog_tower::Checks;
+use sundog_types::compact::{CompactCollect, CompactSort};
 
 /// Consecutive slots of one leader.
 pub(super) const WINDOW: u64 = 4;
@@ -94,7 +95,7 @@ impl Plan {
             Step::Crash(host) | Step::Start(host) => Some((host, 0)),
             Step::Slow(host, _) | Step::Equivocate(host, _) => Some((host, 1)),
         };
-        steps.values_mut().for_each(|steps| steps.sort_by_key(order));
+        steps.values_mut().for_each(|steps| steps.compact_sort_by_key(order));
         let [switch, lockout, threshold] =
             [Without::Switch, Without::Lockout, Without::Threshold].map(|check| alone.without != Some(check));
         Self {
@@ -128,7 +129,7 @@ fn steps_of(verb: &Verb, hosts: usize, begins: bool) -> Vec<Step> {
         Verb::Partition(groups) => {
             let numbered =
                 groups.iter().zip(1..).flat_map(|(hosts, group)| hosts.iter().map(move |host| (*host, group)));
-            vec![Step::Part(numbered.filter(|_| begins).collect())]
+            vec![Step::Part(numbered.filter(|_| begins).collect_map())]
         }
         Verb::Link(order) if order.treatment.block => {
             order.links(hosts).map(|link| Step::Cut(link.from, link.to, begins)).collect()

@@ -8,12 +8,12 @@ use super::{
 use crate::{engine::Play as _, tree::BlockId};
 use rand::Rng as _;
 use solana_signer::Signer as _;
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 use sundog_tower::{
     Block, Consensus, DuplicateRepair, Input,
     consensus::duplicate_repair::{OurBlock, RepairAction, SlotStates},
 };
-use sundog_types::{Hash, Now, Slot};
+use sundog_types::{Hash, Now, Slot, compact::CompactCollect};
 
 /// The most chains of blocks requested at once.
 const FETCHES_MAX: usize = 4;
@@ -66,8 +66,7 @@ impl VotesWorld {
     /// Executes those of the blocks that can be executed, and the stored blocks on top of them, lower slots first.
     /// After a start, the block that was voted for last therefore comes before any that could be voted for next.
     pub(super) fn replay(&mut self, host: usize, blocks: &[BlockId]) {
-        let mut open: BTreeSet<(Slot, BlockId)> =
-            blocks.iter().map(|block| (self.chain[*block].slot, *block)).collect();
+        let mut open = blocks.iter().map(|block| (self.chain[*block].slot, *block)).collect_set();
         while let Some((_, block)) = open.pop_first() {
             if self.execute(host, block) {
                 // Blocks on another version of this one are tried, too, and found to be dead.
@@ -230,7 +229,7 @@ impl VotesWorld {
         let newest = this.received.iter().filter_map(|votes| votes.last()?.vote.last_slot()).map(Slot::new);
         let lacking = |slot: &Slot| !this.executed.contains_key(slot) && !this.dead.contains(slot);
         let chosen = this.machine.as_ref().and_then(Consensus::newest_chosen);
-        let voted: BTreeSet<Slot> = newest.chain(chosen).filter(lacking).collect();
+        let voted = newest.chain(chosen).filter(lacking).collect_set();
         for slot in voted {
             let action = self.decide(host, |repair, now, known| repair.trace_ancestors(now, slot, known));
             self.obey(host, action);
@@ -352,6 +351,7 @@ fn content(hash: Hash) -> Hash {
 mod tests {
     use super::super::{chain::Draft, config::VotesConfig};
     use super::*;
+    use std::collections::BTreeSet;
 
     /// A world in which host 0 runs, with blocks on genesis: one of slot 1, another version of it, and for each a child
     /// in slot 2 and a grandchild in slot 3.

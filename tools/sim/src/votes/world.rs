@@ -15,7 +15,6 @@ use crate::{
     Coverage,
     cast::keypairs,
     engine::{Engine, Play},
-    maps::map_of,
     recovery::Recovery,
     tree::BlockId,
 };
@@ -28,6 +27,7 @@ use sundog_scenario::Scenario;
 use sundog_tower::{Checks, Consensus, ConsensusConfig, DuplicateRepair, Effect, Input, RootFork};
 use sundog_types::{
     Now, Pubkey, Slot,
+    compact::CompactCollect,
     stakes::{EpochStakes, VoteStake},
 };
 
@@ -137,7 +137,7 @@ impl VotesWorld {
             let node = key.pubkey();
             (voter.account, VoteStake { node, authorized_voter: node, stake: voter.stake })
         };
-        let stakes = EpochStakes { by_vote_account: map_of(voters.iter().zip(&keys).map(stake)) };
+        let stakes = EpochStakes { by_vote_account: voters.iter().zip(&keys).map(stake).collect_map() };
         let liar = plan.seats.iter().find(|seat| seat.lie.is_some());
         let chain = Chain::of(voters.iter().map(|voter| (voter.account, voter.stake)));
         Self {

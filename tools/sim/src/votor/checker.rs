@@ -9,6 +9,7 @@ use sundog_scenario::NO_TWO_ROOTS;
 use sundog_types::{
     Slot,
     alpenglow::{BlockRef, Claim, Vote},
+    compact::CompactSort,
 };
 
 const NO_CONFLICT: &str = "no conflicting votes";
@@ -251,7 +252,7 @@ impl Checker {
             }
             Vote::SkipFallback(_) => {
                 let mut shares: Vec<f64> = self.blocks_in(slot).map(notarized).collect();
-                shares.sort_by(f64::total_cmp);
+                shares.compact_sort_by(f64::total_cmp);
                 shares.pop();
                 own.is_some() && shares.iter().sum::<f64>() + self.backing(&[Vote::Skip(slot)]) >= 40.0 - ROUNDING
             }

@@ -20,6 +20,7 @@ use sundog_scenario::{Consensus, RECOVERS, Scenario};
 use sundog_types::{
     Effects, Hash, Now, Pubkey, Slot,
     alpenglow::{self, BlockRef, Claim, Key, Member, Message, Ranks, Scheme, Signature},
+    compact::{CompactCollect, CompactSort},
 };
 use sundog_votor::{Config, Effect, EpochRanks, History, Input, Votor, window_of};
 
@@ -103,7 +104,7 @@ pub fn play(scenario: &Scenario) -> VotesOutcome {
         changes.push((at, true, verb));
         changes.extend(step.span.map(|span| (at + span.slots(world.slot), false, verb)));
     }
-    changes.sort_by_key(|(at, begins, _)| (*at, *begins));
+    changes.compact_sort_by_key(|(at, begins, _)| (*at, *begins));
     let mut changes = changes.into_iter().peekable();
     while changes.peek().is_some() || world.outcome.slots < scenario.slots.unwrap_or_default().into() {
         // Faults strike at any moment of a slot, also between a vote and its save.
@@ -207,7 +208,7 @@ impl World {
         let online: u64 = correct.iter().map(|host| self.outcome.stakes[*host]).sum();
 
         let finalized = correct.iter().map(|host| self.finalized(*host)).max().unwrap_or_default();
-        let held = correct.iter().flat_map(|host| &self.hosts[*host].certified).copied().collect();
+        let held = correct.iter().flat_map(|host| &self.hosts[*host].certified).copied().collect_set();
         let blocking = blocking_slot(finalized, &held);
         if !done && self.outcome.standstill.is_none() && self.checker.is_deadlocked_with(blocking, &correct, &held) {
             // The one halt that the protocol permits. It must end when the offline stake returns.

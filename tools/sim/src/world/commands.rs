@@ -6,6 +6,7 @@ use crate::{Play as _, cuts::Cuts};
 use solana_signer::Signer as _;
 use std::{iter, sync::Arc, time::Duration};
 use sundog_faults::{Act, Fault, File, Flow, Network, Refusal, Verb, refuse};
+use sundog_types::compact::CompactSort;
 
 impl World {
     /// Carries out a command. `add` does nothing here, because a world has all its hosts from the start.
@@ -206,7 +207,7 @@ impl World {
         // The nodes that have the block start first, because the others must fetch it from them.
         let prepared = hard_fork::prepare(&mut self.hosts, self.genesis.consensus(), &running, slot);
         if let Ok(fork) = &prepared {
-            running.sort_by_key(|host| !fork.holders.contains(host));
+            running.compact_sort_by_key(|host| !fork.holders.contains(host));
         }
         for host in running {
             self.act_on(host, Act::RESTART);

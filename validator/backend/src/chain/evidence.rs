@@ -6,7 +6,7 @@
 use super::NodeChain;
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
-use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use sundog_join::stakes_of;
 use sundog_light::{
     Anchor, Checkpoint, Footers, Stakes,
@@ -15,7 +15,8 @@ use sundog_light::{
 use sundog_rpc::{Commitment, History as _};
 use sundog_storage::{rooted::readable, snapshots::root::Root, unflushed};
 use sundog_types::{
-    Epoch, ShredIndex, Slot, alpenglow::Outline, block::BlockDetails, entry::Entry, header::Header, stakes::EpochStakes,
+    Epoch, ShredIndex, Slot, alpenglow::Outline, block::BlockDetails, compact::CompactCollect, entry::Entry,
+    header::Header, stakes::EpochStakes,
 };
 
 /// Nodes pick the same anchor for this many slots, so operators can compare checkpoints. Every ledger keeps twice as many.
@@ -110,7 +111,7 @@ impl Evidence for NodeChain {
     fn checkpoints(&self) -> Vec<Checkpoint> {
         // A joining node needs the checkpoints of the snapshot that we serve, which may be from an earlier epoch.
         let of_snapshot = Root::served_in(&self.snapshot_directory).last().map(Root::checkpoints).unwrap_or_default();
-        let mut checkpoints: BTreeSet<Checkpoint> = of_snapshot.iter().filter_map(|text| text.parse().ok()).collect();
+        let mut checkpoints = of_snapshot.iter().filter_map(|text| text.parse().ok()).collect_set();
         checkpoints.retain(|checkpoint| Anchor::from_checkpoint(checkpoint).is_none());
 
         checkpoints.extend(self.stakes(self.view().finalized.epoch()).map(|stakes| stakes.checkpoint()));

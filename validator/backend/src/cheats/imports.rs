@@ -7,7 +7,7 @@
 use super::grouped;
 use solana_account::{Account, ReadableAccount as _};
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::Mutex,
     time::{Duration, Instant},
 };
@@ -22,6 +22,7 @@ use sundog_runtime::Bank;
 use sundog_types::{
     Pubkey,
     bounded::{BoundedMap, Evict},
+    compact::{CompactCollect, CompactSort},
 };
 
 /// Streams on one node. Further ones are refused.
@@ -123,7 +124,7 @@ impl Imports {
 
     /// Fetches accounts with their program data and mints. Those go first, so that no account is visible without them.
     fn fetch_with_dependencies(&self, state: &dyn State, addresses: &[Pubkey]) -> Result<Vec<Import>, CheatError> {
-        let mut seen: BTreeSet<Pubkey> = addresses.iter().copied().collect();
+        let mut seen = addresses.iter().copied().collect_set();
         let named = self.fetch(state, &Vec::from_iter(seen.iter().copied()))?;
 
         let mut needed = Vec::new();
@@ -137,7 +138,7 @@ impl Imports {
         let mut imports = self.fetch(state, &needed)?;
         imports.extend(named);
         // Sort, because the caller may have named both an account and its dependency.
-        imports.sort_by_key(|import| dependency_of(&import.account).is_some());
+        imports.compact_sort_by_key(|import| dependency_of(&import.account).is_some());
         Ok(imports)
     }
 

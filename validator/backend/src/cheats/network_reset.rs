@@ -7,7 +7,7 @@ use solana_stake_interface::state::StakeStateV2;
 use std::collections::BTreeSet;
 use sundog_cheats::{Cheat, detached::is_detached, is_protected, is_tombstone};
 use sundog_runtime::{Bank, GenesisConfig};
-use sundog_types::{Pubkey, peer::Peer};
+use sundog_types::{Pubkey, compact::CompactCollect, peer::Peer};
 
 /// The most addresses in one cheat: 4 MiB of them.
 const REMOVED_AT_ONCE: usize = 1 << 17;
@@ -52,9 +52,9 @@ pub(crate) fn plan(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> Vec<
 /// The accounts that must survive a reset: the identities and vote accounts of running validators, and the stake of
 /// those that joined after genesis, even if it is not active yet.
 fn validator_accounts(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> BTreeSet<Pubkey> {
-    let mut kept: BTreeSet<Pubkey> = peers.iter().map(|peer| peer.identity).collect();
+    let mut kept = peers.iter().map(|peer| peer.identity).collect_set();
     let votes = bank.vote_accounts().into_iter().filter(|vote| kept.contains(&vote.node));
-    let votes: BTreeSet<Pubkey> = votes.map(|vote| vote.pubkey).collect();
+    let votes = votes.map(|vote| vote.pubkey).collect_set();
 
     let has_joined = |vote: &Pubkey| votes.contains(vote) && !genesis.accounts.contains_key(vote);
     let mut stakes = Vec::new();

@@ -8,7 +8,7 @@ use std::{
     fs,
 };
 use sundog_runtime::bank::retained::Invocation;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactSort};
 
 /// Builds whose tables are kept. The oldest is evicted, and read again if it runs again.
 pub(super) const BUILDS_MAX: usize = 64;
@@ -126,7 +126,7 @@ impl Lines {
         for (&(file, line), &hits) in &self.hits {
             files[file].hits.insert(line, hits);
         }
-        files.sort_by(|a, b| a.path.cmp(&b.path));
+        files.compact_sort_by(|a, b| a.path.cmp(&b.path));
         files
     }
 }

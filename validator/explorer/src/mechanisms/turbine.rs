@@ -11,6 +11,7 @@ use sundog_ledger::Ledger;
 use sundog_node::View;
 use sundog_types::{
     Slot,
+    compact::CompactCollect,
     peer::Peer,
     shred::{SHREDS_PER_KIND, Shred},
 };
@@ -21,7 +22,7 @@ struct Padding(BTreeSet<u32>);
 impl Padding {
     fn read(ledger: &Ledger, slot: Slot) -> Option<Self> {
         let shreds = ledger.data_shreds(slot).ok()?.into_iter().filter_map(|payload| Shred::raw(payload).parse().ok());
-        Some(Self(shreds.filter(|shred| shred.data().is_empty()).map(|shred| shred.index().get()).collect()))
+        Some(Self(shreds.filter(|shred| shred.data().is_empty()).map(|shred| shred.index().get()).collect_set()))
     }
 
     /// How a shred arrived, with "padding" in place of "recovered" for an empty one.

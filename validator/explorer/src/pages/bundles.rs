@@ -10,7 +10,7 @@ use sundog_rpc::{
     block_engine::{BlockEngine as _, Progress, Receipt},
 };
 use sundog_telemetry::{Failure, FailureKind};
-use sundog_types::Signature;
+use sundog_types::{Signature, compact::CompactSort};
 
 /// The newest bundles that are searched for failures.
 const SEARCHED_MAX: usize = 128;
@@ -50,7 +50,7 @@ pub(super) fn add_to_failures(chain: &NodeChain, facts: &mut Value) {
             failures.push(json!(failure));
         }
     }
-    failures.sort_by_key(|failure| failure["at"].as_u64());
+    failures.compact_sort_by_key(|failure| failure["at"].as_u64());
 }
 
 /// Checks the progress that the node reports against the chain.

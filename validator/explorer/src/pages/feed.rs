@@ -14,7 +14,12 @@ use std::{
 use sundog_ledger::{LedgerError, SlotMeta};
 use sundog_net::page::{FeedFilter, FeedOutcome};
 use sundog_rpc::Commitment;
-use sundog_types::{Hash, Pubkey, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
+use sundog_types::{
+    Hash, Pubkey, Slot,
+    compact::{CompactCollect, CompactSort},
+    executed::ExecutedTransaction,
+    vote::is_simple_vote,
+};
 
 /// The most slots that the feed goes back: over an hour at 400 ms.
 const SLOTS_MAX: u64 = 10_000;
@@ -95,7 +100,7 @@ fn programs_of(executed: &ExecutedTransaction) -> BTreeSet<Pubkey> {
     let outer = executed.transaction.message.instructions().iter().map(|instruction| instruction.program_id_index);
     let groups = executed.meta.inner_instructions.iter().flatten();
     let inner = groups.flat_map(|group| &group.instructions).map(|instruction| instruction.program_id_index);
-    outer.chain(inner).filter_map(|index| executed.addresses().nth(index.into()).copied()).collect()
+    outer.chain(inner).filter_map(|index| executed.addresses().nth(index.into()).copied()).collect_set()
 }
 
 /// One page of the feed.
@@ -243,7 +248,7 @@ impl Feed {
         }
 
         let mut counts: Vec<_> = counts.into_iter().collect();
-        counts.sort_by_key(|(_, count)| Reverse(*count));
+        counts.compact_sort_by_key(|(_, count)| Reverse(*count));
         counts.iter().take(PROGRAMS_MAX).map(|(program, _)| program.to_string()).collect()
     }
 }

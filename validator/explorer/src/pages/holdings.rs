@@ -10,7 +10,7 @@ use spl_token_2022_interface::{
 use std::cmp::Reverse;
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
 use sundog_rpc::BankView;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactSort};
 
 /// The most accounts of one program that a request reads. Beyond that, the answer says that it is partial.
 const SCAN_MAX: usize = 20_000;
@@ -73,7 +73,7 @@ fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> Value {
         });
     }
 
-    found.sort_unstable();
+    found.compact_sort();
     let mut listed = Vec::new();
     for (Reverse(amount), address, owner, mint) in found.iter().take(LISTED_MAX) {
         listed.push(json!({

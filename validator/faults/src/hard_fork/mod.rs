@@ -9,7 +9,10 @@ mod tests;
 
 use crate::{Refusal, refuse};
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_types::ConsensusKind;
+use sundog_types::{
+    ConsensusKind,
+    compact::{CompactCollect, CompactSort},
+};
 
 /// Restarted nodes wait until this percentage of the stake is in gossip.
 pub const SUPERMAJORITY_PERCENT: u64 = 80;
@@ -83,7 +86,7 @@ impl HardFork {
             None => confirmed.last().copied().unwrap_or(cluster.root),
         };
         let (slot, holders) = (block.slot, cluster.holders(block));
-        let kept: BTreeSet<Block> = holders.iter().flat_map(|holder| nodes[*holder].fork(slot)).collect();
+        let kept = holders.iter().flat_map(|holder| nodes[*holder].fork(slot)).collect_set();
         let mut lost = BTreeMap::new();
         for block in confirmed.difference(&kept) {
             lost.insert(block.slot, cluster.holders(*block).first().copied());
@@ -136,13 +139,13 @@ impl<'a> Cluster<'a> {
             refuse!("no node has a ledger to restart from; start over with --reset");
         };
         let mut by_root = Vec::from_iter(nodes);
-        by_root.sort_by_key(|node| node.root);
+        by_root.compact_sort_by_key(|node| node.root);
         // Later entries win, so the newest ledger decides.
-        let stakes: BTreeMap<&usize, &u64> = by_root.iter().flat_map(|node| &node.stakes).collect();
+        let stakes = by_root.iter().flat_map(|node| &node.stakes).collect_map();
         let stakes = (0..nodes.len()).map(|node| stakes.get(&node).map_or(0, |stake| **stake)).collect();
         let mut blocks = BTreeSet::new();
         for node in nodes.iter().filter(|node| node.holds(root)) {
-            let mut descendants = BTreeSet::from([root.slot]);
+            let mut descendants = [root.slot].into_iter().collect_set();
             for (slot, parent) in &node.parents {
                 if descendants.contains(parent) {
                     descendants.insert(*slot);
@@ -180,7 +183,7 @@ impl<'a> Cluster<'a> {
     /// the other ledgers fill in.
     fn fork(&self, node: &StoppedNode, slot: u64) -> Option<BTreeSet<Block>> {
         let ledger = std::iter::once(node).chain(self.nodes).find(|ledger| ledger.block(slot).is_some())?;
-        Some(ledger.fork(slot).collect())
+        Some(ledger.fork(slot).collect_set())
     }
 
     /// The blocks that a node may have helped to confirm: the fork of its last vote, which it cannot leave once it is
@@ -188,7 +191,7 @@ impl<'a> Cluster<'a> {
     fn supported(&self, node: &StoppedNode) -> BTreeSet<Block> {
         match &node.votes {
             Some(votes) => votes.iter().rev().find_map(|slot| self.fork(node, *slot)).unwrap_or_default(),
-            None => self.blocks.iter().copied().filter(|block| node.root.is_none() || node.holds(*block)).collect(),
+            None => self.blocks.iter().copied().filter(|block| node.root.is_none() || node.holds(*block)).collect_set(),
         }
     }
 
@@ -267,7 +270,7 @@ impl<'a> Cluster<'a> {
     /// The stopped nodes to start, so that the holders can confirm blocks and a supermajority is in gossip.
     fn awaited(&self, holders: &[usize]) -> Vec<usize> {
         let mut stopped: Vec<usize> = self.stopped().collect();
-        stopped.sort_by_key(|node| (!holders.contains(node), std::cmp::Reverse(self.stakes[*node])));
+        stopped.compact_sort_by_key(|node| (!holders.contains(node), std::cmp::Reverse(self.stakes[*node])));
         let mut online: Vec<usize> = (0..self.nodes.len()).filter(|node| self.nodes[*node].was_running).collect();
         let mut awaited = Vec::new();
         for node in stopped {
@@ -279,7 +282,7 @@ impl<'a> Cluster<'a> {
             online.push(node);
             awaited.push(node);
         }
-        awaited.sort_unstable();
+        awaited.compact_sort();
         awaited
     }
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt, str::FromStr};
 use sundog_rpc::Commitment;
 use sundog_telemetry::Who;
-use sundog_types::{Pubkey, Signature, Slot};
+use sundog_types::{Pubkey, Signature, Slot, compact::CompactCollect};
 
 /// A request of the explorer, such as `feed?outcome=failed&commitment=confirmed`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -119,7 +119,7 @@ impl FromStr for Lookup {
     fn from_str(path: &str) -> Result<Self, Self::Err> {
         let (name, query) = path.split_once('?').unwrap_or((path, ""));
         let pairs = query.split('&').filter(|pair| !pair.is_empty());
-        let mut parameters = Parameters(pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect());
+        let mut parameters = Parameters(pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect_map());
         let address = |text: &str| text.parse().or(Err(NOT_ADDRESS));
         let signature = |text: &str| text.parse().or(Err("a signature must be 64 bytes in base58"));
         let subject = match name.split_once('/').unwrap_or((name, "")) {

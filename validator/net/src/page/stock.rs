@@ -8,7 +8,10 @@ use sundog_platform::clock::unix_ms;
 use sundog_telemetry::{
     About, Batch, BlockKey, LEADERS_AT_ONCE, Member, Meter, Note, Numbering, State, Totals, Vote, What, Who,
 };
-use sundog_types::Pubkey;
+use sundog_types::{
+    Pubkey,
+    compact::{CompactCollect, CompactSort},
+};
 
 /// After each round the node is left alone for so many times as long as the round took. So a node that is far away or
 /// has thousands of validators to list is asked seldom.
@@ -104,7 +107,7 @@ impl Stock {
     }
 
     fn voters(&mut self, me: Pubkey, accounts: &Value) -> Vec<(Who, What)> {
-        let (mut stakes, mut notes) = (BTreeMap::from([(me, 0_u64)]), Vec::new());
+        let (mut stakes, mut notes) = ([(me, 0_u64)].into_iter().collect_map(), Vec::new());
         if accounts.is_null() && self.about.members.first().is_some_and(|first| first.id == Who::of(&me)) {
             return notes;
         }
@@ -128,7 +131,7 @@ impl Stock {
             }
         }
         self.about.members = stakes.iter().map(|(node, stake)| Member::new(node, *stake)).collect();
-        self.about.members.sort_by_key(|member| (member.id != Who::of(&me), Reverse(member.stake)));
+        self.about.members.compact_sort_by_key(|member| (member.id != Who::of(&me), Reverse(member.stake)));
         notes
     }
 }

@@ -30,7 +30,7 @@ use report::Report;
 use std::time::Duration;
 use sundog_runtime::Bank;
 use sundog_telemetry::Cause;
-use sundog_types::{Now, Slot, StakeThreshold, health::Leaderless};
+use sundog_types::{Now, Slot, StakeThreshold, compact::CompactSort, health::Leaderless};
 use tower::{TowerBft, leader_rules::ROTATION_SLOTS};
 
 pub(crate) enum Consensus {
@@ -141,7 +141,7 @@ impl Consensus {
             let why = format!("has no leader schedule from slot {from} on: its root is stuck at {root}");
             obstacles.push(Obstacle::observed(Cause::NoLeaderSchedule, why));
         }
-        obstacles.sort_by_key(|obstacle| obstacle.cause);
+        obstacles.compact_sort_by_key(|obstacle| obstacle.cause);
         obstacles.dedup_by_key(|obstacle| obstacle.cause);
         obstacles
     }

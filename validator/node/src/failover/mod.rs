@@ -19,7 +19,7 @@ use crate::{
 };
 use sundog_gossip::{KnownPeer, pull::entrypoints::KNOWN_MAX};
 use sundog_runtime::Bank;
-use sundog_types::{Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS, store::Batch};
+use sundog_types::{Pubkey, Slot, compact::CompactSort, schedule::LEADER_WINDOW_SLOTS, store::Batch};
 
 /// An identity that a node is asked to take.
 #[derive(Clone, Copy)]
@@ -211,7 +211,7 @@ impl Incumbent<'_> {
         // Our former identities linger in gossip, at our address.
         let us = peers.iter().find(|peer| peer.identity == self.0.identity()).and_then(|peer| peer.addresses.gossip);
         peers.retain(|peer| peer.addresses.gossip != us);
-        peers.sort_by_key(|peer| std::cmp::Reverse(peer.last_seen));
+        peers.compact_sort_by_key(|peer| std::cmp::Reverse(peer.last_seen));
         peers.truncate(KNOWN_MAX);
         peers
             .iter()

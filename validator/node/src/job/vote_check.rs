@@ -7,6 +7,7 @@ use std::{
 use sundog_types::{
     Pubkey,
     alpenglow::{BlsCache, Message, Ranks, Signature, Vote},
+    compact::CompactCollect,
 };
 
 /// Messages to verify, each with its sender and the validators of its slot.
@@ -32,7 +33,7 @@ impl VoteCheck {
             checked.extend(verdicts.map(|((from, signature), holds)| (*from, Message::Vote(vote, **signature), holds)));
         }
         let mut proven = BTreeSet::new();
-        let mut liars: BTreeSet<Pubkey> = checked.iter().filter(|(.., holds)| !holds).map(|(from, ..)| *from).collect();
+        let mut liars = checked.iter().filter(|(.., holds)| !holds).map(|(from, ..)| *from).collect_set();
         for (from, message, ranks) in &self.messages {
             let Message::Certificate(certificate) = message else { continue };
             if proven.contains(&certificate.claim) || liars.contains(from) {

@@ -20,7 +20,7 @@ use sundog_gossip::{
 };
 use sundog_gulfstream::{Step, bundles, signature_of};
 use sundog_turbine::sync;
-use sundog_types::{Machine, Now, ShredIndex, Slot, peer::Peer, shred::View as ShredView};
+use sundog_types::{Machine, Now, ShredIndex, Slot, compact::CompactCollect, peer::Peer, shred::View as ShredView};
 
 /// Gives a protocol an input, or with `None` its timeout, and returns its effects.
 fn turn<M: Machine>(machine: &mut M, now: Now, input: Option<M::Input>) -> impl Iterator<Item = M::Effect> + use<M> {
@@ -195,7 +195,7 @@ impl Node {
         }
         self.check_wait();
         let vote_port = |peer: &Peer| Some((peer.identity, self.gossip.alpenglow_socket(&peer.identity)?));
-        self.consensus(Consensus::Peers(peers.iter().filter_map(vote_port).collect()));
+        self.consensus(Consensus::Peers(peers.iter().filter_map(vote_port).collect_map()));
     }
 
     /// Starts the clock when the wait after a hard fork ends.

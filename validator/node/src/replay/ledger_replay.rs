@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 use sundog_ledger::{Ledger, LedgerError};
-use sundog_types::{Now, Slot};
+use sundog_types::{Now, Slot, compact::CompactCollect};
 
 /// The most slots read back from the ledger after a restart. Repair brings the rest.
 pub(crate) const STORED_SLOTS_MAX: usize = 4_096;
@@ -42,7 +42,7 @@ impl LedgerReplay {
         }
         Ok(Self {
             progress: (!pending.is_empty()).then_some(now),
-            parents: pending.values().copied().collect(),
+            parents: pending.values().copied().collect_set(),
             pending,
         })
     }

@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 use sundog_runtime::Bank;
-use sundog_types::{Hash, Slot};
+use sundog_types::{Hash, Slot, compact::CompactCollect};
 
 /// The most slots that are tracked, far more than the cluster needs to move the root. When full, the highest slot that
 /// is not frozen is evicted, and Turbine delivers it again.
@@ -157,7 +157,7 @@ impl Slots {
 
     /// A frozen block and its descendants; empty if the block is not frozen.
     pub(crate) fn subtree(&self, slot: Slot) -> BTreeSet<Slot> {
-        let mut found = BTreeSet::from_iter(self.get(slot).map(|_| slot));
+        let mut found = self.get(slot).map(|_| slot).into_iter().collect_set();
         for (at, block) in self.above(slot) {
             if block.frozen().is_some_and(|frozen| found.contains(&frozen.bank.parent_slot())) {
                 found.insert(at);

@@ -16,6 +16,7 @@ use sundog_runtime::{
     snapshot::Import,
 };
 use sundog_storage::snapshots::archive;
+use sundog_types::compact::CompactSort;
 
 /// How long others are waited for once one is found.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -58,7 +59,7 @@ impl Nodes {
             let mut sightings = spy.sightings();
             // So that newcomers do not all ask the same few.
             rand::seq::SliceRandom::shuffle(&mut sightings[..], &mut rand::thread_rng());
-            sightings.sort_by_key(|node| !node.addresses.gossip.is_some_and(|at| entrypoints.contains(&at)));
+            sightings.compact_sort_by_key(|node| !node.addresses.gossip.is_some_and(|at| entrypoints.contains(&at)));
             found = sightings.iter().filter_map(|node| node.addresses.rpc).take(ASKED_MAX).collect();
             sightings.retain(|node| node.version.client == VERSION.client);
             own = sightings.iter().filter_map(|node| node.addresses.rpc).take(ASKED_MAX).collect();
@@ -135,7 +136,7 @@ impl Nodes {
             Some(Offer { node: *node, full, newer, slot })
         };
         let mut offers: Vec<Offer> = self.found.iter().filter_map(offer).collect();
-        offers.sort_by_key(|offer| std::cmp::Reverse(offer.slot));
+        offers.compact_sort_by_key(|offer| std::cmp::Reverse(offer.slot));
         offers
     }
 

@@ -12,6 +12,7 @@ use sundog_storage::{
     files,
     text::{Text, Unread},
 };
+use sundog_types::compact::CompactSort;
 use toml::{
     Spanned, Table, Value,
     de::{DeString, DeTable, DeValue, ValueDeserializer},
@@ -58,7 +59,7 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
         }
     })?;
     let mut entries: Vec<_> = table.into_inner().into_iter().collect();
-    entries.sort_by_key(|(key, _)| key.span().start);
+    entries.compact_sort_by_key(|(key, _)| key.span().start);
     let keys = Keys::all();
     let mut settings = Settings::default();
     let mut given = BTreeMap::new();

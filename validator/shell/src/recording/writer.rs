@@ -17,7 +17,7 @@ use std::{
 use sundog_faults::Diversion;
 use sundog_node::{Boot, Done, Effect, Input, Job};
 use sundog_storage::disk;
-use sundog_types::{Now, store::Space};
+use sundog_types::{Now, compact::CompactSort, store::Space};
 
 /// The directory of the recordings, in that of the ledger.
 const DIRECTORY: &str = "recordings";
@@ -30,7 +30,7 @@ pub fn recordings(ledger: &Path) -> Vec<(u32, PathBuf)> {
     let numbered = |path: PathBuf| Some((path.file_name()?.to_str()?.strip_suffix(".inputs")?.parse().ok()?, path));
     let entries = fs::read_dir(ledger.join(DIRECTORY)).into_iter().flatten().flatten();
     let mut found: Vec<_> = entries.filter_map(|entry| numbered(entry.path())).collect();
-    found.sort();
+    found.compact_sort();
     found
 }
 

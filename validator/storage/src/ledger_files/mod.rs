@@ -29,7 +29,7 @@ use std::{
     io,
     path::{Path, PathBuf},
 };
-use sundog_types::store::Space;
+use sundog_types::{compact::CompactSort, store::Space};
 
 /// The file with the version of the database's format.
 pub const VERSION_FILE: &str = "version";
@@ -199,7 +199,7 @@ fn journals(ledger: &Path, values: &mut Journaled<'_>) -> Result<Vec<JournalFile
             journals.push(JournalFile { number, path, holds });
         }
     }
-    journals.sort_unstable_by_key(|file| file.number);
+    journals.compact_sort_by_key(|file| file.number);
     Ok(journals)
 }
 
@@ -227,7 +227,7 @@ fn keyspaces(ledger: &Path) -> Result<Vec<(u64, PathBuf)>, Problem> {
             keyspaces.push((number, path));
         }
     }
-    keyspaces.sort_unstable();
+    keyspaces.compact_sort();
     Ok(keyspaces)
 }
 

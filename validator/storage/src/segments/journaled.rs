@@ -3,7 +3,7 @@
 use super::{OnDamage, Pointer, Survey};
 use crate::ledger_files::Problem;
 use std::{collections::BTreeMap, path::Path};
-use sundog_types::store::Space;
+use sundog_types::{compact::CompactSort, store::Space};
 
 /// A change in a journal: the space and key of a row, and its pointer if it now has one.
 pub(crate) type Item<'a> = (Space, &'a [u8], Option<Pointer>);
@@ -52,7 +52,7 @@ impl<'a> Journaled<'a> {
         // So far, only the unsynced batches were checked. The database may write them into tables once it opens.
         self.survey.sync()?;
         let mut live: Vec<Pointer> = self.live.into_iter().flat_map(BTreeMap::into_values).collect();
-        live.sort_unstable();
+        live.compact_sort();
         live.iter().try_for_each(|pointer| self.survey.check(*pointer))?;
         self.survey.restart(live.first().copied());
         Ok(self.survey)

@@ -33,6 +33,7 @@ use std::{
     sync::Mutex,
 };
 use sundog_platform::lock;
+use sundog_types::compact::CompactCollect;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A segment ends with the batch that reaches this size, which is also about how late purged space is freed.
@@ -67,7 +68,7 @@ impl Segments {
     /// Continues with the segments of a survey that has checked every pointer of the database.
     pub(crate) fn new(survey: &Survey<'_>) -> Self {
         let end = survey.segments.last_key_value().map_or((0, 0), |(number, segment)| (*number, segment.length));
-        let live = survey.segments.iter().map(|(number, segment)| (*number, segment.pointers)).collect();
+        let live = survey.segments.iter().map(|(number, segment)| (*number, segment.pointers)).collect_map();
         Self {
             ledger: survey.ledger.to_owned(),
             head: Mutex::new(Head { end, file: None, live, buffer: Vec::new() }),

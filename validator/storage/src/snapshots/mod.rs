@@ -17,7 +17,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_runtime::{Bank, snapshot::SnapshotError};
-use sundog_types::Hash;
+use sundog_types::{Hash, compact::CompactSort};
 
 /// The file in a ledger directory that holds the node's current checkpoints.
 pub const CHECKPOINT_FILE: &str = "checkpoint";
@@ -59,7 +59,7 @@ impl Name {
     pub fn all_in(directory: &Path) -> Vec<Self> {
         let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
         let mut names: Vec<Self> = entries.filter_map(|entry| Self::parse(entry.file_name().to_str()?)).collect();
-        names.sort_unstable();
+        names.compact_sort();
         names
     }
 }

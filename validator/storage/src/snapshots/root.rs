@@ -7,7 +7,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 use sundog_runtime::snapshot::PART_BYTES_MAX;
-use sundog_types::Slot;
+use sundog_types::{Slot, compact::CompactSort};
 
 /// The fastest of the usual levels: a root lives for minutes.
 const ZSTD_LEVEL: i32 = 1;
@@ -48,7 +48,7 @@ impl Root {
         let slot = |entry: fs::DirEntry| entry.file_name().to_str()?.strip_prefix("root-")?.parse().ok();
         let slots = fs::read_dir(snapshots).into_iter().flatten().flatten().filter_map(slot);
         let mut roots: Vec<Self> = slots.map(|slot| Self::new(snapshots, Slot::new(slot))).collect();
-        roots.sort_unstable();
+        roots.compact_sort();
         roots
     }
 

@@ -6,6 +6,7 @@ use std::{collections::BTreeSet, path::Path, sync::Arc};
 use sundog_ledger::{Ledger, slot_of_row};
 use sundog_types::{
     Slot,
+    compact::CompactCollect,
     store::{Batch, Space, Store},
 };
 
@@ -35,7 +36,7 @@ impl Salvage {
     /// The slots that have a damaged row.
     #[must_use]
     pub fn damaged_slots(&self) -> BTreeSet<Slot> {
-        self.store.damaged.iter().filter_map(|(space, key)| slot_of_row(*space, key)).collect()
+        self.store.damaged.iter().filter_map(|(space, key)| slot_of_row(*space, key)).collect_set()
     }
 
     /// Removes all blocks up to `through`, which must cover the damage at or below the root, and then the remaining

@@ -3,7 +3,7 @@
 use super::{Finding, Progress};
 use crate::{Cause, Glance, Hold, SKIP_WINDOW_SLOTS};
 use std::collections::BTreeMap;
-use sundog_types::ConsensusKind;
+use sundog_types::{ConsensusKind, compact::CompactSort};
 
 /// The most findings of a diagnosis: two for each node of the largest localnet. Symptoms are dropped first.
 pub(super) const FINDINGS_MAX: usize = 64;
@@ -93,7 +93,7 @@ impl Glance {
         if let Some(text) = self.overload.clone().filter(|_| !found.is_empty()) {
             found.push(general(Cause::OverloadedMachine, text));
         }
-        found.sort_by_key(|finding| rank(finding.cause));
+        found.compact_sort_by_key(|finding| rank(finding.cause));
         found.truncate(FINDINGS_MAX);
         found
     }

@@ -1,5 +1,7 @@
 //! How a transaction traveled to the leaders, and where it was dropped.
 
+use sundog_types::compact::CompactSort;
+
 use super::{
     Mechanism, Names, Step, Tone, counted, grouped,
     report::{Mark, MarkKind, NodeReport, Occurrence, marks},
@@ -14,7 +16,7 @@ const RETRY_AFTER_MS: u64 = 100;
 /// The steps up to the time `end`. Once the transaction is in a block, its other copies do not matter.
 pub(super) fn steps(nodes: &[NodeReport], end: u64, names: Names<'_>) -> Vec<Step> {
     let mut shown = Vec::from_iter(marks(nodes).filter(|(_, mark)| mark.at <= end));
-    shown.sort_by_key(|(_, mark)| (mark.at, mark.slot));
+    shown.compact_sort_by_key(|(_, mark)| (mark.at, mark.slot));
 
     let mut steps = Vec::new();
     let mut best_blame = 0;
@@ -57,7 +59,7 @@ pub(super) fn steps(nodes: &[NodeReport], end: u64, names: Names<'_>) -> Vec<Ste
         let text = format!("{} rejected it in preflight", report.name);
         steps.push(Step { tone: Tone::Bad, ..Step::new(Mechanism::GulfStream, rejection.at, report.node, text) });
     }
-    steps.sort_by_key(|step| (step.at.is_none(), step.at, step.tone == Tone::Bad));
+    steps.compact_sort_by_key(|step| (step.at.is_none(), step.at, step.tone == Tone::Bad));
     steps
 }
 
@@ -114,6 +116,6 @@ fn attempts(first: &Step, sender: &NodeReport, leader: Who, nodes: &[NodeReport]
 /// The times that a leader executed the transaction although it was already in a block of another fork.
 fn repeated_executions(nodes: &[NodeReport], leader: Who) -> Vec<&Mark> {
     let mut all = Vec::from_iter(marks(nodes).filter(|(_, mark)| mark.kind == MarkKind::Executed));
-    all.sort_by_key(|(_, mark)| mark.at);
+    all.compact_sort_by_key(|(_, mark)| mark.at);
     all.into_iter().skip(1).filter(|(report, _)| report.node == leader).map(|(_, mark)| mark).collect()
 }

@@ -9,6 +9,7 @@ use crate::{Answer, Member, Who};
 use serde::{Deserialize as _, Serialize};
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
+use sundog_types::compact::CompactSort;
 
 /// How far a transaction has come. Greater is further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -137,7 +138,7 @@ fn in_time_order(steps: Vec<Step>) -> impl Iterator<Item = Step> {
         latest = latest.max(step.at.unwrap_or(0));
         timed.push((step.at.unwrap_or(if step.tone == Tone::Waiting { u64::MAX } else { latest }), step));
     }
-    timed.sort_by_key(|(at, _)| *at);
+    timed.compact_sort_by_key(|(at, _)| *at);
     timed.into_iter().map(|(_, step)| step)
 }
 

@@ -6,7 +6,7 @@ use super::{
     step::ordinal,
 };
 use crate::Who;
-use sundog_types::shred::SHREDS_PER_KIND;
+use sundog_types::{compact::CompactSort, shred::SHREDS_PER_KIND};
 
 pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeReport], names: Names<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
@@ -22,7 +22,7 @@ pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeRep
             None => missing.push(*node),
         }
     }
-    steps.sort_by_key(|step| (step.at.is_none(), step.at, step.text.len()));
+    steps.compact_sort_by_key(|step| (step.at.is_none(), step.at, step.text.len()));
 
     if let (Some(shred), Some(set), Some(leader)) = (block.shred, block.fec_set, block.leader) {
         let sent = copies.get(&leader).and_then(|copy| copy.turbine.as_ref()).filter(|sent| sent.how == "own");
@@ -77,7 +77,7 @@ fn path<'a>(node: Who, copies: &Copies<'a>, names: Names<'a>) -> Vec<&'a str> {
 
 fn other_shreds(delivery: &Delivery, names: Names<'_>) -> String {
     let mut senders: Vec<&str> = delivery.senders.keys().map(|sender| names.of_identity(sender)).collect();
-    senders.sort_unstable();
+    senders.compact_sort();
     let senders =
         if matches!(senders.len(), 1 | 2) { senders.join(" and ") } else { format!("{} nodes", senders.len()) };
 

@@ -2,6 +2,7 @@
 
 use crate::{Member, Who};
 use serde::Serialize;
+use sundog_types::compact::CompactSort;
 
 /// The part of a validator that a step belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -142,7 +143,7 @@ impl<'a> Names<'a> {
     /// One or two names, or else a count.
     pub(super) fn list(self, nodes: &[Who]) -> String {
         let mut names: Vec<&str> = nodes.iter().map(|node| self.of(*node)).collect();
-        names.sort_unstable();
+        names.compact_sort();
         if names.len() > 2 { format!("{} nodes", names.len()) } else { names.join(" and ") }
     }
 }

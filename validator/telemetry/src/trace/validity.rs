@@ -4,6 +4,7 @@ use crate::{Answer, Who};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::cmp::Reverse;
+use sundog_types::compact::CompactSort;
 
 /// Why a block can never be confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +34,7 @@ pub fn rank_poh_answers(answers: &mut [Answer]) {
         facts.insert("rejected_by".to_owned(), json!(rejected_by));
     }
 
-    answers.sort_by_key(|Answer { facts, .. }| {
+    answers.compact_sort_by_key(|Answer { facts, .. }| {
         let is_confirmed = facts["standing"] == "confirmed" || facts["standing"] == "finalized";
         let invalid = &facts["invalid"];
         let is_abandoned = facts["standing"] == "rolled-back";

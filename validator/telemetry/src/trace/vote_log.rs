@@ -6,7 +6,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
-use sundog_types::stakes::EpochStakes;
+use sundog_types::{compact::CompactCollect, stakes::EpochStakes};
 
 /// A copy of the log shares the full chunks, so it copies at most this many records.
 const CHUNK_RECORDS: usize = 64;
@@ -149,7 +149,7 @@ impl VoteLog {
         for (at, record) in self.records() {
             let Record::Block { key: BlockKey(frozen, hash), parent } = record else { continue };
             if frozen == slot {
-                found = Some((at, BTreeMap::from([(slot, hash)])));
+                found = Some((at, [(slot, hash)].into_iter().collect_map()));
             } else if let Some((_, blocks)) = &mut found
                 && blocks.contains_key(&parent)
             {

@@ -1,5 +1,7 @@
 //! The votes on a transaction's block, and what they decided.
 
+use sundog_types::compact::CompactSort;
+
 use super::{
     BlockVotes, Mechanism, Milestone, Names, Route, Step, Tone, VoteKind, grouped,
     report::{BlockReport, Copies, Fate},
@@ -34,7 +36,7 @@ impl<'a> Election<'a> {
 
         let mut steps = Vec::new();
         for mut seen in sightings.into_values() {
-            seen.sort_by_key(|(_, vote)| (vote.route != Route::Own, vote.at));
+            seen.compact_sort_by_key(|(_, vote)| (vote.route != Route::Own, vote.at));
             let (node, first) = seen[0];
             let verb = match first.kind {
                 VoteKind::Tower => "for",
@@ -48,7 +50,7 @@ impl<'a> Election<'a> {
             let nodes = seen.iter().map(|(node, _)| *node).collect();
             steps.push(Step { detail: self.arrivals(&seen), nodes, ..Step::new(mechanism, first.at, node, text) });
         }
-        steps.sort_by_key(|step| step.at);
+        steps.compact_sort_by_key(|step| step.at);
         steps
     }
 

@@ -10,8 +10,8 @@ use crate::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_rpc_client_types::{config::UiTransactionEncoding, response::RpcPrioritizationFee};
-use std::{collections::BTreeMap, iter, sync::Arc};
-use sundog_types::{Pubkey, Slot};
+use std::{iter, sync::Arc};
+use sundog_types::{Pubkey, Slot, compact::CompactCollect};
 
 const AGAVE_ACCOUNTS_MAX: usize = 128;
 const HELIUS_ACCOUNTS_MAX: usize = 500;
@@ -175,7 +175,7 @@ fn helius_levels(at_percent: impl Fn(u16) -> u64) -> Value {
 fn helius_details(accounts: &[Pubkey], samples: &[Sample]) -> Value {
     let names = iter::once("Global".to_owned()).chain(accounts.iter().map(Pubkey::to_string));
     let mut details = Vec::new();
-    for (name, sample) in BTreeMap::from_iter(names.zip(samples)).into_iter().rev() {
+    for (name, sample) in names.zip(samples).collect_map().into_iter().rev() {
         details.push(json!([name, {
             "estimates": helius_levels(|percent| sample.at(100 * percent)),
             "mean": sample.mean().map(f64::round),

@@ -14,7 +14,7 @@ use crate::{
 use solana_account::Account;
 use solana_vote_interface::state::VoteStateV4;
 use std::collections::BTreeMap;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactCollect};
 use svm_stake::state::Stake;
 
 /// The size that the account of delegated stakes pays rent for: an epoch, a count, and every admitted account.
@@ -60,7 +60,7 @@ fn write_system_account(state: &mut BankState, address: Pubkey, value: &impl ser
 
 /// The stake that each account admitted now had in an epoch.
 fn delegated_in(state: &BankState, epoch: u64) -> Delegated {
-    let mut delegated: Delegated = admission::admitted(state).into_iter().map(|voter| (voter, 0)).collect();
+    let mut delegated: Delegated = admission::admitted(state).into_iter().map(|voter| (voter, 0)).collect_map();
     for Stake { delegation, .. } in state.stakes.delegations.values() {
         if let Some(sum) = delegated.get_mut(&delegation.voter_pubkey) {
             *sum = sum.saturating_add(state.stakes.status(delegation, epoch).effective);

@@ -16,6 +16,7 @@ use sundog_types::{
         Aggregate, BlockRef, BlsCache, CertificateError, DecodeError, Footer, Marker, REWARD_DELAY_SLOTS, Ranks,
         Signers, Vote,
     },
+    compact::CompactCollect,
     entry::Entry,
 };
 
@@ -157,7 +158,7 @@ fn proven<'a>(
     let ranks = ranks_at(state, cache, slot)?;
     let account = |rank| ranks.get(rank).map(|member| member.vote_account);
     let voters: Option<Vec<Pubkey>> = signers.flat_map(Signers::all).map(account).collect();
-    Ok(Proven { slot, voters: voters.ok_or(CertificateError::Signers)?.into_iter().collect() })
+    Ok(Proven { slot, voters: voters.ok_or(CertificateError::Signers)?.into_iter().collect_set() })
 }
 
 fn verify_certificates(

@@ -23,9 +23,10 @@ use bytes::Bytes;
 use solana_account::{Account, ReadableAccount};
 use solana_slot_history::{Check, SlotHistory};
 use solana_vote_interface::state::VoteStateV4;
-use std::{collections::BTreeMap, io::Read, sync::Arc};
+use std::{io::Read, sync::Arc};
 use sundog_types::{
     HardForks, Hash, Pubkey, Slot,
+    compact::{CompactCollect, CompactSort},
     stakes::{EpochStakes, VoteStake},
     store::{Batch, Space, Store},
 };
@@ -183,12 +184,12 @@ impl Import {
 /// The writes that make this bank the rooted one in a store that has its accounts.
 fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash: Hash) -> Result<Batch, SnapshotError> {
     let known = |&(lamports_per_signature, index, _): &(u64, u64, u64)| Registered { index, lamports_per_signature };
-    let hashes = bank.queue.hashes.iter().map(|(hash, registered)| (*hash, known(registered))).collect();
+    let hashes = bank.queue.hashes.iter().map(|(hash, registered)| (*hash, known(registered))).collect_map();
     let queue = BlockhashQueue::restore(hashes, bank.queue.last_index);
     let queue = queue.ok_or(SnapshotError::Malformed("its newest blockhash is missing"))?;
     let parent_blockhash = queue.hashes.iter().find(|(_, known)| known.index + 1 == queue.last_index);
     let position = position(&bank, parent_blockhash.map_or(genesis_hash, |(hash, _)| *hash));
-    let epoch_terms = bank.epoch_stakes.iter().map(|(epoch, part)| (*epoch, epoch_terms(part))).collect();
+    let epoch_terms = bank.epoch_stakes.iter().map(|(epoch, part)| (*epoch, epoch_terms(part))).collect_map();
     let too_slow = SnapshotError::Malformed("its slot duration is out of range");
     let parameters = Parameters {
         genesis_hash,
@@ -207,7 +208,7 @@ fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash:
     };
     let is_usable = |hash: &Hash| queue.age(hash).is_some_and(|age| age <= PROCESSING_AGE_MAX);
     let (mut slots, landed) = status_file::decode(statuses, &is_usable)?;
-    slots.sort_unstable();
+    slots.compact_sort();
     let lattice = bank.lattice.ok_or(SnapshotError::Malformed("it has no lattice hash"))?;
     let blocks = blocks(&slots, position.block_height);
     let earlier = Earlier { until: position.block_height + PROCESSING_AGE_MAX + 1, on_hash: landed };
@@ -215,7 +216,7 @@ fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash:
     let fields = BankFields {
         hash: bank.hash,
         lattice: lattice.iter().flatten().flat_map(|number| number.to_le_bytes()).collect(),
-        epoch_stakes: bank.epoch_stakes.into_iter().map(|(epoch, part)| (epoch, epoch_stakes(part))).collect(),
+        epoch_stakes: bank.epoch_stakes.into_iter().map(|(epoch, part)| (epoch, epoch_stakes(part))).collect_map(),
         rewards: None,
         epoch_terms,
         block_id,
@@ -262,16 +263,16 @@ fn epoch_terms(part: &EpochStakesPart) -> EpochTerms {
         let state = VoteStateV4::deserialize(&account.data, key).ok()?;
         state.bls_pubkey_compressed.map(|_| (*key, Terms::of(&state)))
     };
-    part.stakes.votes.iter().filter_map(terms).collect()
+    part.stakes.votes.iter().filter_map(terms).collect_map()
 }
 
 fn epoch_stakes(part: EpochStakesPart) -> EpochStakes {
-    let voters: BTreeMap<Pubkey, Pubkey> = part.voters.into_iter().collect();
+    let voters = part.voters.into_iter().collect_map();
     let votes = part.stakes.votes.into_iter().filter(|(_, (stake, _))| *stake > 0);
     let vote = |(key, (stake, account)): (Pubkey, (u64, Account))| {
         let state = VoteStateV4::deserialize(&account.data, &key).ok()?;
         let authorized_voter = *voters.get(&key)?;
         Some((key, VoteStake { node: state.node_pubkey, authorized_voter, stake }))
     };
-    EpochStakes { by_vote_account: votes.filter_map(vote).collect() }
+    EpochStakes { by_vote_account: votes.filter_map(vote).collect_map() }
 }

@@ -28,6 +28,7 @@ use sundog_cheats::{
 };
 use sundog_types::{
     Epoch, HardForks, Hash, Pubkey, Slot,
+    compact::CompactCollect,
     header::Header,
     schedule::LeaderSchedule,
     stakes::EpochStakes,
@@ -257,5 +258,5 @@ fn queue(blockhashes: &[(Hash, u64)], last_index: u64) -> Result<BlockhashQueue,
     let numbered = blockhashes.iter().zip((0..=last_index).rev());
     let hashes =
         numbered.map(|(&(hash, lamports_per_signature), index)| (hash, Registered { index, lamports_per_signature }));
-    BlockhashQueue::restore(hashes.collect(), last_index).ok_or(SnapshotError::Malformed("it has no blockhash"))
+    BlockhashQueue::restore(hashes.collect_map(), last_index).ok_or(SnapshotError::Malformed("it has no blockhash"))
 }

@@ -25,6 +25,7 @@ use solana_vote_interface::{
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_types::{
     Hash, Pubkey,
+    compact::CompactCollect,
     stakes::{EpochStakes, VoteStake},
 };
 use svm_stake::state::Delegation;
@@ -174,7 +175,7 @@ impl SnapshotPackage<'_> {
     fn status_file(&self) -> Vec<u8> {
         let last = self.queue.last_index;
         let usable = self.queue.hashes.iter().filter(|(_, known)| last - known.index <= PROCESSING_AGE_MAX);
-        let hashes: BTreeMap<u64, Hash> = usable.map(|(hash, known)| (known.index, *hash)).collect();
+        let hashes = usable.map(|(hash, known)| (known.index, *hash)).collect_map();
         let mut blocks = Vec::new();
         for block in self.statuses.blocks.iter() {
             // When a block began, the newest blockhash was that of its parent.

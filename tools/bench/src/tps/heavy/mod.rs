@@ -12,6 +12,7 @@ use serde_json::json;
 use solana_keypair::Keypair;
 use std::{fmt, time::Duration};
 use sundog_net::client::Client;
+use sundog_types::compact::CompactSort;
 
 /// The limit is the median of several rounds, since a shared machine changes its speed from second to second.
 const BARE_ROUNDS: usize = 9;
@@ -28,7 +29,7 @@ impl Limit {
     pub(super) fn measure() -> anyhow::Result<Self> {
         let svm = BareSvm::new()?;
         let mut rates = [BARE_TIME; BARE_ROUNDS].map(|time| svm.rate(time));
-        rates.sort_by(f64::total_cmp);
+        rates.compact_sort_by(f64::total_cmp);
         Ok(Self { units_per_second: rates[BARE_ROUNDS / 2], units: svm.units })
     }
 

@@ -11,7 +11,6 @@ use crate::{
     Port,
     cast::{SHRED_VERSION, START, keypairs, peer},
     engine::{Engine, Play},
-    maps::map_of,
     stakes,
     stamps::{StampVerifier, StampingSigner},
 };
@@ -25,7 +24,11 @@ use std::{
     time::Duration,
 };
 use sundog_gossip::{Checked, Contact, DropReason, Effect, Gossip, GossipConfig, Input, Roster, check_with};
-use sundog_types::{Machine as _, Pubkey, peer::Version};
+use sundog_types::{
+    Machine as _, Pubkey,
+    compact::{CompactCollect, CompactSort},
+    peer::Version,
+};
 
 /// The first nodes, this many, are entrypoints.
 const ENTRYPOINTS: usize = 3;
@@ -91,7 +94,7 @@ impl GossipWorld {
         }
         let staked = hosts.iter().filter(|host| host.stake > 0);
         Self {
-            stakes: Arc::new(map_of(staked.map(|host| (host.key(), host.stake)))),
+            stakes: Arc::new(staked.map(|host| (host.key(), host.stake)).collect_map()),
             roster: config.tracked.map(|count| roster(&hosts, count)),
             hosts,
             tally: Tally::default(),
@@ -112,7 +115,7 @@ impl GossipWorld {
 
     /// Partitions the network: nodes in different parts cannot reach each other. At first all are in one.
     pub fn part(&mut self, part_of: impl Fn(usize) -> usize) {
-        self.engine.cuts.groups = map_of((0..self.hosts.len()).map(|node| (node, part_of(node))));
+        self.engine.cuts.groups = (0..self.hosts.len()).map(|node| (node, part_of(node))).collect_map();
     }
 
     /// Starts a node with a new machine, replacing any it has.
@@ -247,8 +250,8 @@ impl Play for GossipWorld {
 fn roster(hosts: &[GossipHost], tracked: usize) -> Roster {
     let peer = |(node, host): (usize, &GossipHost)| peer(node, host.key(), host.stake);
     let mut peers: Vec<_> = hosts.iter().enumerate().map(peer).collect();
-    peers.sort_by_key(|peer| peer.identity);
+    peers.compact_sort_by_key(|peer| peer.identity);
     let tracked = tracked.min(hosts.len());
     let tracked = (0..tracked).map(|place| hosts[place * hosts.len() / tracked].key());
-    Roster { peers: Arc::new(peers), tracked: Arc::new(tracked.collect()) }
+    Roster { peers: Arc::new(peers), tracked: Arc::new(tracked.collect_set()) }
 }

@@ -12,7 +12,6 @@ use crate::{
     Port,
     cast::{SHRED_VERSION, START, keypairs, peer},
     engine::Engine,
-    maps::map_of,
     stakes,
     stamps::StampingSigner,
     work::Work,
@@ -27,6 +26,7 @@ use sundog_turbine::{
 };
 use sundog_types::{
     Epoch, Hash, Pubkey, Slot,
+    compact::CompactCollect,
     peer::Peer,
     schedule::LeaderSchedule,
     shred::{Gates, ShredId},
@@ -119,7 +119,7 @@ impl SpreadWorld {
             work: Work::default(),
             rng,
             schedule: Arc::clone(&epoch.leaders),
-            numbers: map_of(nodes.iter().enumerate().map(|(number, (key, _))| (key.identity(), number))),
+            numbers: nodes.iter().enumerate().map(|(number, (key, _))| (key.identity(), number)).collect_map(),
             tails: BTreeMap::new(),
         };
         for (number, (identity, _)) in nodes.into_iter().enumerate() {
@@ -273,7 +273,7 @@ fn epoch(nodes: &[(Arc<StampingSigner>, u64)]) -> EpochInfo {
         // The vote account's key does not matter here, so the node's own is used.
         (node, VoteStake { node, authorized_voter: node, stake: *stake })
     });
-    let stakes = Arc::new(EpochStakes { by_vote_account: map_of(votes) });
+    let stakes = Arc::new(EpochStakes { by_vote_account: votes.collect_map() });
     EpochInfo {
         epoch: Epoch::ZERO,
         first_slot: Slot::ZERO,

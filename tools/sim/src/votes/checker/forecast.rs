@@ -5,8 +5,8 @@
 
 use super::{Checker, Promise, Votes, judge::is_proof, stack::last_bound, view::View, voters::Voters};
 use crate::{recovery::LONGEST_SLOTS, tree::BlockId};
-use std::{cmp::Reverse, collections::BTreeSet};
-use sundog_types::{Hash, Slot};
+use std::cmp::Reverse;
+use sundog_types::{Hash, Slot, compact::CompactCollect};
 
 /// Rounds without a switch after which nothing changes any more: a vote is cast in one, lands in the next, and moves
 /// the leaders in the third.
@@ -53,7 +53,7 @@ impl Forecast {
         for _ in 0..ROUNDS_MAX {
             self.gossip();
             quiet += 1;
-            let parents: BTreeSet<BlockId> = self.views.iter().map(|view| self.reset_block(view)).collect();
+            let parents = self.views.iter().map(|view| self.reset_block(view)).collect_set();
             for parent in parents {
                 let Some(block) = self.lead(parent) else { continue };
                 if self.vote() {
@@ -81,7 +81,7 @@ impl Forecast {
 
     /// Everybody hears the newest honest votes and repairs their blocks. Older votes may have left gossip.
     fn gossip(&mut self) {
-        let voted: BTreeSet<BlockId> = self.votes().map(|vote| vote.block).collect();
+        let voted = self.votes().map(|vote| vote.block).collect_set();
         let confirmed = voted.iter().copied().find(|block| self.chain.has_won(*block, |_| self.voters_at(*block)));
         for node in 0..self.views.len() {
             let confirmed = confirmed.filter(|block| {

@@ -20,11 +20,10 @@ mod voters;
 pub use standstill::Standstill;
 pub use violation::Violation;
 
-use crate::maps::map_of;
 use crate::tree::{BlockId, Tree};
 use stack::Stack;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_types::{Hash, Pubkey, Slot, vote::VoteOnWire};
+use sundog_types::{Hash, Pubkey, Slot, compact::CompactCollect, vote::VoteOnWire};
 use voters::Voters;
 
 #[doc(hidden)]
@@ -102,7 +101,7 @@ impl Checker {
         Self {
             broken: None,
             abandoned: 0,
-            stakes: map_of([(Slot::ZERO, voters.iter().map(|voter| voter.stake).collect())]),
+            stakes: [(Slot::ZERO, voters.iter().map(|voter| voter.stake).collect())].into_iter().collect_map(),
             liars: (0..voters.len()).filter(|&voter| !voters[voter].honest).collect(),
             tree: Tree::new(start, Votes::default()),
             executed: BTreeMap::new(),

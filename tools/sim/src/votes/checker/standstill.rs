@@ -9,7 +9,7 @@ use super::{
 use crate::tree::BlockId;
 use std::fmt;
 use sundog_tower::Consensus;
-use sundog_types::Slot;
+use sundog_types::{Slot, compact::CompactCollect};
 
 /// Why the rules let no voter continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -73,7 +73,7 @@ impl Checker {
         let mut views: Vec<View> = self.honest().map(view).collect();
         for view in &mut views {
             let slots = self.tree.all().map(|block| self.slot(block));
-            view.stored_parents = slots.filter_map(|slot| Some((slot, stored_parent(view.voter, slot)?))).collect();
+            view.stored_parents = slots.filter_map(|slot| Some((slot, stored_parent(view.voter, slot)?))).collect_map();
         }
 
         let recovers = |wait_out| Forecast::new(self, views.clone(), wait_out).recovers();

@@ -5,7 +5,7 @@ use super::{Checker, voters::Voters};
 use crate::tree::BlockId;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_tower::{Consensus, switch::Switch};
-use sundog_types::Slot;
+use sundog_types::{Slot, compact::CompactCollect};
 
 /// One validator's part of the block tree.
 #[derive(Clone, Debug, Default)]
@@ -69,8 +69,8 @@ impl Checker {
         View {
             voter,
             root,
-            replayed: self.tree.all().filter(has).chain([root]).collect(),
-            excluded: self.tree.all().filter(is_excluded).collect(),
+            replayed: self.tree.all().filter(has).chain([root]).collect_set(),
+            excluded: self.tree.all().filter(is_excluded).collect_set(),
             landed: (0..self.voters.len()).map(|other| self.voted(other)).collect(),
             ..View::default()
         }

@@ -21,6 +21,7 @@ use sundog_types::{
     Now, Slot,
     alpenglow::{BlockRef, Marker, Outline},
     bounded::{BoundedMap, Evict},
+    compact::CompactCollect,
     shred::Shred,
 };
 use sundog_votor::{Input, Votor, window_of};
@@ -182,8 +183,8 @@ impl BlockFetcher {
         }
         // Ordinary repair gets the missing block's slot, and the slots that others have notarized.
         let slots = self.missing.map(|(block, _)| block.slot).into_iter().chain(votes.latest.values().copied());
-        let slots: BTreeSet<Slot> =
-            slots.filter(|slot| chain.forks.lacks(*slot) && chain.leaders.leader(*slot).is_some()).collect();
+        let slots =
+            slots.filter(|slot| chain.forks.lacks(*slot) && chain.leaders.leader(*slot).is_some()).collect_set();
         if slots != self.repairing {
             out.turbine(Turbine::Wanted(slots.iter().copied().collect()));
             self.repairing = slots;

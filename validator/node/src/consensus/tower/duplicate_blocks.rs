@@ -14,7 +14,6 @@ use crate::{
         slots::{Block, SLOTS_MAX},
     },
 };
-use std::collections::BTreeSet;
 use sundog_tower::{
     Consensus, DuplicateRepair,
     consensus::duplicate_repair::{OurBlock, RepairAction, SlotStates, SyncVerdict},
@@ -23,6 +22,7 @@ use sundog_turbine::Input as Turbine;
 use sundog_types::{
     Hash, Slot,
     bounded::{BoundedMap, Evict},
+    compact::CompactCollect,
 };
 
 /// What the decisions rest on.
@@ -134,8 +134,7 @@ impl DuplicateBlocks {
     pub(super) fn review(&mut self, known: &Known<'_>, out: &mut Out) {
         let chain = known.chain;
         let dead = chain.forks.above(chain.root).filter(|(_, block)| matches!(block, Block::Dead));
-        let stuck: BTreeSet<Slot> =
-            dead.map(|(slot, _)| slot).chain(chain.turbine.mixed_from(chain.root.next())).collect();
+        let stuck = dead.map(|(slot, _)| slot).chain(chain.turbine.mixed_from(chain.root.next())).collect_set();
         if let Some(slot) = self.versions.next_ancestor_request(chain.now, stuck) {
             out.turbine(Turbine::AskAncestors(slot));
         }

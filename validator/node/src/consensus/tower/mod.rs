@@ -29,12 +29,14 @@ use leader_rules::FirstVote;
 use observed_votes::ObservedVotes;
 use report::TowerReport;
 use reserve::Reserve;
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 use step::TowerStep;
 use sundog_poh::RecorderConfig;
 use sundog_runtime::Bank;
 use sundog_tower::{Block, SavedError};
-use sundog_types::{Epoch, Machine as _, Now, Pubkey, Slot, StakeThreshold, machine::earliest};
+use sundog_types::{
+    Epoch, Machine as _, Now, Pubkey, Slot, StakeThreshold, compact::CompactCollect, machine::earliest,
+};
 use timeline::Timeline;
 use voting::Voting;
 
@@ -335,7 +337,7 @@ impl TowerBft {
             out.turbine(sundog_turbine::Input::OwnAgain { shreds });
         }
         // The newest votes may all be for blocks that are not duplicate-confirmed, and no trace begins at those.
-        let mut voted = BTreeSet::from_iter(self.observed.wanted(chain));
+        let mut voted = self.observed.wanted(chain).into_iter().collect_set();
         voted.extend(self.tower.newest_chosen().filter(|slot| chain.forks.lacks(*slot)));
         for step in voted.into_iter().map(TowerStep::Trace).chain([TowerStep::GiveUp, TowerStep::Review]) {
             out.push(Effect::Then(Step::Tower(step)));

@@ -11,13 +11,11 @@ use crate::{
     ports::Event,
 };
 use solana_transaction::versioned::VersionedTransaction;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-};
+use std::{collections::BTreeMap, sync::Arc};
 use sundog_tower::{Consensus, Input, VoterState};
 use sundog_types::{
     Pubkey, Slot,
+    compact::CompactCollect,
     schedule::LEADER_WINDOW_SLOTS,
     vote::{ParsedVote, parse_vote},
 };
@@ -86,7 +84,7 @@ impl ObservedVotes {
     pub(crate) fn wanted(&self, chain: &ChainView<'_>) -> Vec<Slot> {
         let stakes = chain.forks.root_bank().current_epoch_stakes();
         let staked = self.cluster.latest.iter().filter(|(account, _)| stakes.of_vote_account(account) > 0);
-        let mut slots: BTreeSet<Slot> = staked.map(|(_, slot)| *slot).collect();
+        let mut slots = staked.map(|(_, slot)| *slot).collect_set();
         let end = chain.leaders.known_end();
         for tower in self.distant_towers.values().filter(|tower| tower.iter().any(|slot| *slot >= end)) {
             let Some(scheduled) = tower.iter().copied().filter(|slot| *slot < end).max() else { continue };

@@ -12,6 +12,7 @@ use sundog_telemetry::Cause;
 use sundog_tower::{Abstain, Consensus, Decision, ForkChoice, Tower, Verdict};
 use sundog_types::{
     Hash, Pubkey, Slot,
+    compact::CompactSort,
     consensus_report::{Abstention, BLOCKS_MAX, ForkBlock, ForksFacts, LastDecision, TowerFacts, TowerVote},
     schedule::Leaders,
 };
@@ -100,7 +101,7 @@ pub fn fork_blocks(choice: &ForkChoice, leaders: &Leaders) -> (Vec<ForkBlock>, u
             blocks[place].voters.push(voter.to_string());
         }
     }
-    blocks.iter_mut().for_each(|block| block.voters.sort_unstable());
+    blocks.iter_mut().for_each(|block| block.voters.compact_sort());
     (blocks, left_out)
 }
 

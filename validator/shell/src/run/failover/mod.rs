@@ -39,7 +39,7 @@ use sundog_storage::{
     store::FjallStore,
     tower_file::TowerFile,
 };
-use sundog_types::{Now, store::Batch};
+use sundog_types::{Now, compact::CompactSort, store::Batch};
 
 /// How often a node checks whether its vote account still names the same validator.
 const ROLE_CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -230,7 +230,7 @@ impl Failover {
         boot.tower_policy = takeover.tower_policy;
         boot.restart.wait_at = None;
         boot.entrypoints.extend(takeover.peers.iter().take(ENTRYPOINTS_ADDED).map(|peer| peer.gossip));
-        boot.entrypoints.sort();
+        boot.entrypoints.compact_sort();
         boot.entrypoints.dedup();
         boot.gossip.known = takeover.peers;
         boot.gossip.outset_us = Some(takeover.outset_us);

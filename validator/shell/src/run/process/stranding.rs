@@ -5,7 +5,7 @@ use crate::config::Settings;
 use std::{cmp::Reverse, fs::File, future::pending, net::SocketAddr, time::Duration};
 use sundog_handles::shell::Shell;
 use sundog_node::{View, rejoin};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactSort};
 use tokio::time::{Instant, sleep};
 
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -39,6 +39,6 @@ pub(super) async fn wait(settings: &Settings, options: &Options, shell: &Shell, 
 
 fn best_peers(view: &View) -> Vec<SocketAddr> {
     let mut peers = Vec::from_iter(view.peers.iter().filter(|peer| peer.identity != view.identity()));
-    peers.sort_by_key(|peer| Reverse(peer.stake));
+    peers.compact_sort_by_key(|peer| Reverse(peer.stake));
     peers.iter().filter_map(|peer| peer.addresses.gossip).take(PEERS_MAX).collect()
 }

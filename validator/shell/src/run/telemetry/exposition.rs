@@ -1,12 +1,12 @@
 //! Converts OpenMetrics to the Prometheus text format, which a client gets unless it asks for OpenMetrics.
 
-use std::collections::BTreeSet;
+use sundog_types::compact::CompactCollect;
 
 /// OpenMetrics names a counter without `_total` in `HELP` and `TYPE`. A parser of the Prometheus format would see an empty
 /// family, followed by untyped samples without help.
 pub(crate) fn prometheus_text(open_metrics: &str) -> String {
-    let counters: BTreeSet<&str> =
-        open_metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter")).collect();
+    let counters =
+        open_metrics.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter")).collect_set();
     let convert = |line: &str| match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
         ["#", keyword, name, rest] if counters.contains(name) => format!("# {keyword} {name}_total {rest}\n"),
         _ => format!("{line}\n"),

@@ -9,7 +9,6 @@ use prometheus_client::{
     registry::Registry,
 };
 use std::{
-    collections::BTreeSet,
     fmt,
     path::PathBuf,
     sync::{Arc, Mutex},
@@ -27,6 +26,7 @@ use sundog_platform::usage;
 use sundog_rpc::{Budget, budget::BUDGET_BYTES, chain::Health};
 use sundog_storage::latency::Disk;
 use sundog_types::{
+    compact::CompactCollect,
     metrics::{Family, Value},
     reasons::Reason,
     stages::{BOUNDS_US, Histogram, Stage},
@@ -341,7 +341,7 @@ fn catching_up(view: &View) -> Vec<Family> {
 /// What gossip counted, and what it holds.
 pub(crate) fn gossip_families(view: &View) -> Vec<Family> {
     let now = &view.gossip_now;
-    let pushed_to: BTreeSet<_> = now.pushed_to.iter().map(|(_, peer, _)| peer).collect();
+    let pushed_to = now.pushed_to.iter().map(|(_, peer, _)| peer).collect_set();
     let held = [
         ("nodes", now.nodes),
         ("values", now.values),

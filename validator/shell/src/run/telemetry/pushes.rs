@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use sundog_node::View;
 use sundog_types::{
     Pubkey,
+    compact::CompactSort,
     metrics::{Family, Value},
 };
 
@@ -47,7 +48,7 @@ fn by_peer(pushed_to: &[(usize, Pubkey, u64)]) -> Vec<PushedTo> {
         *sum += values;
     }
     let pushed_to = |(peer, (mut buckets, values)): (Pubkey, (Vec<usize>, u64))| {
-        buckets.sort_unstable();
+        buckets.compact_sort();
         PushedTo { peer: peer.to_string(), buckets, values }
     };
     peers.into_iter().map(pushed_to).collect()

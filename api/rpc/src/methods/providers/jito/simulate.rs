@@ -25,7 +25,7 @@ use solana_rpc_client_types::{
     response::RpcBlockhash,
 };
 use std::{collections::BTreeMap, sync::Arc};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, compact::CompactCollect};
 
 /// The most transactions that Jito's validator simulates together.
 pub(crate) const SIMULATED_MAX: usize = 20;
@@ -101,7 +101,7 @@ pub(crate) fn simulate_bundle(chain: &dyn Chain, mut params: Params, answer: &mu
         }
     }
 
-    let value = BTreeMap::from([("summary", summary), ("transactionResults", results.into())]);
+    let value = [("summary", summary), ("transactionResults", results.into())].into_iter().collect_map();
     write_with_context(chain, bank.slot().get(), answer, |answer| answer.json(&value))
 }
 

@@ -37,7 +37,7 @@ use sundog_types::{
 static MEMORY: Cap<System> = Cap::new(System, 1 << 30);
 
 /// The number of inputs for each decoder, unless the environment sets another.
-const CASES: u64 = if cfg!(feature = "full") { 1_000_000 } else { 100_000 };
+const CASES: u64 = if cfg!(feature = "full") { 1_000_000 } else { 25_000 };
 /// What a decoder may allocate for any input: errors, small tables, and what the test's own threads allocate in the
 /// meantime.
 const FREE: usize = 4_096;

@@ -51,7 +51,7 @@ fn found_without(check: Without) -> Vec<Violation> {
     (0..SOON).filter_map(|seed| votes::run(&config(seed)).violation).collect()
 }
 
-/// `.ci/run` searches the first 2,000.
+/// `.ci/full searches` tries the first 2,000.
 #[test]
 fn rules_hold_in_seeds_from_2000() {
     rules_hold(2_000..2_100);

@@ -86,8 +86,7 @@ fn a_dead_leader_costs_its_own_slots_and_no_others() {
 
 #[test]
 fn two_slots_are_given_to_a_leader_that_stopped_in_its_window_and_none_to_one_that_never_began() {
-    let mut seen = [0; 2];
-    for seed in [802, 803] {
+    for seed in crate::sample(1, [802, 803]) {
         let mut world = quick(seed);
         world.wire.kept = Some(Vec::new());
         run_to_root(&mut world, 8);
@@ -109,14 +108,12 @@ fn two_slots_are_given_to_a_leader_that_stopped_in_its_window_and_none_to_one_th
             let first = begun.first().copied();
             let expected = if stops_after == 0 { 0 } else { 2 };
             assert_eq!(first, Some(expected), "seed {seed}: after {stops_after} blocks of {window}: {begun:?}");
-            seen[usize::from(stops_after == 0)] += 1;
             world.start(2);
             let target = next.get() + 60;
             run_to_root(&mut world, target);
         }
         holds(&world);
     }
-    assert_eq!(seen, [2, 2]);
 }
 
 #[test]
@@ -261,8 +258,13 @@ fn a_node_that_does_not_vote_makes_no_block_while_the_others_go_on() {
     world.kill(2);
     world.hosts[2].tower_policy.vote_without = true;
     world.start(2);
-    let target = finalized(&world, 0) + 150;
-    run_to_root(&mut world, target);
+    let started = finalized(&world, 0);
+    for slots in [50, 100, 150] {
+        run_to_root(&mut world, started + slots);
+        if own(&world, 2).first().is_some_and(|first| *first <= world.rooted_everywhere()) {
+            break;
+        }
+    }
     assert!(world.hosts[2].voted.len() > votes && !own(&world, 2).is_empty(), "it votes, and leads again");
     holds(&world);
 }

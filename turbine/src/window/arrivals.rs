@@ -205,8 +205,9 @@ mod tests {
         let timelines = arrivals.set_root(Slot::new(9));
         assert_eq!(timelines.iter().map(|timeline| timeline.left_out).collect::<Vec<_>>(), [0, 1]);
         let mut arrivals = Arrivals::new(ARRIVALS_BYTES_MAX);
+        let own = shred(5);
         for _ in 0..ARRIVALS_MAX + 3 {
-            arrivals.record(at(0), PEER, &shred(5), How::Own);
+            arrivals.record(at(0), PEER, &own, How::Own);
         }
         let timeline = arrivals.complete(at(1), Slot::new(5)).unwrap();
         assert_eq!((timeline.arrivals.len(), timeline.left_out), (ARRIVALS_MAX, 3));

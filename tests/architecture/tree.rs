@@ -63,10 +63,16 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         Io::Yes,
         "protocols chain/ api/rpc validator/node validator/backend validator/net validator/storage validator/os validator/telemetry",
     ),
+    ("validator/config", Io::Yes, "gossip chain/types chain/light validator/node validator/net validator/storage"),
+    (
+        "validator/bootstrap",
+        Io::Yes,
+        "gossip chain/ validator/config validator/node validator/backend validator/net validator/storage validator/os",
+    ),
     (
         "validator/shell",
         Io::Yes,
-        "protocols chain/ api/rpc validator/node validator/handles validator/backend validator/explorer validator/net validator/storage validator/os validator/faults validator/telemetry",
+        "protocols chain/ api/rpc validator/node validator/config validator/bootstrap validator/handles validator/backend validator/explorer validator/net validator/storage validator/os validator/faults validator/telemetry",
     ),
     ("validator/debug", Io::Yes, "chain/types chain/ledger chain/runtime"),
     ("validator/alloc", Io::Yes, "validator/os"),

@@ -3,7 +3,7 @@
 use anyhow::ensure;
 use clap::{ArgMatches, Args, Command, FromArgMatches, parser::ValueSource};
 use std::net::{SocketAddr, ToSocketAddrs as _};
-use sundog_shell::config::Settings;
+use sundog_config::Settings;
 
 const ARGUMENT: &str = "entrypoints";
 

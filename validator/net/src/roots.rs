@@ -1,6 +1,10 @@
 //! Fetches the roots that a node serves. Each answer has a limit in time and in bytes.
 
+use crate::client::Client;
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use serde_json::json;
 use std::time::Duration;
+use sundog_light::{HeaderPage, wire};
 use sundog_runtime::snapshot::PART_BYTES_MAX;
 use sundog_types::Slot;
 
@@ -43,4 +47,11 @@ impl Roots {
     fn get(&self, path: &str, limit: u64) -> Result<Vec<u8>, ureq::Error> {
         self.agent.get(format!("{}{path}", self.url)).call()?.body_mut().with_config().limit(limit).read_to_vec()
     }
+}
+
+/// A page of the headers that link a root to an older block. `None` if the node does not supply a readable one.
+#[must_use]
+pub fn headers(client: &Client, after: Slot, last: Slot) -> Option<HeaderPage> {
+    let page: String = client.call_as("sundog_getHeaders", &json!([after, last])).ok()?;
+    wire::decode(&BASE64_STANDARD.decode(page).ok()?).ok()
 }

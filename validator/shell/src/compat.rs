@@ -14,6 +14,7 @@ pub fn run(node: Node, recording: Writer, ends: &Ends, world: &World, effects: V
 /// The modules of [`crate::run`] that are now in other crates.
 pub mod moved {
     pub use sundog_backend::{chain::evidence, history};
+    pub use sundog_bootstrap::{joining, spy};
     pub use sundog_explorer::{explain, mechanisms, mechanisms::shreds};
     pub use sundog_handles::{feed, lanes, notes, shell};
 
@@ -33,6 +34,16 @@ pub mod moved {
     }
 }
 
+/// A validator's settings.
+pub mod config {
+    pub use sundog_config::{ConfigError, Settings, documented, documented_defaults, limits};
+}
+
+/// How a node with an empty ledger gets its first state.
+pub mod bootstrap {
+    pub use sundog_bootstrap::fetch;
+}
+
 /// Released paths of storage code.
 pub mod disk {
     pub use crate::run::{storage_thread as storage, telemetry::written};
@@ -47,7 +58,7 @@ pub mod disk {
 
     /// Taking and fetching snapshots.
     pub mod snapshots {
-        pub use crate::{bootstrap::fetch, run::snapshot_taker as taker};
+        pub use {crate::run::snapshot_taker as taker, sundog_bootstrap::fetch};
     }
 }
 

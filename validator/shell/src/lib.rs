@@ -1,10 +1,8 @@
-//! Runs a node on a real machine: settings, threads, start-up and shutdown.
+//! Runs a node on a real machine: threads, start-up and shutdown.
 //!
 //! # Design
 //!
 //! ```text
-//!   config/     flags, environment, file, defaults
-//!   bootstrap/  the first state of a node that joins
 //!   run/        the node's threads and servers, its metrics, start-up and shutdown
 //!   recording/  the node's inputs, for replay
 //! ```
@@ -16,14 +14,13 @@
 //! # What this crate does not know
 //! Any protocol's rules. Connections and the database are in
 //! [`sundog_net`] and [`sundog_storage`], and what clients are told is in [`sundog_backend`] and [`sundog_explorer`].
+//! Settings are in [`sundog_config`], and joining a cluster is in [`sundog_bootstrap`].
 
-pub mod bootstrap;
 mod compat;
-pub mod config;
 pub mod recording;
 pub mod run;
 
-pub use compat::{disk, net};
+pub use compat::{bootstrap, config, disk, net};
 
 /// Writes the log to standard error; `RUST_LOG` beats the default filter.
 pub fn log_to_stderr(default: &str) {

@@ -9,9 +9,9 @@ mod tests;
 pub(crate) mod threads;
 
 pub use crate::compat::moved::{
-    chain, evidence, explain, feed, history, lanes, mechanisms, notes, shell, shreds, streams, trace,
+    chain, evidence, explain, feed, history, joining, lanes, mechanisms, notes, shell, shreds, spy, streams, trace,
 };
-pub use peers::{joining, peer_keeper, peer_stake, spy};
+pub use peers::{peer_keeper, peer_stake};
 pub use process::{supervision, validator, watch};
 pub use telemetry::{metrics, pages, pushes, written};
 pub use threads::{driver, readers, recorder, round, snapshot_taker, storage_thread, workers};

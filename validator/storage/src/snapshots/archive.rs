@@ -61,7 +61,12 @@ pub fn publish(name: &Name, directory: &Path) -> io::Result<()> {
 }
 
 /// Hands the files of a compressed archive to an import.
-pub fn unpack(archive: impl Read, into: &mut Import) -> Result<(), SnapshotError> {
+pub fn unpack(mut archive: impl Read, into: &mut Import) -> Result<(), SnapshotError> {
+    unpack_dyn(&mut archive, into)
+}
+
+/// A generic function would be compiled in its callers, which are not optimized.
+fn unpack_dyn(archive: &mut dyn Read, into: &mut Import) -> Result<(), SnapshotError> {
     let mut tar = tar::Archive::new(zstd::Decoder::new(archive)?);
     for entry in tar.entries()? {
         let mut entry = entry?;

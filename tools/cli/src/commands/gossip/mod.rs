@@ -20,8 +20,8 @@ use std::{
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
+use sundog_bootstrap::spy::Spy;
 use sundog_localnet::{Cluster, Layout};
-use sundog_shell::run::spy::Spy;
 use sundog_terminal::{json, say, screen::Screen};
 use sundog_types::Pubkey;
 use table::Seen;

@@ -7,8 +7,8 @@ use std::{
     sync::mpsc::{Receiver, TryRecvError, sync_channel},
     time::{Duration, Instant},
 };
+use sundog_bootstrap::spy::Sighting;
 use sundog_net::client::Client;
-use sundog_shell::run::spy::Sighting;
 use sundog_types::Pubkey;
 
 /// How often a live list asks again: rarely, since stakes change only once an epoch.

@@ -4,8 +4,8 @@ use super::{stakes::Stakes, traffic::Traffic};
 use crate::query::nodes::Nodes;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
+use sundog_bootstrap::spy::{Sighting, Spy};
 use sundog_node::VERSION;
-use sundog_shell::run::spy::{Sighting, Spy};
 use sundog_terminal::{
     table::{Column, Table},
     text::counted,

@@ -16,14 +16,12 @@ use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
+use sundog_config::Settings;
 use sundog_net::{
     admin::{AdminClient, RpcService},
     bound::Bound,
 };
-use sundog_shell::{
-    config::{self, Settings},
-    run::validator::{self, Ending, Supervision, WhenStranded},
-};
+use sundog_shell::run::validator::{self, Ending, Supervision, WhenStranded};
 use sundog_storage::log_file::LogFile;
 use sundog_terminal::say;
 
@@ -164,7 +162,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         return command.run(settings.ledger);
     }
     if args.print_config {
-        let printed = config::documented(&settings.with_preferred_ports())
+        let printed = sundog_config::documented(&settings.with_preferred_ports())
             .context("a setting is too large for TOML; use a smaller number")?;
         say(printed.trim_end());
         return Ok(());

@@ -1,6 +1,4 @@
-//! Finding, weighing and remembering peers.
+//! Weighing and remembering peers.
 
-pub mod joining;
 pub mod peer_keeper;
 pub mod peer_stake;
-pub mod spy;

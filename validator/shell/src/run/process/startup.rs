@@ -1,15 +1,16 @@
 //! What a validator reads from its settings and its disk before it binds a port.
 
 use super::options::Options;
-use crate::{
-    bootstrap::{fetch, rejoin},
-    config::{Settings, limits::packet_limits},
-    run::peers::joining::{self, Chain},
-};
 use anyhow::{Context as _, bail};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
+use sundog_bootstrap::{
+    fetch,
+    joining::{self, Chain},
+    rejoin,
+};
+use sundog_config::{Settings, limits::packet_limits};
 use sundog_ledger::Ledger;
 use sundog_node::{Boot, GossipSettings, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter};
 use sundog_runtime::GenesisConfig;

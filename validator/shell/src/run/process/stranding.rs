@@ -1,8 +1,8 @@
 //! Notices that a running node can no longer catch up from its peers' blocks.
 
 use super::options::{Options, WhenStranded};
-use crate::config::Settings;
 use std::{cmp::Reverse, fs::File, future::pending, net::SocketAddr, time::Duration};
+use sundog_config::Settings;
 use sundog_handles::shell::Shell;
 use sundog_node::{View, rejoin};
 use sundog_types::{Pubkey, compact::CompactSort};

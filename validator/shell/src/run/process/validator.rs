@@ -5,11 +5,10 @@ pub use crate::run::process::{
     supervision::Supervision,
 };
 use crate::{
-    config::Settings,
     recording::Writer,
     run::{
         failover::Failover,
-        peers::{joining, peer_keeper::Keeper},
+        peers::peer_keeper::Keeper,
         process::{
             startup::{Startup, sync_bounds, tower_of},
             stranding,
@@ -32,6 +31,8 @@ use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
 use std::{path::PathBuf, sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_backend::{NodeChain, NodeHandle, chain::evidence};
+use sundog_bootstrap::joining;
+use sundog_config::Settings;
 use sundog_handles::lanes::{Ends, Lane, Lanes};
 use sundog_handles::{feed::Feed, policies::Policies, shell::Shell};
 use sundog_ledger::Ledger;

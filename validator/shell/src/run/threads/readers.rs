@@ -1,12 +1,12 @@
 //! Starts the servers for clients: JSON-RPC, WebSocket, gRPC and metrics. They share the `readers` threads, which
 //! normally run at a lower priority than the node's.
 
-use crate::config::Settings;
 use crate::run::process::watch::guard;
 use crate::run::telemetry::{metrics, pages};
 use socket2::SockRef;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
 use sundog_backend::{NodeChain, chain::streams};
+use sundog_config::Settings;
 use sundog_explorer::{Explorer, failures};
 use sundog_handles::{feed::Feed, policies::Policies};
 use sundog_net::{capped::Capped, http, places::Places, served::Served, traffic::Traffic, websocket};

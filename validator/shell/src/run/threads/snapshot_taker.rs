@@ -4,13 +4,13 @@
 //! reads does not change. The archive gets its name once that block is final, and the parts are offered once the votes
 //! for it can be shown.
 
-use crate::config::Settings;
 use std::{
     fs,
     path::PathBuf,
     sync::Arc,
     time::{Duration, SystemTime},
 };
+use sundog_config::Settings;
 use sundog_handles::{policies::Policies, shell::Shell};
 use sundog_join::Draft;
 use sundog_light::{Checkpoint, prove::Blocks, wire};

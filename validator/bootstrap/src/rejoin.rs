@@ -8,7 +8,6 @@ use super::{
     nodes::Nodes,
     state_sync::{Round, StateSync},
 };
-use crate::config::Settings;
 use anyhow::{bail, ensure};
 use std::{
     fs,
@@ -17,6 +16,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
+use sundog_config::Settings;
 use sundog_ledger::Ledger;
 use sundog_runtime::{Bank, GenesisConfig, RootedAccounts};
 use sundog_storage::{disk, files, ledger_files::renew::renew, snapshots, store::FjallStore};
@@ -27,7 +27,7 @@ const STAGING: &str = "rejoining";
 const SEARCH: Duration = Duration::from_secs(10);
 
 /// Fetches a state through the peers at these gossip addresses. If that fails, the node starts from what it has.
-pub(crate) fn run(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[SocketAddr]) {
+pub fn run(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[SocketAddr]) {
     let staging = ledger.join(STAGING);
     let _ = fs::remove_dir_all(&staging);
     match fetch(settings, ledger, genesis, peers).and_then(|()| swap(ledger, &staging)) {

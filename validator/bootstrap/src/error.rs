@@ -1,6 +1,6 @@
 //! Why a node cannot fetch what it lacks.
 
-use crate::run::peers::spy::SpyError;
+use crate::spy::SpyError;
 use sundog_storage::{files::FileError, ledger_files::renew::RenewError};
 
 /// Why nothing can be fetched.
@@ -29,7 +29,7 @@ pub enum FetchError {
     NoState,
     /// The cluster is on another chain.
     #[error(transparent)]
-    Chain(#[from] crate::run::peers::joining::JoinError),
+    Chain(#[from] crate::joining::JoinError),
     /// The state is here, and cannot be made a ledger.
     #[error("{0:#}")]
     Ledger(#[from] anyhow::Error),

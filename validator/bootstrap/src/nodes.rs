@@ -1,7 +1,7 @@
 //! The nodes of a cluster that serve JSON-RPC, and the files that they have whatever client they run.
 
 use super::{error::FetchError, new_ledger};
-use crate::run::peers::spy::Spy;
+use crate::spy::Spy;
 use std::{
     io::Read,
     net::SocketAddr,

@@ -1,6 +1,15 @@
-//! A validator's configuration: its settings, from a TOML file, the environment and flags.
+//! A validator's settings.
 //!
-//! A flag beats the environment, the environment beats the file, the file beats the default.
+//! This crate is internal, apart from what `sundog-shell` re-exports. It runs once, so it is not optimized.
+//!
+//! # Design
+//! One table generates each setting's flag, environment variable, file key and `--print-config` entry.
+//!
+//! # Invariants
+//! - A flag overrides the environment, which overrides the file, which overrides the default.
+//!
+//! # What this crate does not know
+//! How a node is started or run.
 
 mod file;
 pub mod limits;
@@ -10,8 +19,12 @@ mod settings;
 pub use file::{documented, documented_defaults};
 pub use settings::Settings;
 
-use crate::{bootstrap::fetch, run::peers::spy::is_local};
-use std::{collections::BTreeSet, ops::RangeInclusive, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    net::IpAddr,
+    ops::RangeInclusive,
+    path::{Path, PathBuf},
+};
 use sundog_node::LEDGER_SLOTS_MIN;
 use sundog_storage::files::FileError;
 
@@ -75,7 +88,7 @@ impl Settings {
 
     /// Whether the ledger directory has the genesis from when the node joined its cluster.
     fn has_fetched_genesis(&self) -> bool {
-        self.ledger.as_deref().is_some_and(|ledger| fetch::genesis_in(ledger).exists())
+        self.ledger.as_deref().is_some_and(|ledger| genesis_in(ledger).exists())
     }
 
     /// The first setting that cannot work, or that contradicts another, and what to do about it.
@@ -159,6 +172,19 @@ impl Settings {
                  be contacted; allow private addresses, or use a public entrypoint"
             )
         })
+    }
+}
+
+/// Where a genesis that was fetched is kept.
+pub fn genesis_in(ledger: &Path) -> PathBuf {
+    ledger.join("genesis.bin")
+}
+
+/// Whether an address is meaningful only on this machine or in its local network.
+pub const fn is_local(ip: IpAddr) -> bool {
+    match ip {
+        IpAddr::V4(ip) => ip.is_loopback() || ip.is_private() || ip.is_link_local(),
+        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local(),
     }
 }
 

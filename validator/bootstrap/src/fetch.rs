@@ -6,14 +6,13 @@ use super::{
     nodes::Nodes,
     state_sync::{Round, StateSync},
 };
-use crate::{
-    config::Settings,
-    run::peers::joining::{self, JoinError},
-};
+use crate::joining::{self, JoinError};
 use std::{
-    path::{Path, PathBuf},
+    path::Path,
     time::{Duration, Instant},
 };
+use sundog_config::Settings;
+pub use sundog_config::genesis_in;
 use sundog_net::ip_echo;
 use sundog_runtime::GenesisConfig;
 use sundog_storage::{files, store::FjallStore};
@@ -22,8 +21,6 @@ use sundog_storage::{files, store::FjallStore};
 const SEARCH: Duration = Duration::from_secs(60);
 /// The same if only a snapshot is wanted.
 const SHORT_SEARCH: Duration = Duration::from_secs(15);
-/// The name of the genesis in a ledger directory.
-const GENESIS: &str = "genesis.bin";
 /// How long peers are tried again after the last part has come.
 const PATIENCE: Duration = Duration::from_secs(120);
 
@@ -98,9 +95,4 @@ fn sync_state(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, mut n
         error.map_or(Ok(()), Err)?;
         nodes = Nodes::find(&settings.entrypoints(), SHORT_SEARCH).unwrap_or(nodes);
     }
-}
-
-/// Where a genesis that was fetched is kept.
-pub fn genesis_in(ledger: &Path) -> PathBuf {
-    ledger.join(GENESIS)
 }

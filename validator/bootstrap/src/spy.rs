@@ -13,6 +13,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
+pub use sundog_config::is_local;
 use sundog_gossip::{
     Contact, CrdsData, DropReason, Effect, Gossip, GossipConfig, Input, Trouble, config::ConfigError,
     ping::AddressSpace,
@@ -289,14 +290,6 @@ fn bind(first: SocketAddr) -> Result<(UdpSocket, SocketAddr), SpyError> {
     let port = socket.local_addr().map_err(fails(at))?.port();
     sundog_net::sockets::enlarge_buffers(&socket).map_err(fails(at))?;
     Ok((socket, SocketAddr::new(ip, port)))
-}
-
-/// Whether an address is meaningful only on this machine or in its local network.
-pub const fn is_local(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => ip.is_loopback() || ip.is_private() || ip.is_link_local(),
-        IpAddr::V6(ip) => ip.is_loopback() || ip.is_unique_local() || ip.is_unicast_link_local(),
-    }
 }
 
 #[cfg(test)]

@@ -1,11 +1,9 @@
 //! Ties an offered state to the trusted chain before any of its accounts are fetched.
 
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::json;
 use std::{net::SocketAddr, time::Duration};
 use sundog_join::Checked;
-use sundog_light::{AncestryError, Anchor, verify_ancestry, wire};
-use sundog_net::client::Client;
+use sundog_light::{AncestryError, Anchor, verify_ancestry};
+use sundog_net::{client::Client, roots};
 
 /// A page of headers is about as large as a part of the state, and gets as long.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -20,10 +18,7 @@ pub(super) fn verify(
 ) -> Result<(), AncestryError> {
     let ask = |peer: &SocketAddr| {
         let client = Client::patient(&format!("http://{peer}"), PAGE_TIMEOUT);
-        verify_ancestry(anchors, offer.block(), &mut |after, last| {
-            let page: String = client.call_as("sundog_getHeaders", &json!([after, last])).ok()?;
-            wire::decode(&BASE64_STANDARD.decode(page).ok()?).ok()
-        })
+        verify_ancestry(anchors, offer.block(), &mut |after, last| roots::headers(&client, after, last))
     };
     let mut others = peers[first + 1..].iter().chain(&peers[..first]);
     match ask(&peers[first]) {

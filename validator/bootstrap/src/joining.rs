@@ -1,7 +1,6 @@
 //! What a node finds out when it joins a cluster: whether it has the right chain, which address others see it at, and
 //! whether they can reach it. Another node answers the last two over TCP (`ip_echo`).
 
-use crate::config::Settings;
 use std::{
     net::{IpAddr, SocketAddr},
     sync::{
@@ -11,6 +10,7 @@ use std::{
     time::Duration,
 };
 pub use sundog_backend::chain::Chain;
+use sundog_config::Settings;
 use sundog_net::{
     faults::{Faults, Flow},
     ip_echo::{self, Answer, EchoError, Ports, Unreached},

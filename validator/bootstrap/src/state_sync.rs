@@ -1,7 +1,6 @@
 //! Carries out a download of state: a thread for each request, and a file for each part that has come.
 
 use super::{ancestry, error::FetchError, new_ledger};
-use crate::config::Settings;
 use anyhow::{Context as _, bail, ensure};
 use std::{
     collections::BTreeSet,
@@ -11,6 +10,7 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
+use sundog_config::Settings;
 use sundog_join::{Checked, Download, Effect, Input, OFFER_BYTES_MAX, Offer};
 use sundog_ledger::MemoryStore;
 use sundog_light::{Anchor, Checkpoint, Refusal, Stakes, wire};

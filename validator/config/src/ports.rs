@@ -39,7 +39,7 @@ impl Settings {
 
     /// Binds the default WebSocket port too if it is free, because clients of released versions use it whatever the RPC
     /// port is. Call this after the node's other ports are bound.
-    pub(crate) fn websocket_alias(&self) -> Option<TcpListener> {
+    pub fn websocket_alias(&self) -> Option<TcpListener> {
         if self.websocket_port.is_some() {
             return None;
         }

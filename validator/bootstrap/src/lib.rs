@@ -1,0 +1,28 @@
+//! Finds a cluster and fetches its state.
+//!
+//! This crate is internal, apart from what `sundog-shell` re-exports. It mostly waits for peers, so it is not optimized.
+//!
+//! # Design
+//!
+//! ```text
+//!   spy      listens to gossip without running a node
+//!   joining  checks the entrypoints' shred version, and that they can reach this node
+//!   fetch    fills an empty ledger, by state sync or from a snapshot archive
+//!   rejoin   gets a new state for a node whose peers have purged its next block
+//! ```
+//!
+//! # Invariants
+//! - A fetched state becomes a ledger completely or not at all.
+//!
+//! # What this crate does not know
+//! The running node and its threads.
+
+mod ancestry;
+mod error;
+pub mod fetch;
+pub mod joining;
+mod new_ledger;
+mod nodes;
+pub mod rejoin;
+pub mod spy;
+mod state_sync;

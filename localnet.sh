@@ -27,6 +27,6 @@ if [ ! -x "${CARGO_TARGET_DIR:-target}/release/sundog" ]; then
         refuse "Sundog needs a C compiler, but \`${CC:-cc}\` does not run; install one with \`xcode-select --install\` on macOS, \
 \`sudo apt install build-essential\` on Debian or Ubuntu, or \`sudo dnf install gcc\` on Fedora"
     fi
-    echo "The first build takes 15 to 25 minutes on two cores, less on more, and 2 GB of disk. Later starts take a second." >&2
+    echo "The first build takes 15 to 20 minutes on two cores, less on more, and 2 GB of disk. Later starts take a second." >&2
 fi
 exec cargo run --release -- localnet "$@"

@@ -244,7 +244,8 @@ fn anchor_starts_a_link_named_surfpool_which_loads_the_workspace_and_ends_with_a
     let mut command = Command::new(program());
     sundog_platform::kernel::parent::end_with_parent(&mut command);
     command.args(["anchor", "-c", line]).current_dir(root).env("PATH", root).stdin(Stdio::null());
-    let mut child = command.spawn().expect("it starts");
+    // The variable that placed our own build would also move this workspace's `target`.
+    let mut child = command.env_remove("CARGO_TARGET_DIR").spawn().expect("it starts");
 
     let cluster =
         || serde_json::from_slice::<Value>(&std::fs::read(root.join(".anchor/sundog/cluster.json")).ok()?).ok();

@@ -156,6 +156,7 @@ fn the_script_takes_a_directory_as_its_caller_sees_it_and_names_itself_in_hints(
     };
     let said = called(&["down", "--dir", "my net"]);
     let place = caller.path().canonicalize().expect("it exists").join("my net");
+    let script = sundog_terminal::invocation::quoted(script);
     let expected = format!("no localnet is running in {}; start one with `{script} --dir 'my net'`", place.display());
     assert!(said.contains(&expected), "{said}");
     assert!(!said.contains("panicked") && !place.exists());

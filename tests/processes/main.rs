@@ -58,7 +58,7 @@ mod verbs;
 mod waited;
 mod warped;
 
-use program::{Localnet, run, until};
+use program::{Localnet, advises, run, until};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
@@ -84,7 +84,7 @@ fn a_localnet_starts_loses_a_node_gets_it_back_and_starts_again_where_it_ended()
 
     let twice = run(&localnet.arguments(&["--rpc-port", "0"]));
     assert!(!twice.status.success(), "two localnets cannot run in one directory");
-    assert!(twice.stderr.contains("running in") && twice.stderr.contains("sundog localnet stop"), "{}", twice.stderr);
+    assert!(twice.stderr.contains("running in") && advises(&twice.stderr, "localnet stop"), "{}", twice.stderr);
 
     let ports = |localnet: &Localnet| {
         let bound = localnet.bound(2);

@@ -1,6 +1,6 @@
 //! Partitions between real processes, made by fault injection in their sockets, and halted processes.
 
-use super::program::{Localnet, integer, run, until};
+use super::program::{Localnet, advises, integer, run, until};
 use serde_json::json;
 use std::collections::BTreeSet;
 
@@ -148,7 +148,7 @@ fn without_fault_injection_a_partition_is_refused_and_a_node_can_still_be_paused
     for verb in [&["partition", "0,1", "2"][..], &["heal"], &["link", "0", "1", "--loss", "5"]] {
         localnet.wait_until_ready();
         let error = refused(&localnet, verb);
-        assert!(error.contains("sundog localnet --faults"), "{error}");
+        assert!(advises(&error, "localnet --faults"), "{error}");
     }
     until("all root blocks", || finalized(&localnet).iter().all(|slot| *slot > 8));
     localnet.ask(&["pause", "2"]);

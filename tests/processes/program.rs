@@ -22,3 +22,8 @@ fn the_helpers_panic_on_missing_data_and_their_polling_forms_return_none() {
     assert!(panics(&|| _ = localnet.knows_method(1, "getBalance")));
     localnet.down();
 }
+
+/// Whether a message advises running `sundog` with these arguments. The binary's path is quoted if it has a space.
+pub fn advises(message: &str, arguments: &str) -> bool {
+    message.replace("/sundog' ", "/sundog ").contains(&format!("sundog {arguments}"))
+}

@@ -6,7 +6,7 @@
 use crate::{PROGRAM, own_account};
 use serde::{Deserialize, Serialize};
 use solana_account::{Account, ReadableAccount};
-use sundog_types::{Pubkey, Slot, block::AccountWrite};
+use sundog_types::{Pubkey, RpcSlot, Slot, block::AccountWrite};
 
 /// The account that holds the [`Timeline`]. A chain whose genesis lacks it shows ledger slots to its clients.
 pub const TIMELINE: Pubkey = Pubkey::from_str_const("SundogTime1ine11111111111111111111111111111");
@@ -74,6 +74,18 @@ impl Timeline {
     pub fn number(&self, slot: Slot) -> Slot {
         let earlier = &self.jumps[..self.jumps.partition_point(|jump| jump.slot <= slot.get())];
         slot.saturating_add(earlier.last().map_or(0, |jump| jump.offset))
+    }
+
+    /// [`Self::number`] in its own type, for everything that a person or a tool reads.
+    #[must_use]
+    pub fn rpc_slot(&self, slot: Slot) -> RpcSlot {
+        RpcSlot::new(self.number(slot).get())
+    }
+
+    /// The inverse of [`Self::rpc_slot`]. `None` if the number was jumped over, or is no longer reachable.
+    #[must_use]
+    pub fn slot_of(&self, number: RpcSlot) -> Option<Slot> {
+        self.ledger_slot(Slot::new(number.get()))
     }
 
     /// The ledger slot with this number. `None` if the number was jumped over, or is no longer reachable.

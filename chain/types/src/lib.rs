@@ -56,7 +56,7 @@ pub mod vote;
 pub use consensus_kind::ConsensusKind;
 pub use hard_forks::HardForks;
 pub use machine::{Effects, Machine, Now};
-pub use position::{Delta, Epoch, FecSetIndex, ShredIndex, Slot, TickHeight};
+pub use position::{Delta, Epoch, FecSetIndex, RpcSlot, ShredIndex, Slot, TickHeight};
 pub use solana_address::Address as Pubkey;
 pub use solana_hash::Hash;
 pub use solana_signature::Signature;

@@ -104,6 +104,9 @@ macro_rules! position {
 position! {
     /// A slot: the stretch of time in which one leader may make one block.
     Slot(u64);
+    /// A slot as RPC clients and programs number it. Time travel puts it ahead of the ledger's [`Slot`]
+    /// (protocol/cheats.md#time-travel).
+    RpcSlot(u64);
     /// An epoch: the stretch of slots for which stakes and the leader schedule are fixed.
     Epoch(u64);
     /// The number of ticks since genesis. Ticks 1 to 64 belong to slot 0 (protocol/poh.md#ticks).

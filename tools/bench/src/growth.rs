@@ -87,7 +87,7 @@ fn measure(accounts: u64) -> anyhow::Result<Size> {
         let mut times = Vec::new();
         for call in 0..CALLS {
             let asked = Instant::now();
-            let answer: Value = client.call(method, &json!([address(call).to_string()]))?;
+            let answer: Value = client.request(method, &json!([address(call).to_string()]))?;
             times.push(asked.elapsed());
             let is_whole = answer.as_array().map_or(answer["value"].is_object(), |list| list.len() as u64 == ANSWERED);
             ensure!(is_whole, "{method} did not return the data that was written; please report this bug");

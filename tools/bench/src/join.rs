@@ -4,14 +4,13 @@ use super::fill::{PER_TRANSACTION, address, fill};
 use anyhow::{Context as _, ensure};
 use clap::{Args, value_parser};
 use serde::Serialize;
-use serde_json::json;
 use solana_signer::Signer as _;
 use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
 use sundog_localnet::{Cluster, OwnLocalnet};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_platform::{
     kernel::process::{self, Signal},
     usage::memory_bytes,
@@ -102,11 +101,14 @@ fn join(localnet: &OwnLocalnet, node: usize, peers: &'static str, victim: Option
     })?;
     let nodes = Cluster::read(&localnet.layout.cluster())?.nodes;
     let [old, new] = [0, node].map(|node| Client::new(&nodes[node].rpc));
-    until(|| old.slot("confirmed").is_ok_and(|theirs| new.slot("confirmed").is_ok_and(|ours| ours >= theirs)))?;
+    until(|| {
+        old.ledger_slot(Commitment::Confirmed)
+            .is_ok_and(|theirs| new.ledger_slot(Commitment::Confirmed).is_ok_and(|ours| ours >= theirs))
+    })?;
     let (caught_up_seconds, log) = (began.elapsed().as_secs_f64(), log());
-    let some = json!([(0..100).map(|number| address(number * 199).to_string()).collect::<Vec<_>>()]);
+    let some = Vec::from_iter((0..100).map(|number| address(number * 199)));
     ensure!(
-        new.call("getMultipleAccounts", &some)?["value"] == old.call("getMultipleAccounts", &some)?["value"],
+        new.accounts(&some, Commitment::Finalized)? == old.accounts(&some, Commitment::Finalized)?,
         "the new node's accounts differ from the cluster's; please report this bug"
     );
     let values = |words: &str, field: &str| -> BTreeSet<&str> {

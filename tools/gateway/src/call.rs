@@ -45,6 +45,26 @@ impl Commitment {
     }
 }
 
+impl From<Commitment> for sundog_rpc::Commitment {
+    fn from(commitment: Commitment) -> Self {
+        match commitment {
+            Commitment::Processed => Self::Processed,
+            Commitment::Confirmed => Self::Confirmed,
+            Commitment::Finalized => Self::Finalized,
+        }
+    }
+}
+
+impl From<sundog_rpc::Commitment> for Commitment {
+    fn from(commitment: sundog_rpc::Commitment) -> Self {
+        match commitment {
+            sundog_rpc::Commitment::Processed => Self::Processed,
+            sundog_rpc::Commitment::Confirmed => Self::Confirmed,
+            sundog_rpc::Commitment::Finalized => Self::Finalized,
+        }
+    }
+}
+
 /// A transaction that the app sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {

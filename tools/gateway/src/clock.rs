@@ -1,11 +1,10 @@
 //! The chain as the gateway's clock. Faults last for blocks, except those that test an app's timeout.
 
-use serde_json::json;
 use std::{
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use tokio::sync::watch;
 
 /// How often the chain is polled.
@@ -61,9 +60,8 @@ impl Clock {
     }
 
     fn poll(&self, node: &Client) {
-        let Ok(info) = node.call("getEpochInfo", &json!([{"commitment": "confirmed"}])) else { return };
-        if let (Some(slot), Some(height)) = (info["absoluteSlot"].as_u64(), info["blockHeight"].as_u64()) {
-            self.tip.send_modify(|tip| tip.move_to(slot, height));
+        if let Ok(info) = node.epoch_info(Commitment::Confirmed) {
+            self.tip.send_modify(|tip| tip.move_to(info.absolute_slot, info.block_height));
         }
     }
 

@@ -4,11 +4,13 @@
 //! to move the app's clock.
 
 use crate::{fault::SEND, lock, origin::Origin, pool::Pool};
+use serde_json::Value;
 use serde_json::json;
 use std::{
     sync::{Mutex, OnceLock},
     time::{Duration, Instant},
 };
+use sundog_net::client::Commitment;
 use sundog_types::Pubkey;
 
 /// Followed by the milliseconds until the app's next timer. The response has the milliseconds that were skipped.
@@ -91,8 +93,10 @@ pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Op
     let started = Instant::now();
     let slot_time = *idle.slot_time.get()?;
     let (so_far, horizon) = idle.while_idle(test, |wait| (wait.skipped, wait.horizon))?;
-    let first = height(pool)?;
-    let horizon = horizon.or_else(|| Some(last_valid_height(pool)?.min(first + BLOCKS_MAX) + FINALITY_BLOCKS))?;
+    let client = pool.client(pool.primary);
+    let first = client.block_height(Commitment::Confirmed).ok()?;
+    let last_valid = || client.latest_blockhash().ok().map(|latest| latest.value.last_valid_block_height);
+    let horizon = horizon.or_else(|| Some(last_valid()?.min(first + BLOCKS_MAX) + FINALITY_BLOCKS))?;
     idle.while_idle(test, |wait| wait.horizon = Some(horizon))?;
 
     // Beyond the horizon every poll gets the same response, so the app may as well miss some.
@@ -104,7 +108,7 @@ pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Op
         let params = json!([SCRATCH_ACCOUNT.to_string(), {"lamports": 0}]);
         for _ in 0..blocks {
             idle.while_idle(test, |_| ())?;
-            pool.client(pool.primary).call("surfnet_setAccount", &params).ok()?;
+            client.request::<Value>("surfnet_setAccount", &params).ok()?;
         }
     } else if first <= horizon {
         return None;
@@ -112,15 +116,6 @@ pub(crate) fn skip(idle: &Idle, pool: &Pool, test: &str, wanted: Duration) -> Op
 
     idle.while_idle(test, |wait| wait.skipped += step)?;
     Some(step.saturating_sub(started.elapsed()).max(Duration::from_millis(1)))
-}
-
-fn height(pool: &Pool) -> Option<u64> {
-    pool.client(pool.primary).call_as("getBlockHeight", &json!([{"commitment": "confirmed"}])).ok()
-}
-
-fn last_valid_height(pool: &Pool) -> Option<u64> {
-    let latest = pool.client(pool.primary).call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).ok()?;
-    latest["value"]["lastValidBlockHeight"].as_u64()
 }
 
 #[cfg(test)]

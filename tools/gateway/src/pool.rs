@@ -10,8 +10,9 @@ use hyper_util::{
     client::legacy::{self, connect::HttpConnector},
     rt::TokioExecutor,
 };
+use serde::Deserialize;
 use serde_json::{Value, json};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, RequestError, SignatureStatus, WithContext};
 
 /// Idle connections that are kept to each node. Further ones are closed.
 const IDLE_CONNECTIONS_MAX: usize = 32;
@@ -27,6 +28,11 @@ pub struct Node {
     pub lag: u32,
     /// Whether it obeys fault orders, which Agave does not.
     pub takes_faults: bool,
+}
+
+#[derive(Deserialize)]
+struct Simulation {
+    err: Option<Value>,
 }
 
 pub(crate) struct Pool {
@@ -71,24 +77,24 @@ impl Pool {
 
     /// A node's slot in the ledger, which cheats do not move. 0 if it does not respond.
     pub fn ledger_slot(&self, node: usize, commitment: Commitment) -> u64 {
-        self.ledger_clients[node].slot(commitment.name()).unwrap_or_default()
+        self.ledger_clients[node].ledger_slot(commitment.into()).unwrap_or_default().get()
     }
 
     /// What a node knows about each of these signatures. `None` if it does not respond.
-    pub fn statuses(&self, node: usize, signatures: &[String]) -> Option<Vec<Value>> {
-        const SIGNATURES_PER_CALL: usize = 256;
-        let mut statuses = Vec::new();
-        for chunk in signatures.chunks(SIGNATURES_PER_CALL) {
-            let params = json!([chunk, {"searchTransactionHistory": true}]);
-            let response = self.client(node).call("getSignatureStatuses", &params).ok()?;
-            statuses.extend(response["value"].as_array()?.iter().cloned());
-        }
-        Some(statuses)
+    pub fn statuses(&self, node: usize, signatures: &[String]) -> Option<Vec<Option<SignatureStatus>>> {
+        self.client(node).signature_statuses(signatures, true).ok()
+    }
+
+    /// Simulates an app's encoded transaction on the primary node, and returns its error if it fails.
+    pub fn simulate(&self, transaction: &Value, config: &Value) -> Result<Option<Value>, RequestError> {
+        let params = json!([transaction, config]);
+        let simulated: WithContext<Simulation> = self.client(self.primary).request("simulateTransaction", &params)?;
+        Ok(simulated.value.err)
     }
 
     /// How far a transaction has come on a node.
     pub fn commitment_of(&self, node: usize, signature: &str) -> Option<Commitment> {
-        Commitment::parse(&self.statuses(node, &[signature.to_owned()])?.first()?["confirmationStatus"])
+        Some(self.statuses(node, &[signature.to_owned()])?.pop()??.commitment().into())
     }
 
     /// Sends an app's request to a node, with its headers: the node refuses cheats from foreign web pages by `Origin`.

@@ -1,7 +1,7 @@
 //! Finds the accounts that a transaction uses through address lookup tables.
 
 use crate::{Transaction, pool::Pool};
-use serde_json::json;
+use serde_json::{Value, json};
 use solana_message::VersionedMessage;
 use sundog_types::{
     Pubkey,
@@ -50,7 +50,7 @@ pub(crate) fn account_keys(pool: &Pool, message: &VersionedMessage) -> Option<Ve
 
 pub(crate) fn fetch(pool: &Pool, table: &str) -> Option<Vec<String>> {
     let params = json!([table, {"commitment": "processed", "encoding": "jsonParsed"}]);
-    let account = pool.client(pool.primary).call("getAccountInfo", &params).ok()?;
+    let account: Value = pool.client(pool.primary).request("getAccountInfo", &params).ok()?;
     let addresses = account["value"]["data"]["parsed"]["info"]["addresses"].as_array()?;
     Some(addresses.iter().filter_map(|address| address.as_str().map(str::to_owned)).collect())
 }

@@ -2,15 +2,13 @@
 
 use crate::{Cluster, ClusterNode, Layout, directory::gateway::GatewayInfo};
 use anyhow::{Context as _, ensure};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::json;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{cmp::Reverse, time::Duration};
 use sundog_faults::Fault;
-use sundog_net::client::{CallError, Client};
+use sundog_net::client::{Client, Commitment, Preflight, RequestError};
 use sundog_storage::files;
-use sundog_types::{Signature, payments, transaction::encode_transaction};
+use sundog_types::{Signature, Slot, payments, transaction::encode_transaction};
 
 /// A node that leads within this many slots would keep the transfer, and there would be no forward to show.
 const LEADS_SOON_SLOTS: u64 = 4;
@@ -29,18 +27,15 @@ pub fn send(layout: &Layout, cluster: &Cluster, node: Option<&ClusterNode>) -> a
     ensure!(node.client.is_none(), "{} runs Agave, which records no trace; choose another node", node.name);
 
     let client = Client::new(&node.rpc);
-    let lamports: u64 = client.call_as("getMinimumBalanceForRentExemption", &json!([0]))?;
-    let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
-    let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok());
-    let blockhash = blockhash.context("the node has no blockhash yet; try again in a moment")?;
+    let lamports = client.rent_minimum(0)?;
+    let blockhash = client.latest_blockhash()?.value.blockhash;
     let faucet = files::read_keypair(&layout.faucet())?;
     let transfer = payments::transfer(&faucet, &Keypair::new().pubkey(), lamports.max(1), blockhash);
 
     // Preflight would refuse it on a node that is behind, which is when a trace is most useful.
-    let options = json!({"encoding": "base64", "skipPreflight": true});
-    match client.call("sendTransaction", &json!([BASE64_STANDARD.encode(encode_transaction(&transfer)), options])) {
+    match client.send_transaction(&encode_transaction(&transfer), Preflight::Skip, None) {
         // With --confirm-sends, a halted cluster never responds. The trace shows whether the transfer arrived.
-        Ok(_) | Err(CallError::Unreachable { .. }) => Ok((transfer.signatures[0], node.name.clone())),
+        Ok(_) | Err(RequestError::Unreachable(_)) => Ok((transfer.signatures[0], node.name.clone())),
         Err(error) => Err(error.into()),
     }
 }
@@ -75,7 +70,7 @@ fn entry_node<'a>(layout: &Layout, cluster: &'a Cluster) -> Option<&'a ClusterNo
             number,
             side: cluster.network.group_of(number),
             side_stake: side_stake(number),
-            slot: Client::patient(&node.rpc, SLOT_TIMEOUT).slot("processed").ok(),
+            slot: Client::patient(&node.rpc, SLOT_TIMEOUT).ledger_slot(Commitment::Processed).ok().map(Slot::get),
             is_lagged: lags.contains_key(&number) || faults.any(|set| matches!(set.fault, Fault::Lag { .. })),
             is_staked: node.stake > 0,
             leads_soon: false,
@@ -100,9 +95,10 @@ fn best(candidates: &[Candidate]) -> Option<usize> {
     candidates.iter().max_by_key(rank).map(|node| node.number)
 }
 
-fn upcoming_leaders(node: &ClusterNode) -> Result<Vec<String>, CallError> {
+fn upcoming_leaders(node: &ClusterNode) -> Result<Vec<String>, RequestError> {
     let client = Client::new(&node.rpc);
-    client.call_as("getSlotLeaders", &json!([client.slot("processed")?.saturating_add(1), LEADS_SOON_SLOTS]))
+    let next = client.ledger_slot(Commitment::Processed)?.saturating_add(1);
+    Ok(client.slot_leaders(next, LEADS_SOON_SLOTS)?.iter().map(ToString::to_string).collect())
 }
 
 #[cfg(test)]

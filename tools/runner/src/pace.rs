@@ -1,11 +1,10 @@
 //! Chooses a slot time that this machine keeps up with. A starved cluster abandons most of its blocks, which would add
 //! faults that no seed explains.
 
-use serde_json::json;
 use std::time::{Duration, Instant};
 use sundog_gateway::fault::{Fault, Kind};
 use sundog_localnet::{Cluster, Interrupt};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_terminal::tell;
 
 /// Three validators keep up with these slots on two cores.
@@ -95,7 +94,7 @@ impl Meter {
 }
 
 fn height(client: &Client) -> Option<u64> {
-    client.call_as("getBlockHeight", &json!([{"commitment": "confirmed"}])).ok()
+    client.block_height(Commitment::Confirmed).ok()
 }
 
 /// How many blocks are confirmed in the time of [`WATCHED_SLOTS`].

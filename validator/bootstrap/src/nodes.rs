@@ -77,7 +77,7 @@ impl Nodes {
     /// Whether the nodes that answer have all removed the first blocks of the chain.
     pub(super) fn lack_first_blocks(&self, genesis: &GenesisConfig) -> bool {
         let first = |node| {
-            Client::new(&format!("http://{node}")).call_as::<u64>("getFirstAvailableBlock", &serde_json::json!([])).ok()
+            Client::new(&format!("http://{node}")).request::<u64>("getFirstAvailableBlock", &serde_json::json!([])).ok()
         };
         let mut answers = self.found.iter().filter_map(first).peekable();
         answers.peek().is_some() && answers.all(|first| first > genesis.first_slot + 1)

@@ -52,6 +52,6 @@ impl Roots {
 /// A page of the headers that link a root to an older block. `None` if the node does not supply a readable one.
 #[must_use]
 pub fn headers(client: &Client, after: Slot, last: Slot) -> Option<HeaderPage> {
-    let page: String = client.call_as("sundog_getHeaders", &json!([after, last])).ok()?;
+    let page: String = client.request("sundog_getHeaders", &json!([after, last])).ok()?;
     wire::decode(&BASE64_STANDARD.decode(page).ok()?).ok()
 }

@@ -3,6 +3,7 @@
 //! Nodes record ledger slots, and readers need those to measure distances. A slot gets its number when it is shown.
 
 use serde::{Deserialize, Serialize};
+use sundog_types::{RpcSlot, Slot};
 
 /// In a node's messages, a number after one of these words is a slot, unless a unit follows it.
 const BEFORE_SLOT: [&str; 9] = ["slot", "block", "for", "on", "from", "until", "at", "rooted", "vote,"];
@@ -35,6 +36,21 @@ impl Numbering {
     #[must_use]
     pub fn reachable(&self, slot: u64) -> Option<u64> {
         (slot >= self.first).then(|| self.number(slot))
+    }
+
+    /// [`Self::number`] with a type for each numbering.
+    #[must_use]
+    pub fn rpc_slot(&self, slot: Slot) -> RpcSlot {
+        RpcSlot::new(self.number(slot.get()))
+    }
+
+    /// The ledger slot with this number. `None` if the number was jumped over, or is no longer reachable.
+    #[must_use]
+    pub fn slot_of(&self, number: RpcSlot) -> Option<Slot> {
+        let number = number.get();
+        let jump = self.jumps.iter().rfind(|jump| jump.slot.saturating_add(jump.offset) <= number);
+        let slot = number.saturating_sub(jump.map_or(0, |jump| jump.offset));
+        (self.reachable(slot) == Some(number)).then_some(Slot::new(slot))
     }
 
     /// Renumbers the slots in a message that a node wrote. It is not for the text of users or programs.

@@ -1,14 +1,16 @@
 //! Reads what the nodes of a localnet have used so far. The figures by thread come from Linux's `/proc`.
 
 use anyhow::Context as _;
-use serde_json::json;
 use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
 };
 use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::{client::Client, scrape};
+use sundog_net::{
+    client::{Client, Commitment},
+    scrape,
+};
 use sundog_platform::usage;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -75,7 +77,7 @@ impl Counters {
 
 /// A skipped slot costs little, so counting slots would flatter a struggling cluster.
 pub(super) fn block_height(node: &ClusterNode) -> anyhow::Result<u64> {
-    Ok(Client::new(&node.rpc).call_as("getBlockHeight", &json!([{"commitment": "processed"}]))?)
+    Ok(Client::new(&node.rpc).block_height(Commitment::Processed)?)
 }
 
 fn read_thread(directory: &Path) -> Option<(String, ThreadUsage)> {

@@ -75,7 +75,12 @@ impl Carrier {
                 for batch in unsent {
                     let calls: Vec<_> = batch.iter().map(|(_, bytes)| (base64(bytes), &options)).collect();
                     let accepted = if preflight {
-                        Some(calls.iter().map(|call| client.call("sendTransaction", &json!(call)).is_ok()).collect())
+                        Some(
+                            calls
+                                .iter()
+                                .map(|call| client.request::<String>("sendTransaction", &json!(call)).is_ok())
+                                .collect(),
+                        )
                     } else {
                         client.call_each("sendTransaction", &calls).ok()
                     };

@@ -5,11 +5,10 @@ use super::{
     heavy::calls::{Calls, SIZES},
     latencies::Latencies,
 };
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::time::{Duration, Instant};
 use sundog_gulfstream::VALID_BLOCKS;
-use sundog_net::client::Client;
+use sundog_net::client::{Client, SignatureStatus};
 use sundog_types::Signature;
 
 /// Number of signatures asked about in one request (protocol/rpc.md#methods).
@@ -82,18 +81,7 @@ pub(super) fn statuses<'a>(
     client: &Client,
     signatures: impl Iterator<Item = &'a Signature>,
 ) -> anyhow::Result<Vec<Option<Result<(), Value>>>> {
-    #[derive(Deserialize)]
-    struct Statuses {
-        value: Vec<Option<Status>>,
-    }
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Status {
-        err: Option<Value>,
-        confirmation_status: String,
-    }
-    let signatures: Vec<String> = signatures.map(ToString::to_string).collect();
-    let answer: Statuses = client.call_as("getSignatureStatuses", &json!([signatures]))?;
-    let outcome = |status: Status| (status.confirmation_status != "processed").then(|| status.err.map_or(Ok(()), Err));
-    Ok(answer.value.into_iter().map(|status| status.and_then(outcome)).collect())
+    let statuses = client.signature_statuses(&Vec::from_iter(signatures), false)?;
+    let outcome = |status: SignatureStatus| status.is_confirmed().then(|| status.err.map_or(Ok(()), Err));
+    Ok(statuses.into_iter().map(|status| status.and_then(outcome)).collect())
 }

@@ -35,7 +35,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_localnet::{Cluster, ClusterNode, Layout, OwnLocalnet};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_storage::files;
 use sundog_terminal::{say, say_json};
 use sundog_types::compact::CompactCollect;
@@ -175,7 +175,7 @@ impl<'a> Bench<'a> {
     fn new(args: &'a TpsArgs, url: &str, faucet: &Path, limit: Option<Limit>) -> anyhow::Result<Self> {
         let cluster = faucet.parent().and_then(|dir| Cluster::read(&Layout::new(dir).cluster()).ok());
         let (client, faucet) = (Client::new(url).as_app(), files::read_keypair(faucet)?);
-        let genesis = client.call("getGenesisHash", &json!([]))?;
+        let genesis: String = client.request("getGenesisHash", &json!([]))?;
         let nodes =
             cluster.filter(|cluster| genesis == cluster.genesis_hash).map_or_else(Vec::new, |cluster| cluster.nodes);
         let per_second = if args.find { u64::from(knee::RATE_MAX) * knee::RUNS_MAX as u64 } else { args.rate.into() };
@@ -269,7 +269,7 @@ fn follow(
     while Instant::now() < deadline && !(sent.is_disconnected() && sent.is_empty() && seen.pending() == 0) {
         seen.follow(sent.drain().flatten().map(|(sent, _)| sent));
         minutes.update(Instant::now(), &seen.latencies);
-        if client.slot("confirmed")? == slot && asked.elapsed() < REFRESH {
+        if client.rpc_slot(Commitment::Confirmed)?.get() == slot && asked.elapsed() < REFRESH {
             std::thread::sleep(ASK_EVERY);
             continue;
         }

@@ -2,16 +2,14 @@
 
 use super::{
     accounts::Rounds,
-    carrier::base64,
     confirmations::{STATUSES_MAX, statuses},
     tip::Tip,
 };
 use anyhow::{bail, ensure};
-use serde_json::json;
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment, PREFLIGHT_FAILURE, Preflight};
 use sundog_types::{Signature, payments::signed};
 
 /// How long the transactions that are sent together may take.
@@ -24,9 +22,9 @@ const ASK_EVERY: Duration = Duration::from_millis(100);
 pub(super) fn create(client: &Client, faucet: &Keypair, rounds: &Rounds) -> anyhow::Result<()> {
     rounds.iter().flat_map(|round| round.chunks(TOGETHER)).try_for_each(|some| land(client, faucet, some))?;
     // Preflight can call a new program only from the next slot on.
-    let deployed = client.slot("confirmed")?;
+    let deployed = client.rpc_slot(Commitment::Confirmed)?;
     let deadline = Instant::now() + PATIENCE;
-    while client.slot("confirmed")? == deployed {
+    while client.rpc_slot(Commitment::Confirmed)? == deployed {
         ensure!(
             Instant::now() < deadline,
             "no block was confirmed for {} s; is the cluster healthy?",
@@ -42,10 +40,10 @@ fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) ->
     let mut signatures = Vec::new();
     for instructions in transactions {
         let transaction = signed(faucet, instructions, blockhash);
-        let call = json!([base64(&bincode::serialize(&transaction)?), {"encoding": "base64", "preflightCommitment": "confirmed"}]);
+        let bytes = bincode::serialize(&transaction)?;
         // A node that is busy or briefly behind refuses, and is asked again.
-        while let Err(error) = client.call("sendTransaction", &call) {
-            if Instant::now() > deadline || error.to_string().contains("simulation failed") {
+        while let Err(error) = client.send_transaction(&bytes, Preflight::Confirmed, None) {
+            if Instant::now() > deadline || error.code() == Some(PREFLIGHT_FAILURE) {
                 bail!(
                     "cannot create the workload's accounts ({error}); does --faucet have enough SOL on this cluster?"
                 );

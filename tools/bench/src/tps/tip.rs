@@ -1,9 +1,7 @@
 //! What a sender must know of the chain: a blockhash, and the leaders.
 
-use anyhow::Context as _;
-use serde_json::json;
 use std::net::SocketAddr;
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment, LatestBlockhash};
 use sundog_types::{Hash, Pubkey};
 
 /// Number of slots to whose leaders transactions are sent.
@@ -28,23 +26,18 @@ impl Tip {
     }
 
     pub(super) fn without_leaders(client: &Client) -> anyhow::Result<Self> {
-        let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
-        let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok());
-        Ok(Self {
-            slot: latest["context"]["slot"].as_u64().context("no slot in the response")?,
-            blockhash: blockhash.context("no blockhash in the response")?,
-            last_valid: latest["value"]["lastValidBlockHeight"].as_u64().context("no block height in the response")?,
-            leaders: Vec::new(),
-        })
+        let latest = client.latest_blockhash()?;
+        let LatestBlockhash { blockhash, last_valid_block_height, .. } = latest.value;
+        Ok(Self { slot: latest.slot(), blockhash, last_valid: last_valid_block_height, leaders: Vec::new() })
     }
 }
 
 fn leaders(client: &Client) -> anyhow::Result<Vec<(Pubkey, SocketAddr)>> {
-    let upcoming = client.call("getSlotLeaders", &json!([client.slot("processed")? + 1, SLOTS_AHEAD]))?;
-    let nodes = client.call("getClusterNodes", &json!([]))?;
-    let leads = |node: &&serde_json::Value| upcoming.as_array().is_some_and(|all| all.contains(&node["pubkey"]));
-    let leaders = nodes.as_array().into_iter().flatten().filter(leads);
-    Ok(leaders
-        .filter_map(|node| Some((node["pubkey"].as_str()?.parse().ok()?, node["tpuQuic"].as_str()?.parse().ok()?)))
-        .collect())
+    let upcoming = client.slot_leaders(client.ledger_slot(Commitment::Processed)?.next(), SLOTS_AHEAD)?;
+    let mut leaders = Vec::new();
+    for node in client.cluster_nodes()? {
+        let identity = node.pubkey.parse().ok().filter(|identity| upcoming.contains(identity));
+        leaders.extend(identity.zip(node.tpu_quic));
+    }
+    Ok(leaders)
 }

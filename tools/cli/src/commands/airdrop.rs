@@ -4,23 +4,19 @@ use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use solana_address::Address;
-use std::{
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{path::PathBuf, time::Duration};
 use sundog_localnet::{
     Cluster, Layout,
     genesis::{LAMPORTS_PER_SOL, accounts},
     ports::RPC_PORT,
 };
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_terminal::{progress, say, say_json};
 
 /// Digits of a SOL amount after the point.
 const DECIMALS: usize = 9;
 /// About as long as a blockhash is valid.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(60);
-const POLL_EVERY: Duration = Duration::from_millis(50);
 
 /// Arguments of `sundog airdrop`, in the order of `solana airdrop`.
 #[derive(Args)]
@@ -99,17 +95,17 @@ impl AirdropArgs {
 pub fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
     let address = args.recipient()?.to_string();
     let client = Client::patient(&args.rpc_url(layout)?, CONFIRM_TIMEOUT).as_app();
-    let minimum: u64 = client.call_as("getMinimumBalanceForRentExemption", &json!([0]))?;
+    let minimum = client.rent_minimum(0)?;
     ensure!(
-        args.lamports >= minimum || balance(&client, &address)? > 0,
+        args.lamports >= minimum || client.balance(&address, Commitment::Confirmed)? > 0,
         "a new account needs at least {} to be rent-exempt; ask for that much or more",
         sol(minimum)
     );
     let signature = progress::during("waiting for the airdrop to be confirmed", || {
-        let signature: String = client.call_as("requestAirdrop", &json!([address, args.lamports]))?;
+        let signature = client.request_airdrop(&address, args.lamports)?;
         confirm(&client, &signature).map(|()| signature)
     })?;
-    let balance = balance(&client, &address)?;
+    let balance = client.balance(&address, Commitment::Confirmed)?;
     if args.json {
         say_json(&json!({"address": address, "lamports": args.lamports, "balance": balance, "signature": signature}));
     } else {
@@ -119,28 +115,18 @@ pub fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn balance(client: &Client, address: &str) -> anyhow::Result<u64> {
-    let response = client.call("getBalance", &json!([address, {"commitment": "confirmed"}]))?;
-    response["value"].as_u64().context("getBalance returned no balance; is this a Solana node?")
-}
-
 fn confirm(client: &Client, signature: &str) -> anyhow::Result<()> {
-    let deadline = Instant::now() + CONFIRM_TIMEOUT;
-    while Instant::now() < deadline {
-        let response = client.call("getSignatureStatuses", &json!([[signature]]))?;
-        let status = &response["value"][0];
-        if matches!(status["confirmationStatus"].as_str(), Some("confirmed" | "finalized")) {
-            let error = &status["err"];
-            ensure!(error.is_null(), "the airdrop failed with {error}; `sundog explain {signature}` shows why");
-            return Ok(());
-        }
-        std::thread::sleep(POLL_EVERY);
+    let Some(status) = client.confirm(signature, CONFIRM_TIMEOUT)? else {
+        bail!(
+            "the airdrop {signature} was not confirmed within {} s; `sundog localnet status` shows whether the cluster \
+             has halted",
+            CONFIRM_TIMEOUT.as_secs()
+        );
+    };
+    if let Some(error) = status.err {
+        bail!("the airdrop failed with {error}; `sundog explain {signature}` shows why");
     }
-    bail!(
-        "the airdrop {signature} was not confirmed within {} s; `sundog localnet status` shows whether the cluster \
-         has halted",
-        CONFIRM_TIMEOUT.as_secs()
-    )
+    Ok(())
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use sundog_localnet::{
     supervisor::{control, interrupt::Interrupt},
 };
 use sundog_net::{
-    client::Client,
+    client::{Client, Commitment},
     page::{Remote, Source, Stock},
 };
 use sundog_terminal::{invocation::meant, live, say, screen::Screen};
@@ -73,7 +73,9 @@ fn at(address: &str) -> anyhow::Result<Source> {
         _ if address.contains(':') => format!("http://{address}"),
         _ => format!("http://{address}:{RPC_PORT}"),
     };
-    let Err(error) = Client::new(&url).slot("processed") else { return Ok(Source::Rpc(Box::new(Stock::new(&url)))) };
+    let Err(error) = Client::new(&url).ledger_slot(Commitment::Processed) else {
+        return Ok(Source::Rpc(Box::new(Stock::new(&url))));
+    };
     Remote::new(&url)
         .notes()
         .or(Err(error))

@@ -1,8 +1,11 @@
 //! Finds the dashboards behind `explain --url`.
 
 use anyhow::{Context as _, anyhow};
-use serde_json::{Value, json};
-use sundog_net::{client::Client, page::Remote};
+use serde_json::json;
+use sundog_net::{
+    client::{Client, RpcContactInfo},
+    page::Remote,
+};
 
 /// The most nodes that are asked: as many as a localnet has.
 const NODES_MAX: usize = 32;
@@ -16,7 +19,7 @@ pub(crate) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
     }
     let client = Client::new(&url);
     let identity = client
-        .call("getIdentity", &json!([]))
+        .identity()
         .map_err(|error| anyhow!("{error}; --url takes a Sundog node's JSON-RPC or metrics URL, or a dashboard's"))?;
     let host = host_of(&url);
     let own = dashboard(&client, host).context(
@@ -24,8 +27,8 @@ pub(crate) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
     )?;
     let mut servers = vec![("the node".to_owned(), own)];
     // Only the leader knows why it dropped a transaction, so the other nodes on the same host are asked too.
-    let nodes = client.call("getClusterNodes", &json!([])).unwrap_or_default();
-    for port in neighbors(&nodes, &identity["identity"]) {
+    let nodes = client.cluster_nodes().unwrap_or_default();
+    for port in neighbors(&nodes, &identity.to_string()) {
         if let Some(remote) = dashboard(&Client::new(&format!("http://{host}:{port}")), host) {
             servers.push((format!("the node on port {port}"), remote));
         }
@@ -37,8 +40,8 @@ pub(crate) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
 pub fn rpc_urls(url: &str) -> Vec<String> {
     let url = with_scheme(url);
     let client = Client::new(&url);
-    let Ok(identity) = client.call("getIdentity", &json!([])) else { return Vec::new() };
-    let ports = neighbors(&client.call("getClusterNodes", &json!([])).unwrap_or_default(), &identity["identity"]);
+    let Ok(identity) = client.identity() else { return Vec::new() };
+    let ports = neighbors(&client.cluster_nodes().unwrap_or_default(), &identity.to_string());
     ports.iter().map(|port| format!("http://{}:{port}", host_of(&url))).chain([url.clone()]).collect()
 }
 
@@ -49,17 +52,17 @@ fn with_scheme(url: &str) -> String {
 
 /// The dashboard of the node behind a JSON-RPC client.
 fn dashboard(client: &Client, host: &str) -> Option<Remote> {
-    let port: u16 = client.call_as("sundog_getMetricsPort", &json!([])).ok()?;
+    let port: u16 = client.request("sundog_getMetricsPort", &json!([])).ok()?;
     let mut remote = Remote::new(&format!("http://{host}:{port}"));
     remote.notes().is_ok().then_some(remote)
 }
 
 /// The JSON-RPC ports of the other nodes that have the same IP address as this one.
-fn neighbors(nodes: &Value, identity: &Value) -> Vec<u16> {
-    let address = |node: &Value| node["rpc"].as_str()?.parse::<std::net::SocketAddr>().ok();
-    let nodes = nodes.as_array().map_or(&[][..], Vec::as_slice);
-    let Some(own) = nodes.iter().find(|node| node["pubkey"] == *identity).and_then(address) else { return Vec::new() };
-    let others = nodes.iter().filter_map(address).filter(|other| other.ip() == own.ip() && *other != own);
+fn neighbors(nodes: &[RpcContactInfo], identity: &str) -> Vec<u16> {
+    let Some(own) = nodes.iter().find(|node| node.pubkey == identity).and_then(|node| node.rpc) else {
+        return Vec::new();
+    };
+    let others = nodes.iter().filter_map(|node| node.rpc).filter(|other| other.ip() == own.ip() && *other != own);
     others.map(|other| other.port()).take(NODES_MAX - 1).collect()
 }
 
@@ -83,8 +86,10 @@ mod tests {
     #[test]
     fn only_a_bounded_number_of_nodes_on_the_same_host_are_neighbors() {
         let node = |name: &str, rpc: String| json!({"pubkey": name, "rpc": rpc});
-        let mut nodes = vec![node("me", "127.0.0.1:1".into()), node("far", "127.0.0.2:2".into()), json!({"rpc": null})];
+        let mut nodes =
+            vec![node("me", "127.0.0.1:1".into()), node("far", "127.0.0.2:2".into()), json!({"pubkey": "spy"})];
         nodes.extend((3..100).map(|port| node("near", format!("127.0.0.1:{port}"))));
-        assert_eq!(neighbors(&json!(nodes), &json!("me")), (3..34).collect::<Vec<u16>>());
+        let nodes: Vec<_> = serde_json::from_value(json!(nodes)).unwrap();
+        assert_eq!(neighbors(&nodes, "me"), (3..34).collect::<Vec<u16>>());
     }
 }

@@ -13,6 +13,7 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
+use sundog_net::client::SignatureStatus;
 
 /// How many blocks a transaction in flight gets to land before the chain ends or is reset.
 const SETTLE_BLOCKS: u64 = 20;
@@ -89,8 +90,8 @@ impl Follower {
     fn look_up_landings(&mut self) -> Option<()> {
         let signatures: Vec<String> = self.pending.keys().cloned().collect();
         for (status, signature) in self.pool.statuses(self.pool.primary, &signatures)?.into_iter().zip(signatures) {
-            if Commitment::parse(&status["confirmationStatus"]) >= Some(Commitment::Confirmed) {
-                let landing = Landing { slot: status["slot"].as_u64()?, succeeded: status["err"].is_null() };
+            if let Some(status) = status.filter(SignatureStatus::is_confirmed) {
+                let landing = Landing { slot: status.slot, succeeded: status.err.is_none() };
                 self.pending.remove(&signature);
                 self.landed.insert(signature, landing);
             }
@@ -105,7 +106,7 @@ impl Follower {
         while let Some(oldest) = self.unconfirmed.range(from..).next().copied() {
             from = oldest.saturating_add(SLOTS_PER_CALL);
             let params = json!([oldest.saturating_sub(SLOTS_PER_CALL), from, {"commitment": "confirmed"}]);
-            let blocks: BTreeSet<u64> = client.call_as("getBlocks", &params).ok()?;
+            let blocks: BTreeSet<u64> = client.request("getBlocks", &params).ok()?;
             let Some((first, last)) = blocks.first().zip(blocks.last()) else { continue };
 
             for slot in self.unconfirmed.extract_if(oldest.., |slot| slot <= last) {

@@ -6,10 +6,8 @@
 use super::{
     fund, latest_blockhash,
     market::{Congestion, PRICE},
-    submit,
 };
 use crate::{Commitment, clock::POLL_INTERVAL, fault::FEES, lock, pool::Pool, shared::Shared};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
@@ -20,6 +18,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
+use sundog_net::client::Preflight;
 use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
 
 /// Bids that wait for a block. One block without a bid lets a cheap transaction in, so every leader must hold enough of
@@ -93,7 +92,7 @@ pub(crate) fn await_price(shared: &Shared, accounts: &[String], deadline: Instan
 
 /// Whether the node shows the price in no more than this share of recent blocks.
 fn lacks_price(pool: &Pool, accounts: &[String], percent: usize) -> bool {
-    let Ok(fees) = pool.client(pool.primary).call_as::<Vec<Value>>(FEES, &json!([accounts])) else { return false };
+    let Ok(fees) = pool.client(pool.primary).request::<Vec<Value>>(FEES, &json!([accounts])) else { return false };
     let priced = fees.iter().filter(|fee| fee["prioritizationFee"].as_u64() >= Some(PRICE)).count();
     100 * priced <= percent * fees.len()
 }
@@ -150,10 +149,8 @@ impl Bidder {
     fn top_up(&mut self) -> Option<usize> {
         let pool = &self.shared.pool;
         let mut statuses = pool.statuses(pool.primary, &self.waiting)?.into_iter();
-        let is_confirmed =
-            |status: Value| Commitment::parse(&status["confirmationStatus"]) > Some(Commitment::Processed);
         let before = self.waiting.len();
-        self.waiting.retain(|_| !statuses.next().is_some_and(is_confirmed));
+        self.waiting.retain(|_| !statuses.next().flatten().is_some_and(|status| status.is_confirmed()));
         let landed = before - self.waiting.len();
 
         let blockhash = latest_blockhash(pool)?;
@@ -162,9 +159,8 @@ impl Bidder {
         let backlog_max = if self.keys.is_empty() { 2 * BACKLOG_MIN } else { BACKLOG_MAX };
         while (self.waiting.len() as u64) < blocks_left.clamp(BACKLOG_MIN, backlog_max) {
             self.bids += 1;
-            let bid = BASE64_STANDARD.encode(bid(&self.key, &self.keys, self.units, self.bids, blockhash));
-            let params = json!([bid, {"encoding": "base64", "skipPreflight": true}]);
-            self.waiting.push(submit(pool, pool.primary, &params)?);
+            let bid = bid(&self.key, &self.keys, self.units, self.bids, blockhash);
+            self.waiting.push(pool.client(pool.primary).send_transaction(&bid, Preflight::Skip, None).ok()?);
         }
         Some(landed)
     }
@@ -181,9 +177,11 @@ impl Drop for Bidder {
 
 /// The compute units that may write one account in a block.
 fn account_limit(pool: &Pool) -> Option<u64> {
-    let params = json!([[RAISE_ACCOUNT_LIMIT, RAISE_BLOCK_LIMIT], {"commitment": "confirmed", "encoding": "base64"}]);
-    let gates = pool.client(pool.primary).call("getMultipleAccounts", &params).ok()?;
-    Some(match [0, 1].map(|gate| !gates["value"][gate].is_null()) {
+    let gates = pool
+        .client(pool.primary)
+        .accounts(&[RAISE_ACCOUNT_LIMIT, RAISE_BLOCK_LIMIT], Commitment::Confirmed.into())
+        .ok()?;
+    Some(match [0, 1].map(|gate| gates[gate].is_some()) {
         [false, _] => 12_000_000,
         [true, false] => 24_000_000,
         [true, true] => 40_000_000,

@@ -2,7 +2,7 @@
 
 use super::{balance, confirm, preflight, stranger::Manner};
 use crate::{call::Call, effect::ASSOCIATED_TOKEN, shared::Shared, tables::account_keys};
-use serde_json::{Value, json};
+use serde_json::Value;
 use solana_instruction::{AccountMeta, Instruction};
 use solana_message::VersionedMessage;
 use solana_sdk_ids::system_program;
@@ -55,7 +55,7 @@ pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<(String, Value)>
 
         let payer = stranger.funded(pool, clock)?;
         let (deed, instruction) = if creation == Creation::System {
-            let rent: u64 = pool.ledger().call_as("getMinimumBalanceForRentExemption", &json!([0])).ok()?;
+            let rent = pool.ledger().rent_minimum(0).ok()?;
             ("funded account", transfer(&payer, &account, rent.max(1)))
         } else {
             let mut metas = vec![AccountMeta::new(payer, true), AccountMeta::new(account, false)];

@@ -1,7 +1,6 @@
 //! Who leads next, and whether a fault is making a leader fork or skip its slots.
 
 use crate::{Commitment, pool::Pool};
-use serde_json::json;
 use std::sync::atomic::{AtomicBool, Ordering};
 use sundog_net::client::Client;
 
@@ -53,8 +52,8 @@ impl Leaders {
 
     /// The identity of the leader this many slots from now.
     pub(super) fn leader_in(&self, slots: u64) -> Option<String> {
-        let slot = self.ledger.slot("processed").ok()? + slots;
-        self.ledger.call_as::<Vec<String>>("getSlotLeaders", &json!([slot, 1])).ok()?.pop()
+        let slot = self.ledger.ledger_slot(Commitment::Processed.into()).ok()?.saturating_add(slots);
+        Some(self.ledger.slot_leaders(slot, 1).ok()?.pop()?.to_string())
     }
 
     /// Waits until a `skip` fault has made its gap, so that a reader which times out and asks again still meets the gap.
@@ -64,7 +63,7 @@ impl Leaders {
 
     /// How many slots have no block.
     pub(super) fn skipped(&self, commitment: Commitment) -> Option<u64> {
-        let info = self.ledger.call("getEpochInfo", &json!([{"commitment": commitment.name()}])).ok()?;
-        info["absoluteSlot"].as_u64()?.checked_sub(info["blockHeight"].as_u64()?)
+        let info = self.ledger.epoch_info(commitment.into()).ok()?;
+        info.absolute_slot.checked_sub(info.block_height)
     }
 }

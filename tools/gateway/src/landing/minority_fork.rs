@@ -58,7 +58,7 @@ impl Fork {
         params[1]["maxRetries"] = 0.into();
         let mut slot = None;
         clock.wait_until(WINDOW_WAIT_BLOCKS, || {
-            slot = pool.statuses(node, &[signature.to_owned()]).and_then(|found| found.first()?["slot"].as_u64());
+            slot = pool.statuses(node, &[signature.to_owned()]).and_then(|found| Some(found.first()?.as_ref()?.slot));
             // A node keeps a transaction only if it is one of the next leaders. On a busy machine one attempt can come
             // too late, so they go on until the transaction is processed, if necessary in a later window.
             if slot.is_none() && leads_in(WINDOW_SLOTS) {

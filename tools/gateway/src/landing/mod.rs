@@ -81,8 +81,7 @@ fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
             "minContextSlot": call.option("minContextSlot"),
             "sigVerify": call.option("skipSigVerify") != true,
         });
-        let simulated = pool.client(pool.primary).call("simulateTransaction", &json!([call.param(0), config])).ok()?;
-        if !simulated["value"]["err"].is_null() {
+        if pool.simulate(call.param(0), &config).ok()?.is_some() {
             return None;
         }
     }
@@ -94,8 +93,7 @@ fn preflight(pool: &Pool, call: &Call) -> Option<Value> {
 
 /// Airdrops to one of the gateway's own keys, and waits for that.
 fn fund(pool: &Pool, clock: &Clock, key: &Pubkey, lamports: u64) -> Option<()> {
-    let params = json!([key.to_string(), lamports]);
-    let airdrop: String = pool.client(pool.primary).call_as("requestAirdrop", &params).ok()?;
+    let airdrop = pool.client(pool.primary).request_airdrop(key, lamports).ok()?;
     confirm(pool, clock, &airdrop).then_some(())
 }
 
@@ -105,16 +103,14 @@ fn confirm(pool: &Pool, clock: &Clock, signature: &str) -> bool {
 }
 
 fn latest_blockhash(pool: &Pool) -> Option<Hash> {
-    let latest = pool.client(pool.primary).call("getLatestBlockhash", &json!([{"commitment": "confirmed"}])).ok()?;
-    latest["value"]["blockhash"].as_str()?.parse().ok()
+    Some(pool.client(pool.primary).latest_blockhash().ok()?.value.blockhash)
 }
 
 fn balance(pool: &Pool, key: &Pubkey) -> Option<u64> {
-    let params = json!([key.to_string(), {"commitment": "processed"}]);
-    pool.client(pool.primary).call("getBalance", &params).ok()?["value"].as_u64()
+    pool.client(pool.primary).balance(key, Commitment::Processed.into()).ok()
 }
 
 /// Sends a transaction through a node. Returns its signature if the node accepted it.
 pub(crate) fn submit(pool: &Pool, node: usize, params: &Value) -> Option<String> {
-    pool.client(node).call_as(SEND, params).ok()
+    pool.client(node).request(SEND, params).ok()
 }

@@ -5,7 +5,7 @@
 
 use super::{preflight, submit};
 use crate::{call::Call, pool::Pool, shared::Shared, tables};
-use serde_json::json;
+use serde_json::{Value, json};
 use solana_message::VersionedMessage;
 use std::sync::Arc;
 use sundog_types::Signature;
@@ -29,7 +29,7 @@ pub(crate) fn unrooted_table(pool: &Pool, message: &VersionedMessage) -> Option<
 
 fn rooted_entries(pool: &Pool, table: &str) -> Option<usize> {
     let params = json!([table, {"commitment": "finalized", "encoding": "jsonParsed"}]);
-    let account = pool.ledger().call("getAccountInfo", &params).ok()?;
+    let account: Value = pool.ledger().request("getAccountInfo", &params).ok()?;
     let (root, info) = (account["context"]["slot"].as_u64()?.to_string(), &account["value"]["data"]["parsed"]["info"]);
     // Entries cannot be used in the slot that added them.
     if info["lastExtendedSlot"] == root {

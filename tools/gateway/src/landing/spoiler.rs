@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use solana_message::VersionedMessage;
 use solana_sdk_ids::{bpf_loader_upgradeable, stake, system_program, vote};
 use std::sync::Arc;
+use sundog_net::client::WithContext;
 use sundog_types::Pubkey;
 
 /// The most accounts that change their owner. Further ones stay as they are.
@@ -85,16 +86,17 @@ fn fee_and_rent(pool: &Pool, message: &VersionedMessage) -> Option<u64> {
     let mut message = message.clone();
     message.set_recent_blockhash(super::latest_blockhash(pool)?);
     let params = json!([BASE64_STANDARD.encode(message.serialize()), {"commitment": "processed"}]);
-    let fee = pool.client(pool.primary).call("getFeeForMessage", &params).ok()?["value"].as_u64()?;
+    let fee = pool.client(pool.primary).request::<WithContext<u64>>("getFeeForMessage", &params).ok()?.value;
 
-    let rent: u64 = pool.ledger().call_as("getMinimumBalanceForRentExemption", &json!([0])).ok()?;
+    let rent = pool.ledger().rent_minimum(0).ok()?;
     fee.checked_add(rent)
 }
 
 /// Null if the account does not exist.
 fn account(pool: &Pool, address: &str) -> Value {
     let config = json!({"commitment": "confirmed", "encoding": "base64", "dataSlice": {"offset": 0, "length": 0}});
-    pool.client(pool.primary).call("getAccountInfo", &json!([address, config])).unwrap_or_default()["value"].take()
+    pool.client(pool.primary).request::<Value>("getAccountInfo", &json!([address, config])).unwrap_or_default()["value"]
+        .take()
 }
 
 /// Makes all changes at once, and waits until they are confirmed. Returns whether each one took effect.
@@ -104,7 +106,7 @@ fn apply(shared: &Arc<Shared>, changes: &[Change]) -> Vec<bool> {
     for Change { address, field, value } in changes {
         let client = shared.pool.client(shared.pool.primary).clone();
         let params = json!([address, {*field: value}]);
-        calls.push(std::thread::spawn(move || client.call("surfnet_setAccount", &params).is_ok()));
+        calls.push(std::thread::spawn(move || client.request::<Value>("surfnet_setAccount", &params).is_ok()));
     }
 
     let mut applied = Vec::new();
@@ -118,8 +120,7 @@ fn apply(shared: &Arc<Shared>, changes: &[Change]) -> Vec<bool> {
 
 /// The error with which a send would now be included in a block.
 fn execution_error(pool: &Pool, call: &Call) -> Option<String> {
-    let params = json!([call.param(0), {"encoding": call.option("encoding"), "commitment": "processed"}]);
-    let simulated = pool.client(pool.primary).call("simulateTransaction", &params).ok()?;
-    let error = &simulated["value"]["err"];
+    let config = json!({"encoding": call.option("encoding"), "commitment": "processed"});
+    let error = pool.simulate(call.param(0), &config).ok()??;
     error.get("InstructionError").or(error.get("InsufficientFundsForRent")).map(|_| error.to_string())
 }

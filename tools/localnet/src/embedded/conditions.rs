@@ -57,7 +57,7 @@ pub fn open_gateway(layout: &Layout, listeners: Listeners, plan: Plan, output: O
     for ((number, node), lag) in
         nodes.iter_mut().enumerate().filter(|(at, _)| cluster.nodes[*at].vote_account.is_none()).zip(lags)
     {
-        while Client::new(&node.rpc).call("getHealth", &serde_json::json!([])).is_err() {
+        while !Client::new(&node.rpc).is_healthy() {
             ensure!(control::answers(layout), "the localnet has stopped");
             ensure!(Instant::now() < deadline, "node-{number} did not catch up; is the machine overloaded?");
             std::thread::sleep(Duration::from_millis(20));

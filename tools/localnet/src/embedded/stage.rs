@@ -4,8 +4,6 @@ use crate::{
     Cluster, Interrupt, OwnLocalnet, recording,
     supervisor::control::{self, Request},
 };
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
@@ -13,13 +11,17 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_faults::{Refusal, Verb, notation::listed, refuse};
-use sundog_net::{client::Client, page::Remote, scrape};
+use sundog_net::{
+    client::{Client, Commitment, Preflight, RequestError, SignatureStatus},
+    page::Remote,
+    scrape,
+};
 use sundog_scenario::{Broken, Level, Life, Scenario, Sending, Stage};
 use sundog_storage::files;
 use sundog_types::{Hash, Pubkey, Signature};
 use sundog_watch::{Batch, Member, Recording};
 
-/// The most signatures in a call of `getSignatureStatuses`.
+/// The most signatures in a call of `getSignatureStatuses`. Each call is timed on its own.
 const STATUSES_MAX: usize = 256;
 
 /// A localnet that plays a scenario.
@@ -90,12 +92,13 @@ impl LocalStage {
         }
     }
 
-    fn call(&mut self, node: usize, method: &str, params: &Value) -> Result<Value, Refusal> {
+    /// Makes a call, and records how long it took.
+    fn call<T>(&mut self, node: usize, call: impl FnOnce(&Client) -> Result<T, RequestError>) -> Result<T, Refusal> {
         if self.cluster.awake(node).is_none() {
             refuse!("node-{node} is not running");
         }
         let began = Instant::now();
-        let answer = self.nodes[node].0.call(method, params);
+        let answer = call(&self.nodes[node].0);
         *self.calls.entry(began.elapsed().as_millis() as u64).or_default() += 1;
         answer.map_err(|error| Refusal(error.to_string()))
     }
@@ -153,42 +156,42 @@ impl Stage for LocalStage {
     }
 
     fn blockhash(&mut self, node: usize) -> Option<(Hash, u64)> {
-        let answer = self.call(node, "getLatestBlockhash", &json!([{"commitment": "confirmed"}])).ok()?;
-        answer["value"]["blockhash"].as_str()?.parse().ok().zip(answer["value"]["lastValidBlockHeight"].as_u64())
+        let latest = self.call(node, Client::latest_blockhash).ok()?.value;
+        Some((latest.blockhash, latest.last_valid_block_height))
     }
 
     fn height(&mut self, node: usize) -> Option<u64> {
-        self.call(node, "getBlockHeight", &json!([{"commitment": "confirmed"}])).ok()?.as_u64()
+        self.call(node, |client| client.block_height(Commitment::Confirmed)).ok()
     }
 
     fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)> {
-        let params = json!([address.to_string(), {"commitment": "confirmed", "encoding": "base64"}]);
-        let account = &self.call(node, "getAccountInfo", &params).ok()?["value"];
-        account["lamports"].as_u64().zip(BASE64_STANDARD.decode(account["data"][0].as_str()?).ok())
+        let account = self.call(node, |client| client.account(address, Commitment::Confirmed)).ok()??;
+        Some((account.lamports, account.data))
     }
 
     fn scan(&mut self, node: usize, owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
-        let params = json!([owner.to_string(), {"commitment": "finalized", "encoding": "base64"}]);
-        let balance = |row: &Value| row["pubkey"].as_str()?.parse().ok().zip(row["account"]["lamports"].as_u64());
-        self.call(node, "getProgramAccounts", &params).ok()?.as_array()?.iter().map(balance).collect()
+        let accounts = self.call(node, |client| client.program_accounts(owner, Commitment::Finalized, None)).ok()?;
+        Some(accounts.into_iter().map(|(address, account)| (address, account.lamports)).collect())
     }
 
     fn statuses(&mut self, node: usize, signatures: &[Signature]) -> Option<Vec<Option<Level>>> {
+        let level = |status: SignatureStatus| match status.commitment() {
+            Commitment::Processed => Level::Processed,
+            Commitment::Confirmed => Level::Confirmed,
+            Commitment::Finalized => Level::Finalized,
+        };
+
         let mut levels = Vec::new();
-        for some in signatures.chunks(STATUSES_MAX) {
-            let some: Vec<String> = some.iter().map(Signature::to_string).collect();
-            let answer = self.call(node, "getSignatureStatuses", &json!([some])).ok()?;
-            let level = |status: &Value| serde_json::from_value(status["confirmationStatus"].clone()).ok();
-            levels.extend(answer["value"].as_array()?.iter().map(level));
+        for chunk in signatures.chunks(STATUSES_MAX) {
+            let statuses = self.call(node, |client| client.signature_statuses(chunk, false)).ok()?;
+            levels.extend(statuses.into_iter().map(|status| status.map(level)));
         }
         Some(levels)
     }
 
     fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal> {
-        let bytes = BASE64_STANDARD.encode(sundog_types::transaction::encode_transaction(transaction));
-        let options = json!({
-            "encoding": "base64", "preflightCommitment": "confirmed", "skipPreflight": how.skip_preflight, "maxRetries": how.retries
-        });
-        self.call(node, "sendTransaction", &json!([bytes, options])).map(drop)
+        let bytes = sundog_types::transaction::encode_transaction(transaction);
+        let preflight = if how.skip_preflight { Preflight::Skip } else { Preflight::Confirmed };
+        self.call(node, |client| client.send_transaction(&bytes, preflight, how.retries)).map(drop)
     }
 }

@@ -1,9 +1,9 @@
 //! When a new delegation lets its validator vote and lead.
 
-use super::{Registration, account};
-use crate::genesis::{accounts, outside_stake};
+use super::Registration;
+use crate::genesis::outside_stake;
 use std::{fmt, time::Duration};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_runtime::GenesisConfig;
 
 /// A wait that is worth a hint about shorter epochs.
@@ -24,7 +24,7 @@ impl Forecast {
         registration: &Registration,
         genesis: &GenesisConfig,
     ) -> anyhow::Result<Option<Self>> {
-        let stake = accounts::decode(account(client, &registration.stake_account())?).ok();
+        let stake = client.account(&registration.stake_account(), Commitment::Confirmed)?;
         let delegation = stake.as_ref().and_then(outside_stake::delegation);
         let Some(delegation) = delegation.filter(|stake| stake.deactivation_epoch == u64::MAX) else { return Ok(None) };
 
@@ -34,7 +34,12 @@ impl Forecast {
         let leads = schedule.get_first_slot_in_epoch(schedule.get_leader_schedule_epoch(active));
         // A vote transaction needs only stake, but a direct vote needs a rank in the epoch's stakes.
         let votes = if genesis.consensus().sends_votes_directly() { leads } else { active };
-        Ok(Some(Self { votes, leads, now: client.slot("confirmed")?, slot_time: genesis.slot_duration() }))
+        Ok(Some(Self {
+            votes,
+            leads,
+            now: client.ledger_slot(Commitment::Confirmed)?.get(),
+            slot_time: genesis.slot_duration(),
+        }))
     }
 
     pub const fn is_ahead(&self) -> bool {

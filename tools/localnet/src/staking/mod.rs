@@ -17,8 +17,6 @@ use crate::{
 };
 use anyhow::{Context as _, ensure};
 use forecast::Forecast;
-use serde_json::{Value, json};
-use solana_address::Address;
 use std::time::{Duration, Instant};
 use sundog_net::client::Client;
 use sundog_storage::files;
@@ -92,10 +90,4 @@ pub fn pending(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Vec<String>
 fn client(cluster: &Cluster) -> anyhow::Result<Client> {
     let node = (0..cluster.nodes.len()).rev().filter_map(|node| cluster.awake(node)).max_by_key(|node| node.stake);
     Ok(Client::patient(&node.context("no node is running; `sundog localnet restart 0` starts one")?.rpc, RPC_TIMEOUT))
-}
-
-/// An account at `confirmed`, or null.
-fn account(client: &Client, address: &Address) -> anyhow::Result<Value> {
-    let config = json!({"commitment": "confirmed", "encoding": "base64"});
-    Ok(client.call("getAccountInfo", &json!([address.to_string(), config]))?["value"].take())
 }

@@ -1,15 +1,12 @@
 //! Keeps the added validators on the chain, and tracks their active stake.
 
-use super::{POLL_EVERY, Registration, account, client};
+use super::{POLL_EVERY, Registration, client};
 use crate::{Cluster, Layout, genesis::LAMPORTS_PER_SOL};
-use anyhow::Context as _;
-use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment, Preflight};
 use sundog_storage::files;
 
 /// How often the chain is checked while nothing is missing.
@@ -61,7 +58,7 @@ impl Registrar {
             let is_in_flight =
                 self.sent.get(&node).is_some_and(|(last, at)| *last == step && at.elapsed() < RESEND_AFTER);
             // A node that is still replaying its ledger lacks accounts that exist.
-            if is_in_flight || client.call("getHealth", &json!([])).is_err() {
+            if is_in_flight || !client.is_healthy() {
                 continue;
             }
 
@@ -80,27 +77,26 @@ impl Registrar {
 }
 
 fn missing_step(client: &Client, registration: &Registration) -> anyhow::Result<Option<Step>> {
-    if !account(client, &registration.vote_account())?.is_null() {
+    if client.account(&registration.vote_account(), Commitment::Confirmed)?.is_some() {
         return Ok(None);
     }
-    Ok(Some(if account(client, &registration.stake_account())?.is_null() { Step::Funding } else { Step::Delegation }))
+    let stake = client.account(&registration.stake_account(), Commitment::Confirmed)?;
+    Ok(Some(if stake.is_none() { Step::Funding } else { Step::Delegation }))
 }
 
 fn active_sol(client: &Client, registration: &Registration) -> anyhow::Result<u64> {
-    let config = json!({"commitment": "confirmed", "votePubkey": registration.vote_account().to_string()});
-    let lists = client.call("getVoteAccounts", &json!([config]))?;
-    let lamports = ["current", "delinquent"].into_iter().find_map(|list| lists[list][0]["activatedStake"].as_u64());
-    Ok(lamports.unwrap_or_default() / LAMPORTS_PER_SOL)
+    let address = registration.vote_account().to_string();
+    let accounts = client.vote_accounts(Commitment::Confirmed, false)?;
+    let own = accounts.all().find(|account| account.vote_pubkey == address);
+    Ok(own.map_or(0, |account| account.activated_stake / LAMPORTS_PER_SOL))
 }
 
-fn send(client: &Client, layout: &Layout, registration: &Registration, step: Step) -> anyhow::Result<Value> {
+fn send(client: &Client, layout: &Layout, registration: &Registration, step: Step) -> anyhow::Result<String> {
     let faucet = files::read_keypair(&layout.faucet())?;
-    let latest = client.call("getLatestBlockhash", &json!([{"commitment": "confirmed"}]))?;
-    let blockhash = latest["value"]["blockhash"].as_str().and_then(|text| text.parse().ok()).context("no blockhash")?;
+    let blockhash = client.latest_blockhash()?.value.blockhash;
     let transaction = match step {
         Step::Funding => registration.funding(&faucet, blockhash),
         Step::Delegation => registration.delegation(&faucet, blockhash),
     };
-    let config = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
-    Ok(client.call("sendTransaction", &json!([BASE64_STANDARD.encode(bincode::serialize(&transaction)?), config]))?)
+    Ok(client.send_transaction(&bincode::serialize(&transaction)?, Preflight::Confirmed, None)?)
 }

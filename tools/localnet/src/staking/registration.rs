@@ -1,6 +1,6 @@
 //! The keys of an added validator, and the two transactions that put it on the chain.
 
-use super::{account, client};
+use super::client;
 use crate::{
     Cluster, Layout,
     directory::roster::{IDENTITY, VOTE_ACCOUNT},
@@ -8,7 +8,6 @@ use crate::{
 };
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use solana_address::Address;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -22,7 +21,7 @@ use solana_vote_interface::{
     instruction::{self as vote, CreateVoteAccountConfig},
     state::{VoteAuthorize, VoteInit, VoteStateV4, VoterWithBLSArgs},
 };
-use sundog_net::client::Client;
+use sundog_net::client::Commitment;
 use sundog_runtime::Rules;
 use sundog_storage::{disk, files};
 use sundog_types::Hash;
@@ -143,22 +142,21 @@ impl Terms {
     fn quote(layout: &Layout, cluster: &Cluster, sol: u64) -> anyhow::Result<Self> {
         let (client, genesis) = (client(cluster)?, files::read_genesis(&layout.genesis())?);
         // The stake program stamps a delegation with the shifted Clock, but consensus follows the ledger's epochs.
-        let epoch_of = |client: &Client| client.slot("confirmed").map(|slot| genesis.epoch_schedule.get_epoch(slot));
-        let shift = epoch_of(&client.clone().as_app())?.saturating_sub(epoch_of(&client)?);
+        let clock_epoch = genesis.epoch_schedule.get_epoch(client.rpc_slot(Commitment::Confirmed)?.get());
+        let ledger_epoch = genesis.epoch_schedule.get_epoch(client.ledger_slot(Commitment::Confirmed)?.get());
+        let shift = clock_epoch.saturating_sub(ledger_epoch);
         ensure!(
             shift <= 1,
             "time travel has put the Clock {shift} epochs ahead, and new stake would wait that long; add validators \
              before traveling, or start over with --reset"
         );
 
-        let rent = |bytes: usize| client.call_as::<u64>("getMinimumBalanceForRentExemption", &json!([bytes]));
-        let faucet = account(&client, &files::read_keypair(&layout.faucet())?.pubkey())?;
-        let available = faucet["lamports"].as_u64().unwrap_or_default();
+        let available = client.balance(&files::read_keypair(&layout.faucet())?.pubkey(), Commitment::Confirmed)?;
 
         let founder = files::read_keypair(&layout.of_node(0, VOTE_ACCOUNT))?.pubkey();
         let tickets =
             genesis.accounts.get(&founder).map_or(0, |account| account.lamports).min(available / FAUCET_SHARE);
-        let vote_lamports = tickets.max(rent(VoteStateV4::size_of())?);
+        let vote_lamports = tickets.max(client.rent_minimum(VoteStateV4::size_of())?);
 
         // One more SOL covers fees and the stake account's rent.
         let affordable = (available.saturating_sub(vote_lamports) / LAMPORTS_PER_SOL).saturating_sub(IDENTITY_SOL + 1);
@@ -166,7 +164,7 @@ impl Terms {
             sol <= affordable,
             "the faucet can delegate at most {affordable} SOL; lower --stake, or fund the faucet"
         );
-        let stake_lamports = sol * LAMPORTS_PER_SOL + rent(StakeStateV2::size_of())?;
+        let stake_lamports = sol * LAMPORTS_PER_SOL + client.rent_minimum(StakeStateV2::size_of())?;
         Ok(Self { sol, stake_lamports, vote_lamports, has_bls_key: Rules::of(&genesis) != Rules::V3_1 })
     }
 }

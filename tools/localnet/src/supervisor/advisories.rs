@@ -4,9 +4,9 @@
 use super::slow_stake::SlowStake;
 use crate::{
     Cluster,
-    genesis::{LAMPORTS_PER_SOL, accounts, outside_stake},
+    genesis::{LAMPORTS_PER_SOL, outside_stake},
 };
-use serde_json::{Value, json};
+use solana_account::Account;
 use solana_sdk_ids::stake;
 use solana_stake_interface::state::Delegation;
 use std::{
@@ -14,8 +14,9 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_cheats::detached;
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment, VoteAccount, VoteAccounts};
 use sundog_platform::clock::unix_ms;
+use sundog_types::Pubkey;
 
 const INTERVAL_MIN: Duration = Duration::from_secs(2);
 const INTERVAL_MAX: Duration = Duration::from_secs(10);
@@ -69,19 +70,14 @@ impl Advisories {
     }
 
     fn poll(&mut self, client: &Client, cluster: &Cluster) -> Option<Vec<String>> {
-        let config = |encoding: &str| json!({"commitment": "processed", "encoding": encoding});
-        let votes = json!([{"commitment": "processed", "keepUnstakedDelinquents": true}]);
-        let votes = client.call("getVoteAccounts", &votes).ok()?;
-        let stakes: Vec<Value> =
-            client.call_as("getProgramAccounts", &json!([stake::ID.to_string(), config("base64")])).ok()?;
-        let clock = crate::supervisor::clock_wait::ledger_clock(client, "processed")?;
+        let votes = client.vote_accounts(Commitment::Processed, true).ok()?;
+        let stakes = client.program_accounts(&stake::ID, Commitment::Processed, None).ok()?;
+        let clock = crate::supervisor::clock_wait::ledger_clock(client, Commitment::Processed)?;
         let slot = clock.slot;
         let time = clock.unix_timestamp.cast_unsigned();
         let now = unix_ms() / 1_000;
 
-        let markers =
-            json!([sundog_cheats::PROGRAM.to_string(), {"commitment": "processed", "filters": [{"dataSize": 1}]}]);
-        let markers: Vec<Value> = client.call_as("getProgramAccounts", &markers).ok()?;
+        let markers = client.program_accounts(&sundog_cheats::PROGRAM, Commitment::Processed, Some(1)).ok()?;
         let delegations = counted_delegations(&stakes, &markers);
 
         let stake = self.stake_warning(&delegations, &voters(&votes, slot, cluster));
@@ -156,7 +152,7 @@ impl StoppedClock {
 /// The warning for `status`, if a localnet's Clock sysvar is in the future.
 pub fn clock_ahead(cluster: &Cluster) -> Option<String> {
     let client = Client::patient(&cluster.own_awake().next()?.rpc, TIMEOUT);
-    let time = super::clock_wait::ledger_clock(&client, "processed")?.unix_timestamp.cast_unsigned();
+    let time = super::clock_wait::ledger_clock(&client, Commitment::Processed)?.unix_timestamp.cast_unsigned();
     let lead = time.saturating_sub(unix_ms() / 1_000);
     // A fault may skew the clock on purpose.
     (lead >= LAG_SECONDS_MIN && cluster.network.faults.is_empty()).then(|| clock_lead_warning(lead))
@@ -169,31 +165,23 @@ fn clock_lead_warning(lead_seconds: u64) -> String {
     )
 }
 
-/// The delegations that consensus counts: all but those that a fork or a cheatcode has marked as detached. Both lists are
-/// responses of `getProgramAccounts`.
-fn counted_delegations(stakes: &[Value], markers: &[Value]) -> Vec<Delegation> {
-    let address = |keyed: &Value| keyed["pubkey"].as_str()?.parse().ok();
-    let markers: BTreeSet<_> = markers.iter().filter_map(address).collect();
-    let counted = |keyed: &Value| {
-        if markers.contains(&detached::marker(&address(keyed)?).0) {
-            return None;
-        }
-        outside_stake::delegation(&accounts::decode(keyed["account"].clone()).ok()?)
-    };
-    stakes.iter().filter_map(counted).collect()
+/// The delegations that consensus counts: all but those that a fork or a cheatcode has marked as detached.
+fn counted_delegations(stakes: &[(Pubkey, Account)], markers: &[(Pubkey, Account)]) -> Vec<Delegation> {
+    let markers = BTreeSet::from_iter(markers.iter().map(|(address, _)| address));
+    let counted = stakes.iter().filter(|(address, _)| !markers.contains(&detached::marker(address).0));
+    counted.filter_map(|(_, account)| outside_stake::delegation(account)).collect()
 }
 
 /// Whether each vote account in a `getVoteAccounts` response votes. The localnet's own nodes count even while they are
 /// down, and a cloned account's last vote may be in the future.
-fn voters(response: &Value, slot: u64, cluster: &Cluster) -> BTreeMap<String, bool> {
+fn voters(accounts: &VoteAccounts, slot: u64, cluster: &Cluster) -> BTreeMap<String, bool> {
     let recent = slot.saturating_sub(DELINQUENT_SLOTS) + 1..=slot;
-    let classify = |account: &Value| {
-        let address = account["votePubkey"].as_str()?;
-        let is_own = cluster.nodes.iter().any(|node| node.vote_account.as_deref() == Some(address));
-        Some((address.to_owned(), is_own || recent.contains(&account["lastVote"].as_u64()?)))
-    };
-    let lists = ["current", "delinquent"].into_iter().filter_map(|list| response[list].as_array());
-    lists.flatten().filter_map(classify).collect()
+    let mut voters = BTreeMap::new();
+    for VoteAccount { vote_pubkey, last_vote, .. } in accounts.all() {
+        let is_own = cluster.nodes.iter().any(|node| node.vote_account.as_ref() == Some(vote_pubkey));
+        voters.insert(vote_pubkey.clone(), is_own || recent.contains(last_vote));
+    }
+    voters
 }
 
 #[cfg(test)]
@@ -201,6 +189,7 @@ mod tests {
     use super::*;
     use crate::ClusterNode;
     use base64::{Engine as _, prelude::BASE64_STANDARD};
+    use serde_json::json;
     use solana_address::Address;
     use solana_stake_interface::state::StakeStateV2;
 
@@ -210,7 +199,11 @@ mod tests {
         let node = ClusterNode { vote_account: Some(own.to_string()), ..ClusterNode::default() };
         let vote = |address: Address, slot: u64| json!({"votePubkey": address.to_string(), "lastVote": slot});
         let response = json!({"current": [vote(joined, 499), vote(cloned, 400_000_000)], "delinquent": [vote(own, 1)]});
-        let voters = voters(&response, 500, &Cluster { nodes: vec![node], ..Cluster::default() });
+        let voters = voters(
+            &serde_json::from_value(response).unwrap(),
+            500,
+            &Cluster { nodes: vec![node], ..Cluster::default() },
+        );
         let to = |voter, sol: u64| Delegation::new(&voter, sol * LAMPORTS_PER_SOL, 0);
         let mut advisories = Advisories::new(true);
         let mut warning = |added| advisories.stake_warning(&[to(own, 2_000), added], &voters);
@@ -249,13 +242,10 @@ mod tests {
     fn stake_that_a_fork_imported_does_not_count() {
         let address = Address::new_from_array([1; 32]);
         let state = StakeStateV2::Stake(Default::default(), Default::default(), Default::default());
-        let data = BASE64_STANDARD.encode(bincode::serialize(&state).expect("plain values"));
-        let owner = stake::ID.to_string();
-        let account =
-            json!({"lamports": 1, "owner": owner, "executable": false, "rentEpoch": 0, "data": [data, "base64"]});
-        let stakes = [json!({"pubkey": address.to_string(), "account": account})];
+        let data = bincode::serialize(&state).expect("plain values");
+        let stakes = [(address, Account { lamports: 1, data, owner: stake::ID, ..Account::default() })];
 
         assert_eq!(counted_delegations(&stakes, &[]).len(), 1);
-        assert_eq!(counted_delegations(&stakes, &[json!({"pubkey": detached::marker(&address).0.to_string()})]), []);
+        assert_eq!(counted_delegations(&stakes, &[(detached::marker(&address).0, Account::default())]), []);
     }
 }

@@ -5,7 +5,6 @@ use super::{
     registry::Registry,
 };
 use anyhow::Context as _;
-use serde_json::json;
 use std::{
     net::{Ipv4Addr, SocketAddr},
     process::Command,
@@ -80,10 +79,10 @@ pub fn learn_addresses(registry: &mut Registry) -> bool {
         if node.client.is_none() || node.pid.is_none() || !node.tpu.is_empty() {
             continue;
         }
-        let listed = Client::patient(&node.rpc, PATIENCE).call("getClusterNodes", &json!([])).unwrap_or_default();
-        let own = listed.as_array().and_then(|all| all.iter().find(|one| one["pubkey"] == *node.identity));
-        let at = |name: &str| own.and_then(|own| own[name].as_str()).unwrap_or_default().to_owned();
-        (node.tpu, node.tvu_quic) = (at("tpuQuic"), at("tvu"));
+        let Ok(listed) = Client::patient(&node.rpc, PATIENCE).cluster_nodes() else { continue };
+        let Some(own) = listed.iter().find(|one| one.pubkey == node.identity) else { continue };
+        [node.tpu, node.tvu_quic] =
+            [own.tpu_quic, own.tvu].map(|address| address.map(|at| at.to_string()).unwrap_or_default());
         is_new |= !node.tpu.is_empty();
     }
     is_new

@@ -3,14 +3,12 @@
 use crate::Cluster;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Deserialize;
-use serde_json::json;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use sundog_net::client::Client;
 use sundog_types::Pubkey;
 
 /// How long an airdrop may take to be confirmed. The dashboard waits for 70 seconds.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The command `{"verb": "airdrop", ...}`.
 #[derive(Deserialize)]
@@ -33,16 +31,12 @@ impl Airdrop {
             None => cluster.own_awake().next().context("no node is running; restart one")?,
         };
         let client = Client::new(&node.rpc).as_app();
-        let signature: String = client.call_as("requestAirdrop", &json!([address.to_string(), lamports]))?;
-        let deadline = Instant::now() + CONFIRMATION_TIMEOUT;
-        while Instant::now() < deadline {
-            let status = &client.call("getSignatureStatuses", &json!([[signature]]))?["value"][0];
-            if status["confirmationStatus"].as_str().is_some_and(|level| level != "processed") {
-                ensure!(status["err"].is_null(), "the airdrop failed; for the reason, open {signature}");
-                return Ok(format!("the airdrop is confirmed: {signature}"));
-            }
-            std::thread::sleep(POLL_INTERVAL);
-        }
-        bail!("{} has not confirmed the airdrop yet, but it may still land: {signature}", node.name)
+        let signature = client.request_airdrop(&address, lamports)?;
+
+        let Some(status) = client.confirm(&signature, CONFIRMATION_TIMEOUT)? else {
+            bail!("{} has not confirmed the airdrop yet, but it may still land: {signature}", node.name);
+        };
+        ensure!(status.err.is_none(), "the airdrop failed; for the reason, open {signature}");
+        Ok(format!("the airdrop is confirmed: {signature}"))
     }
 }

@@ -3,12 +3,11 @@
 //! The clock jumps only once fresh votes have landed, two or three slots after a restart. A test that starts at once
 //! would otherwise run its first transactions at the time of the last stop.
 
-use serde_json::json;
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use std::time::{Duration, Instant};
 use sundog_cheats::clock::{LEDGER_CLOCK, Offset};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_platform::clock::unix_ms;
 
 /// The lag of a running chain's clock, apart from the age of its confirmed block.
@@ -41,21 +40,17 @@ impl ClockWait {
 }
 
 fn lag(client: &Client) -> Option<Duration> {
-    let seconds = ledger_clock(client, "confirmed")?.unix_timestamp.cast_unsigned();
+    let seconds = ledger_clock(client, Commitment::Confirmed)?.unix_timestamp.cast_unsigned();
     Some(Duration::from_secs((unix_ms() / 1_000).saturating_sub(seconds)))
 }
 
 /// A node's Clock sysvar, as it would be without time travel.
-pub fn ledger_clock(client: &Client, commitment: &str) -> Option<Clock> {
-    let addresses = [LEDGER_CLOCK, sysvar::clock::ID].map(|address| address.to_string());
-    let config = json!({"commitment": commitment, "encoding": "base64"});
-    let found = client.call("getMultipleAccounts", &json!([addresses, config])).ok()?;
-    let [offset, clock] = [0, 1].map(|index| crate::genesis::accounts::decode(found["value"][index].clone()).ok());
-    offset
-        .as_ref()
-        .and_then(Offset::read)
-        .map(|offset| offset.ledger)
-        .or_else(|| bincode::deserialize(&clock?.data).ok())
+pub fn ledger_clock(client: &Client, commitment: Commitment) -> Option<Clock> {
+    let accounts = client.accounts(&[LEDGER_CLOCK, sysvar::clock::ID], commitment).ok()?;
+    match accounts[0].as_ref().and_then(Offset::read) {
+        Some(offset) => Some(offset.ledger),
+        None => bincode::deserialize(&accounts[1].as_ref()?.data).ok(),
+    }
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
+use sundog_types::Slot;
 use sundog_watch::{Cause, State};
 
 /// How long a start or restore waits for these nodes. They are meant to be behind, so they must not make it fail.
@@ -41,11 +42,16 @@ impl LaggingNode {
             return;
         }
 
-        let confirmed = |node| Client::patient(&cluster.awake(node)?.rpc, ASK_TIMEOUT).slot("confirmed").ok();
+        let confirmed = |node| {
+            Client::patient(&cluster.awake(node)?.rpc, ASK_TIMEOUT)
+                .ledger_slot(Commitment::Confirmed)
+                .ok()
+                .map(Slot::get)
+        };
         let staked = (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].stake > 0);
         let tip = staked.filter_map(confirmed).max().unwrap_or_default();
         // A node that is still replaying its ledger can be level with a cluster that does the same.
-        let is_healthy = |rpc| Client::patient(rpc, ASK_TIMEOUT).call("getHealth", &serde_json::json!([])).is_ok();
+        let is_healthy = |rpc| Client::patient(rpc, ASK_TIMEOUT).is_healthy();
         let own = confirmed(self.node).filter(|_| is_lagging || is_healthy(&cluster.nodes[self.node].rpc));
 
         if self.should_lag(now, is_lagging, own, tip) {

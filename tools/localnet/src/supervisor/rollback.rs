@@ -17,7 +17,7 @@ use crate::{
 };
 use anyhow::ensure;
 use std::time::{Duration, Instant};
-use sundog_net::{client::Client, page::fetch_numbering};
+use sundog_net::client::{Client, Commitment};
 use sundog_platform::kernel::process::{self, Signal};
 
 /// How long a restored cluster may take to confirm a new block, and how often it is asked.
@@ -35,13 +35,14 @@ pub(super) fn save(Localnet { registry, interrupt, .. }: &Localnet, name: &str) 
     store.finish_restore()?;
 
     let clients = clients(registry);
-    let highest = |level| clients.iter().filter_map(|client| client.slot(level).ok()).max().unwrap_or_default();
-    let confirmed = highest("confirmed");
+    let highest =
+        |level| clients.iter().filter_map(|client| client.ledger_slot(level).ok()).max().unwrap_or_default().get();
+    let confirmed = highest(Commitment::Confirmed);
     let manifest = Manifest {
         genesis_hash: registry.cluster.genesis_hash.clone(),
         hard_forks: registry.plan.hard_forks.clone(),
         confirmed,
-        finalized: highest("finalized"),
+        finalized: highest(Commitment::Finalized),
         ledgers: None,
     };
 
@@ -101,9 +102,9 @@ fn wait_beyond(Localnet { registry, interrupt, .. }: &Localnet, saved: &Manifest
     let mut clock =
         registry.settings.clock_catches_up.then(|| ClockWait::new(Duration::from_millis(registry.plan.slot_ms)));
     let is_ready = |client: &Client| {
-        client.slot("confirmed").is_ok_and(|slot| slot > saved.confirmed)
-            && client.slot("finalized").is_ok_and(|slot| slot >= saved.finalized)
-            && client.call("getHealth", &serde_json::json!([])).is_ok()
+        client.ledger_slot(Commitment::Confirmed).is_ok_and(|slot| slot.get() > saved.confirmed)
+            && client.ledger_slot(Commitment::Finalized).is_ok_and(|slot| slot.get() >= saved.finalized)
+            && client.is_healthy()
     };
 
     while !(clients.iter().all(is_ready) && clock.as_mut().is_none_or(|clock| clock.is_over(&clients))) {
@@ -150,6 +151,8 @@ fn clients(registry: &Registry) -> Vec<Client> {
 
 /// The number that RPC gives a confirmed slot of the ledger.
 fn number_of(slot: u64, clients: &[Client]) -> u64 {
-    let informed = clients.iter().find(|client| client.slot("confirmed").is_ok_and(|confirmed| confirmed >= slot));
-    informed.map_or(slot, |client| fetch_numbering(client).number(slot))
+    let informed = clients
+        .iter()
+        .find(|client| client.ledger_slot(Commitment::Confirmed).is_ok_and(|confirmed| confirmed.get() >= slot));
+    informed.and_then(|client| client.numbering().ok()).unwrap_or_default().number(slot)
 }

@@ -1,9 +1,9 @@
 //! Says when a localnet's total stake is too small for a delegation to warm up or cool down in one epoch.
 
 use crate::genesis::LAMPORTS_PER_SOL;
-use serde_json::Value;
 use solana_stake_interface::state::Delegation;
 use std::collections::BTreeMap;
+use sundog_net::client::VoteAccounts;
 
 /// The share of the active stake that can warm up in an epoch. As much can cool down.
 const RATE_PERCENT: u64 = 9;
@@ -18,11 +18,9 @@ pub struct SlowStake {
 
 impl SlowStake {
     /// New notices, given the response of `getVoteAccounts` in an epoch.
-    pub fn notices(&mut self, delegations: &[Delegation], votes: &Value, epoch: u64) -> Vec<String> {
-        let mut voters = BTreeMap::new();
-        for account in ["current", "delinquent"].into_iter().filter_map(|list| votes[list].as_array()).flatten() {
-            voters.extend(account["votePubkey"].as_str().zip(account["activatedStake"].as_u64()));
-        }
+    pub fn notices(&mut self, delegations: &[Delegation], votes: &VoteAccounts, epoch: u64) -> Vec<String> {
+        let voters =
+            BTreeMap::from_iter(votes.all().map(|account| (account.vote_pubkey.as_str(), account.activated_stake)));
         let with_voter = voters.values().copied().fold(0, u64::saturating_add);
 
         let mut notices = Vec::new();
@@ -86,7 +84,7 @@ mod tests {
     #[test]
     fn more_than_nine_percent_of_the_stake_is_reported_once_in_each_direction() {
         let voter = Address::new_from_array([1; 32]);
-        let votes = json!({"current": [{"votePubkey": voter.to_string(), "activatedStake": 2_000 * LAMPORTS_PER_SOL}]});
+        let votes = serde_json::from_value(json!({"current": [{"votePubkey": voter.to_string(), "activatedStake": 2_000 * LAMPORTS_PER_SOL}], "delinquent": []})).unwrap();
         let stake = |sol: u64, from, deactivation_epoch| Delegation {
             deactivation_epoch,
             ..Delegation::new(&voter, sol * LAMPORTS_PER_SOL, from)
@@ -104,7 +102,7 @@ mod tests {
 
     #[test]
     fn stake_without_a_vote_account_is_limited_by_the_rate_and_raises_it() {
-        let votes = json!({"current": [{"votePubkey": "founder", "activatedStake": 1_000 * LAMPORTS_PER_SOL}]});
+        let votes = serde_json::from_value(json!({"current": [{"votePubkey": "founder", "activatedStake": 1_000 * LAMPORTS_PER_SOL}], "delinquent": []})).unwrap();
         let said = |delegations: &[Delegation]| SlowStake::default().notices(delegations, &votes, 1).concat();
         let loaded = Delegation::new(&Address::default(), 20_000 * LAMPORTS_PER_SOL, u64::MAX);
 

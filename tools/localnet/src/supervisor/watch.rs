@@ -9,13 +9,13 @@ use crate::{
         urls::{self, Urls},
     },
 };
-use serde_json::json;
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
-use sundog_net::{client::Client, page::fetch_numbering};
+use sundog_net::client::{Client, Commitment};
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::files;
 use sundog_types::ConsensusKind;
+use sundog_types::Slot;
 
 /// How often to ask the nodes while the cluster starts and runs.
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -122,9 +122,10 @@ impl Watch {
         let clients: Vec<Client> =
             awaited.iter().filter(runs).filter(is_needed).map(|node| self.clients[*node].1.clone()).collect();
         let seconds = self.started.elapsed().as_secs_f64();
-        let began = |client: &Client, commitment| client.slot(commitment).is_ok_and(|slot| slot > self.first_slot);
+        let began =
+            |client: &Client, commitment| client.ledger_slot(commitment).is_ok_and(|slot| slot.get() > self.first_slot);
         if !self.ready {
-            self.confirmed |= clients.iter().any(|client| began(client, "confirmed"));
+            self.confirmed |= clients.iter().any(|client| began(client, Commitment::Confirmed));
             self.ready = self.confirmed
                 && !clients.is_empty()
                 && clients.iter().all(|client| client.is_ready(&self.faucet))
@@ -134,7 +135,7 @@ impl Watch {
             }
             return;
         }
-        if !self.rooted && clients.iter().all(|client| began(client, "finalized")) {
+        if !self.rooted && clients.iter().all(|client| began(client, Commitment::Finalized)) {
             self.rooted = true;
             terminal.say(format_args!("first root on every node after {seconds:.1} s"));
             terminal.settled();
@@ -179,16 +180,18 @@ impl Watch {
     }
 
     fn print_slots(&mut self, cluster: &Cluster, clients: &[Client], terminal: &Terminal) {
-        let first = clients.iter().find_map(|client| Some((client, client.slot("processed").ok()?)));
+        let first =
+            clients.iter().find_map(|client| Some((client, client.ledger_slot(Commitment::Processed).ok()?.get())));
         let Some((client, slot)) = first else { return };
         let Some(from) = self.printed.next(slot) else { return };
-        let Ok(leaders) = client.call("getSlotLeaders", &json!([from, slot - from + 1])) else { return };
-        let numbering = fetch_numbering(client);
-        let [finalized, confirmed] =
-            ["finalized", "confirmed"].map(|level| numbering.number(client.slot(level).unwrap_or_default()));
-        for (slot, leader) in (from..=slot).zip(leaders.as_array().into_iter().flatten()) {
+        let Ok(leaders) = client.slot_leaders(Slot::new(from), slot - from + 1) else { return };
+        let Ok(numbering) = client.numbering() else { return };
+        let number = |level| client.ledger_slot(level).map(|slot| numbering.rpc_slot(slot));
+        let [Ok(finalized), Ok(confirmed)] = [Commitment::Finalized, Commitment::Confirmed].map(number) else { return };
+
+        for (slot, leader) in (from..=slot).zip(leaders) {
             let slot = numbering.number(slot);
-            let leader = cluster.nodes.iter().find(|node| Some(node.identity.as_str()) == leader.as_str());
+            let leader = cluster.nodes.iter().find(|node| node.identity == leader.to_string());
             let name = leader.map_or("?", |node| node.name.as_str());
             terminal
                 .say(format_args!("slot {slot:>6}  leader {name}  confirmed {confirmed:>6}  finalized {finalized:>6}"));

@@ -6,7 +6,7 @@ pub use compat::{Source, fetch, serve};
 
 use crate::{
     capped::Capped,
-    client::{CallError, Client},
+    client::{CallError, Client, RequestError},
     host,
 };
 use axum::{Router, body::Bytes, routing::post};
@@ -175,7 +175,7 @@ impl Link {
     }
 
     fn call<T: DeserializeOwned>(&self, request: &Request) -> Result<T, String> {
-        self.0.call_as("fork", &json!(request)).map_err(reason)
+        self.0.request("fork", &json!(request)).map_err(reason)
     }
 }
 
@@ -197,9 +197,12 @@ impl Upstream for Link {
     }
 }
 
-fn reason(error: CallError) -> String {
+fn reason(error: RequestError) -> String {
     match error {
-        CallError::Refused { message, .. } => message,
-        CallError::Unreachable { message, .. } => format!("The fork's source did not respond in time ({message})"),
+        RequestError::Refused { error, .. } => error.reason().to_owned(),
+        RequestError::Unreachable(CallError::Unreachable { message, .. }) => {
+            format!("The fork's source did not respond in time ({message})")
+        }
+        error => error.to_string(),
     }
 }

@@ -1,15 +1,13 @@
 //! Notes of a cluster from the JSON-RPC that every node has.
 
-use super::fetch_numbering;
-use crate::client::{CallError, Client, host_of};
-use serde_json::{Value, json};
+use crate::client::{CallError, Client, Commitment, Health, RequestError, VoteAccounts, host_of};
 use std::{cmp::Reverse, collections::BTreeMap, time::Instant};
 use sundog_platform::clock::unix_ms;
 use sundog_telemetry::{
     About, Batch, BlockKey, LEADERS_AT_ONCE, Member, Meter, Note, Numbering, State, Totals, Vote, What, Who,
 };
 use sundog_types::{
-    Pubkey,
+    Pubkey, Slot,
     compact::{CompactCollect, CompactSort},
 };
 
@@ -27,18 +25,6 @@ pub struct Stock {
     delinquent: BTreeMap<Who, bool>,
     due: Instant,
     pub(super) numbering: Numbering,
-}
-
-fn number(value: &Value) -> u64 {
-    value.as_u64().unwrap_or_default()
-}
-
-fn identity(value: &Value) -> Pubkey {
-    value.as_str().and_then(|text| text.parse().ok()).unwrap_or_default()
-}
-
-fn list(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
 }
 
 impl Stock {
@@ -66,64 +52,62 @@ impl Stock {
         let (began, mut notes) = (Instant::now(), Vec::new());
         if began >= self.due {
             notes = self.round()?;
-            self.numbering = fetch_numbering(&self.client);
+            self.numbering = self.client.numbering().unwrap_or_else(|_| self.numbering.clone());
             self.due = Instant::now() + began.elapsed() * REST;
         }
         Ok(Batch { about: self.about.clone(), notes, ..Batch::default() })
     }
 
-    fn round(&mut self) -> Result<Vec<Note>, CallError> {
-        let epoch = self.client.call("getEpochInfo", &json!([{"commitment": "confirmed"}]))?;
-        let (at, tip, finalized) = (unix_ms(), self.client.slot("processed")?, self.client.slot("finalized")?);
+    fn round(&mut self) -> Result<Vec<Note>, RequestError> {
+        let epoch = self.client.epoch_info(Commitment::Confirmed)?;
+        let at = unix_ms();
+        let tip = self.client.ledger_slot(Commitment::Processed)?.get();
+        let finalized = self.client.ledger_slot(Commitment::Finalized)?.get();
+
         // Nodes may refuse any of the further methods, always or when they are busy. What is known then stays.
-        let ask = |method, params| self.client.call(method, &params).unwrap_or_default();
-        let trouble = match self.client.call("getHealth", &json!([])) {
-            Err(CallError::Refused { message, .. }) => {
-                ["behind", "unhealthy"].into_iter().find(|word| message.contains(word))
-            }
-            _ => None,
-        }
-        .map(str::to_owned);
-        if self.identity == Pubkey::default() {
-            self.identity = identity(&ask("getIdentity", json!([]))["identity"]);
-        }
-        let state = State {
-            clock: tip.saturating_add(1),
-            tip,
-            confirmed: number(&epoch["absoluteSlot"]),
-            finalized,
-            why: None,
-            trouble,
+        let trouble = match self.client.health() {
+            Ok(Health::Behind(_)) => Some("behind".to_owned()),
+            Ok(Health::Unhealthy(_)) => Some("unhealthy".to_owned()),
+            Ok(Health::Ok) | Err(_) => None,
         };
-        let (me, from) = (self.identity, tip - tip % LEADERS_AT_ONCE);
-        let leaders = ask("getSlotLeaders", json!([from, 3 * LEADERS_AT_ONCE]));
-        let accounts = ask("getVoteAccounts", json!([{"commitment": "processed"}]));
-        let leaders =
-            What::Leaders { from, leaders: list(&leaders).map(|leader| Who::of(&identity(leader))).collect() };
-        let totals = Totals { blocks: number(&epoch["blockHeight"]), transactions: number(&epoch["transactionCount"]) };
+        if self.identity == Pubkey::default() {
+            self.identity = self.client.identity().unwrap_or_default();
+        }
+        let from = tip - tip % LEADERS_AT_ONCE;
+        let leaders = self.client.slot_leaders(Slot::new(from), 3 * LEADERS_AT_ONCE).unwrap_or_default();
+        let accounts = self.client.vote_accounts(Commitment::Processed, false).ok();
+
+        let me = self.identity;
+        let state =
+            State { clock: tip.saturating_add(1), tip, confirmed: epoch.absolute_slot, finalized, why: None, trouble };
+        let leaders = What::Leaders { from, leaders: leaders.iter().map(Who::of).collect() };
+        let totals = Totals { blocks: epoch.block_height, transactions: epoch.transaction_count.unwrap_or(0) };
         let own = self.meter.note(at, &state, totals).map(What::Pace).into_iter().chain([leaders, What::State(state)]);
-        let all = own.map(|what| (Who::of(&me), what)).chain(self.voters(me, &accounts));
+        let all = own.map(|what| (Who::of(&me), what)).chain(self.voters(me, accounts));
         Ok(all.map(|(node, what)| Note { at, node, what }).collect())
     }
 
-    fn voters(&mut self, me: Pubkey, accounts: &Value) -> Vec<(Who, What)> {
+    fn voters(&mut self, me: Pubkey, accounts: Option<VoteAccounts>) -> Vec<(Who, What)> {
         let (mut stakes, mut notes) = ([(me, 0_u64)].into_iter().collect_map(), Vec::new());
-        if accounts.is_null() && self.about.members.first().is_some_and(|first| first.id == Who::of(&me)) {
+        if accounts.is_none() && self.about.members.first().is_some_and(|first| first.id == Who::of(&me)) {
             return notes;
         }
         let before = std::mem::take(&mut self.delinquent);
-        for (kind, words) in [("current", "votes again"), ("delinquent", "is delinquent: its votes are not landing")] {
-            for account in list(&accounts[kind]) {
-                let node = identity(&account["nodePubkey"]);
-                let (voter, stake, is_delinquent) =
-                    (Who::of(&node), stakes.entry(node).or_default(), kind != "current");
-                *stake = stake.saturating_add(number(&account["activatedStake"]));
+        let VoteAccounts { current, delinquent } = accounts.unwrap_or_default();
+        for (accounts, is_delinquent) in [(current, false), (delinquent, true)] {
+            let words = if is_delinquent { "is delinquent: its votes are not landing" } else { "votes again" };
+            for account in accounts {
+                let Ok(node) = account.node_pubkey.parse() else { continue };
+                let voter = Who::of(&node);
+                let stake = stakes.entry(node).or_default();
+                *stake = stake.saturating_add(account.activated_stake);
+
                 // Of several vote accounts of a node, one that votes speaks for it.
                 if self.delinquent.contains_key(&voter) {
                     continue;
                 }
                 self.delinquent.insert(voter, is_delinquent);
-                let (block, root) = (BlockKey(number(&account["lastVote"]), 0), number(&account["rootSlot"]));
+                let (block, root) = (BlockKey(account.last_vote, 0), account.root_slot);
                 notes.push((voter, What::Vote(Vote { voter, block, root, tower: Vec::new() })));
                 if before.get(&voter) == Some(&!is_delinquent) {
                     notes.push((voter, What::Event(words.to_owned())));

@@ -1,12 +1,11 @@
 //! A wallet that outbids the load with plain transfers, to show how long urgent work waits behind heavy work.
 
-use crate::tps::{carrier::base64, confirmations::statuses, latencies::Latencies, tip::Tip};
-use serde_json::{Value, json};
+use crate::tps::{confirmations::statuses, latencies::Latencies, tip::Tip};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
 use std::time::{Duration, Instant};
-use sundog_net::client::{CallError, Client};
+use sundog_net::client::{Client, Preflight, RequestError};
 use sundog_types::{Signature, payments, transaction::encode_transaction};
 
 /// This divides no slot time, so that the transfers meet every part of a slot.
@@ -22,7 +21,7 @@ struct Bid {
     signature: Signature,
     first_sent: Instant,
     /// The parameters of its request, until the node accepts it. The time that it is refused counts as latency.
-    unaccepted: Option<Value>,
+    unaccepted: Option<Vec<u8>>,
 }
 
 /// Sends transfers over RPC for this long, and returns their times until confirmation.
@@ -35,8 +34,8 @@ pub(super) fn run(client: &Client, payer: &Keypair, time: Duration) -> anyhow::R
             pending.push(sign(client, payer, sent.into())?);
         }
         for bid in &mut pending {
-            match bid.unaccepted.as_ref().map(|params| client.call("sendTransaction", params)) {
-                Some(Err(CallError::Refused { .. })) => {}
+            match bid.unaccepted.as_ref().map(|bytes| client.send_transaction(bytes, Preflight::Confirmed, None)) {
+                Some(Err(RequestError::Refused { .. })) => {}
                 Some(Err(error)) => return Err(error.into()),
                 Some(Ok(_)) | None => bid.unaccepted = None,
             }
@@ -54,7 +53,6 @@ fn sign(client: &Client, payer: &Keypair, lamports: u64) -> anyhow::Result<Bid> 
     let [limit, price] = payments::budget(UNITS, PRICE);
     let instructions = [limit, price, transfer(&payer.pubkey(), &payer.pubkey(), lamports)];
     let transaction = payments::signed(payer, &instructions, Tip::without_leaders(client)?.blockhash);
-    let options = json!({"encoding": "base64", "preflightCommitment": "confirmed"});
-    let unaccepted = Some(json!([base64(&encode_transaction(&transaction)), options]));
+    let unaccepted = Some(encode_transaction(&transaction));
     Ok(Bid { signature: transaction.signatures[0], first_sent: Instant::now(), unaccepted })
 }

@@ -5,13 +5,11 @@ mod bidder;
 pub(super) mod calls;
 mod program;
 
-use anyhow::Context as _;
 use bare::BareSvm;
 use serde::Serialize;
-use serde_json::json;
 use solana_keypair::Keypair;
 use std::{fmt, time::Duration};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_types::compact::CompactSort;
 
 /// The limit is the median of several rounds, since a shared machine changes its speed from second to second.
@@ -40,16 +38,15 @@ impl Limit {
 
     /// Watches the cluster while the load is sent. The caller adds the confirmed units.
     pub(super) fn observe(&self, client: &Client, payer: &Keypair, time: Duration) -> anyhow::Result<HeavyReport> {
-        let voters = client.call("getVoteAccounts", &json!([{"commitment": "confirmed"}]))?;
-        let validators = voters["current"].as_array().context("no vote accounts in the response")?.len().max(1);
-        let finalized = client.slot("finalized")?;
+        let validators = client.vote_accounts(Commitment::Confirmed, false)?.current.len().max(1);
+        let finalized = client.rpc_slot(Commitment::Finalized)?.get();
 
         let transfers = bidder::run(client, payer, time)?;
         Ok(HeavyReport {
             confirmed_units_per_second: 0.0,
             limit_units_per_second: self.units_per_second / validators as f64,
             validators,
-            slots_finalized: client.slot("finalized")?.saturating_sub(finalized),
+            slots_finalized: client.rpc_slot(Commitment::Finalized)?.get().saturating_sub(finalized),
             transfer_ms_p50: transfers.percentile_ms(50),
             transfer_ms_p99: transfers.percentile_ms(99),
         })

@@ -1,6 +1,5 @@
 //! The nodes' stakes, requested from any node that serves JSON-RPC. Without an answer, the list is shown without stakes.
 
-use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::SocketAddr,
@@ -8,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_bootstrap::spy::Sighting;
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment, VoteAccounts};
 use sundog_types::Pubkey;
 
 /// How often a live list asks again: rarely, since stakes change only once an epoch.
@@ -68,16 +67,15 @@ impl Stakes {
 
 fn ask(rpc: SocketAddr) -> Option<BTreeMap<Pubkey, u64>> {
     let client = Client::patient(&format!("http://{rpc}"), PATIENCE);
-    read(&client.call("getVoteAccounts", &json!([])).ok()?)
+    read(&client.vote_accounts(Commitment::Finalized, false).ok()?)
 }
 
-/// Reads the answer to `getVoteAccounts`: a node may have several vote accounts.
-fn read(answer: &Value) -> Option<BTreeMap<Pubkey, u64>> {
+/// Adds up the stakes by node, since a node may have several vote accounts.
+fn read(accounts: &VoteAccounts) -> Option<BTreeMap<Pubkey, u64>> {
     let mut stakes = BTreeMap::<Pubkey, u64>::new();
-    for account in ["current", "delinquent"].iter().filter_map(|part| answer[part].as_array()).flatten() {
-        let node = account["nodePubkey"].as_str()?.parse().ok()?;
-        let stake: &mut u64 = stakes.entry(node).or_default();
-        *stake = stake.saturating_add(account["activatedStake"].as_u64()?);
+    for account in accounts.all() {
+        let stake = stakes.entry(account.node_pubkey.parse().ok()?).or_default();
+        *stake = stake.saturating_add(account.activated_stake);
     }
     (!stakes.is_empty()).then_some(stakes)
 }
@@ -85,6 +83,11 @@ fn read(answer: &Value) -> Option<BTreeMap<Pubkey, u64>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::{Value, json};
+
+    fn read(answer: &Value) -> Option<BTreeMap<Pubkey, u64>> {
+        super::read(&serde_json::from_value(answer.clone()).ok()?)
+    }
 
     fn node(number: u8) -> Pubkey {
         Pubkey::new_from_array([number; 32])

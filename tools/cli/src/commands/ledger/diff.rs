@@ -2,17 +2,16 @@
 
 use crate::query::member::{awake, directory};
 use anyhow::{Context as _, bail};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use clap::Args;
 use serde::Serialize;
-use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
+use solana_account::Account;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
 };
 use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_shell::run::written::{Written, WrittenAccount};
 use sundog_terminal::{
     say, say_json,
@@ -115,25 +114,22 @@ fn now(node: &ClusterNode, known: &Written) -> anyhow::Result<BTreeMap<String, W
     let mut found = BTreeMap::new();
     for some in known.accounts.chunks(ASKED_MAX) {
         let addresses: Vec<&str> = some.iter().map(|account| account.address.as_str()).collect();
-        let config = json!({"encoding": "base64", "commitment": "processed"});
-        let answer = client.call("getMultipleAccounts", &json!([addresses, config]))?;
-        let accounts = answer["value"].as_array().context("the node returned an unexpected response")?;
-        found.extend(addresses.iter().zip(accounts).filter_map(|(address, account)| read(address, account)));
+        for (address, account) in addresses.iter().zip(client.accounts(&addresses, Commitment::Processed)?) {
+            found.extend(account.map(|account| ((*address).to_owned(), summarize(address, &account))));
+        }
     }
     Ok(found)
 }
 
-fn read(address: &str, account: &Value) -> Option<(String, WrittenAccount)> {
-    let data = BASE64_STANDARD.decode(account["data"][0].as_str()?).ok()?;
-    let account = WrittenAccount {
+fn summarize(address: &str, account: &Account) -> WrittenAccount {
+    WrittenAccount {
         address: address.to_owned(),
-        lamports: account["lamports"].as_u64()?,
-        owner: account["owner"].as_str()?.to_owned(),
-        executable: account["executable"].as_bool()?,
-        data_length: data.len(),
-        data_hash: Hash::new_from_array(Sha256::digest(&data).into()).to_string(),
-    };
-    Some((address.to_owned(), account))
+        lamports: account.lamports,
+        owner: account.owner.to_string(),
+        executable: account.executable,
+        data_length: account.data.len(),
+        data_hash: Hash::new_from_array(Sha256::digest(&account.data).into()).to_string(),
+    }
 }
 
 /// Compares what two nodes wrote in a slot.

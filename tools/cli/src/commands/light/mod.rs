@@ -10,7 +10,7 @@ use solana_system_interface::instruction::SystemInstruction;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{path::PathBuf, str::FromStr, time::Duration};
 use sundog_light::{Checkpoint, Inclusion, Refusal, Stakes, WriteSet, wire};
-use sundog_net::client::CallError;
+use sundog_net::client::{Commitment, METHOD_NOT_FOUND};
 use sundog_terminal::{say, say_json, tell, text::counted};
 use sundog_types::{Pubkey, Signature, Slot};
 use wallet::{Wallet, refused};
@@ -144,17 +144,17 @@ pub fn run(args: &LightArgs) -> anyhow::Result<()> {
 fn checkpoint(wallet: &mut Wallet, epoch: Option<u64>) -> anyhow::Result<Report> {
     let all: Vec<Checkpoint> = match epoch {
         Some(epoch) => {
-            vec![wallet.decode::<Stakes>(&wallet.client.call("sundog_getStakes", &json!([epoch]))?)?.checkpoint()]
+            vec![wallet.decode::<Stakes>(&wallet.client.request("sundog_getStakes", &json!([epoch]))?)?.checkpoint()]
         }
         None => wallet
             .client
-            .call_as::<String>("sundog_getCheckpoint", &json!([]))?
+            .request::<String>("sundog_getCheckpoint", &json!([]))?
             .split(',')
             .map(str::parse)
             .collect::<Result<_, _>>()?,
     };
-    let anchor = match wallet.client.call_as::<Option<Checkpoint>>("sundog_getAnchor", &json!([])) {
-        Err(CallError::Refused { message, .. }) if message.contains("Method not found") => None,
+    let anchor = match wallet.client.request::<Option<Checkpoint>>("sundog_getAnchor", &json!([])) {
+        Err(error) if error.code() == Some(METHOD_NOT_FOUND) => None,
         result => result?,
     };
     // Older wallets fetch the stakes of every epoch in the list, so the anchor must not add an epoch.
@@ -164,7 +164,7 @@ fn checkpoint(wallet: &mut Wallet, epoch: Option<u64>) -> anyhow::Result<Report>
 }
 
 fn follow(wallet: &mut Wallet, count: u64, json: bool) -> anyhow::Result<()> {
-    let mut last = wallet.block(Slot::new(wallet.client.slot("confirmed")?), &Value::Null)?;
+    let mut last = wallet.block(wallet.client.ledger_slot(Commitment::Confirmed)?, &Value::Null)?;
     for _ in 0..count {
         let next = wallet.block(last.voted.0, &json!({ "depth": 1 }))?;
         last.leads_to(&next).map_err(refused)?;
@@ -244,7 +244,7 @@ fn by_write_set(wallet: &mut Wallet, address: &Pubkey, mut slot: Option<u64>) ->
     const TOO_OLD: &str = "no recent write set includes the account; send it a transaction, or pass --by all-accounts";
     if slot.is_none() {
         let newest = json!([address.to_string(), { "limit": 1, "commitment": "confirmed" }]);
-        slot = wallet.client.call("getSignaturesForAddress", &newest)?[0]["slot"].as_u64();
+        slot = wallet.client.request::<Value>("getSignaturesForAddress", &newest)?[0]["slot"].as_u64();
     }
     let slot = Slot::new(slot.context(TOO_OLD)?);
     let set: WriteSet =

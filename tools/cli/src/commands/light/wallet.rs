@@ -17,7 +17,10 @@ use sundog_light::{
     wire,
 };
 use sundog_localnet::Layout;
-use sundog_net::{client::Client, roots::Roots};
+use sundog_net::{
+    client::{Client, RequestError},
+    roots::Roots,
+};
 use sundog_runtime::{Bank, RootedAccounts, snapshot::read_part};
 use sundog_storage::{
     files,
@@ -94,7 +97,7 @@ impl Wallet {
     pub fn wait_for(&self, what: &str, method: &str, params: &Value) -> anyhow::Result<Value> {
         let began = Instant::now();
         loop {
-            match self.client.call(method, params)? {
+            match self.client.request(method, params)? {
                 Value::Null if began.elapsed() < self.patience => std::thread::sleep(ASK_EVERY),
                 Value::Null => bail!(
                     "the node returned no {what} within {} s; that proves nothing, so try another node or a longer \
@@ -137,7 +140,10 @@ impl Wallet {
         let epochs: BTreeSet<u64> = of_stakes.map(|checkpoint| checkpoint.epoch).collect();
         for epoch in epochs.into_iter().rev() {
             // A node forgets old epochs, and another checkpoint may do.
-            let Ok(result) = self.client.call("sundog_getStakes", &json!([epoch])) else { continue };
+            let result = match self.client.request("sundog_getStakes", &json!([epoch])) {
+                Err(RequestError::Refused { .. }) => continue,
+                result => result?,
+            };
             let stakes = self.decode(&result)?;
             self.trust.add(&stakes, &given).map_err(refused)?;
             if self.trust.at(slot).is_ok() {

@@ -54,7 +54,7 @@ pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
     let cheat = cheating.cheat()?;
     let (method, params) = call_of(cheat.clone())?;
     let client = client(layout)?;
-    let result = progress::during("waiting for finality", || client.call(&format!("surfnet_{method}"), &params))?;
+    let result = progress::during("waiting for finality", || client.request(&format!("surfnet_{method}"), &params))?;
     say(confirmation(&cheat, &result));
     Ok(())
 }
@@ -143,7 +143,7 @@ pub fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
     let accounts = settled(|after| {
         let config =
             json!({"filter": filter, "page": {"after": after.map(|key| key.to_string()), "bytes": PAGE_BYTES}});
-        let page: Page = client.call_as("surfnet_exportSnapshot", &json!([config]))?;
+        let page: Page = client.request("surfnet_exportSnapshot", &json!([config]))?;
         Ok(page.value)
     })?;
     files::write_json(&meant(&args.file), &accounts)?;

@@ -7,7 +7,7 @@ use sundog_localnet::{
     directory::gateway,
     supervisor::{control, hard_fork::WAITING},
 };
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
 use sundog_terminal::{invocation::Invocation, progress, say};
 
 /// How long the restarted cluster may take to root its first new block.
@@ -29,7 +29,7 @@ pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::R
     let running = running.filter(|(number, node)| node.pid.is_some() && !gateway::owns_node(layout, *number));
     let clients: Vec<Client> = running.map(|(_, node)| Client::new(&node.rpc)).collect();
     ensure!(!clients.is_empty(), "the nodes exited after the restart; see `sundog localnet logs 0`");
-    let roots = || clients.iter().map(|client| client.slot("finalized").unwrap_or_default());
+    let roots = || clients.iter().map(|client| client.ledger_slot(Commitment::Finalized).unwrap_or_default());
     let before = roots().max().unwrap_or_default();
     let started = Instant::now();
     let spinner = progress::Spinner::start("waiting for a new root");

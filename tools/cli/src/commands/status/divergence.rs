@@ -5,17 +5,16 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
 };
-use sundog_net::client::Client;
+use sundog_net::client::{Client, RequestError};
 use sundog_rpc::votes::ForksFacts;
 
 /// Bank hashes of a node's blocks above its root, by slot.
 pub type Hashes = BTreeMap<u64, String>;
 
 /// Asks a node for them. Other validators do not tell.
-pub fn hashes(client: &Client) -> Hashes {
-    let answer = client.call("sundog_getForks", &json!([])).ok();
-    let forks = answer.and_then(|answer| serde_json::from_value::<ForksFacts>(answer).ok()).unwrap_or_default();
-    forks.blocks.into_iter().map(|block| (block.slot, block.bank_hash)).collect()
+pub fn hashes(client: &Client) -> Result<Hashes, RequestError> {
+    let forks: ForksFacts = client.request("sundog_getForks", &json!([]))?;
+    Ok(forks.blocks.into_iter().map(|block| (block.slot, block.bank_hash)).collect())
 }
 
 /// For each node, given with its stake, the first slot in which it has another bank hash than most of the stake. In a

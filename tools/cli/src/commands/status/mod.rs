@@ -2,11 +2,11 @@
 
 pub(crate) mod diagnosis;
 pub(crate) mod divergence;
+mod health;
 
-use self::divergence::Hashes;
+use self::{divergence::Hashes, health::NodeHealth};
 use clap::Args;
 use serde::Serialize;
-use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
@@ -25,8 +25,7 @@ use sundog_localnet::{
 };
 use sundog_net::{
     catching_up::CatchingUp,
-    client::{CallError, Client},
-    page::fetch_numbering,
+    client::{Client, Commitment, RpcContactInfo},
     scrape::value,
 };
 use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
@@ -37,13 +36,12 @@ use sundog_terminal::{
     screen::Screen,
     table::{Column, Table},
 };
+use sundog_types::RpcSlot;
 use sundog_watch::Numbering;
 use sundog_watch::{Cause, Condition, Diagnosis};
 
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Shown for a node that does not answer.
-const DOWN: &str = "down";
 
 /// A node's figures.
 #[derive(Serialize)]
@@ -59,7 +57,7 @@ struct NodeStatus {
     ended: Option<String>,
     rpc: String,
     /// The response to `getHealth`, which compares the node with its cluster and so cannot tell a halt.
-    health: String,
+    health: NodeHealth,
     /// The diagnosis of the whole cluster. Each node repeats it, because the output is a list of nodes.
     cluster: Option<Diagnosis>,
     /// Where apps connect with `--conditions`. Each node repeats this too.
@@ -88,9 +86,9 @@ struct NodeStatus {
     numbering: Numbering,
     /// The longest time that its disk took within the last minute, if that was long.
     disk_slowest_ms: Option<u64>,
-    processed: Option<u64>,
-    confirmed: Option<u64>,
-    finalized: Option<u64>,
+    processed: Option<RpcSlot>,
+    confirmed: Option<RpcSlot>,
+    finalized: Option<RpcSlot>,
     peers: Option<usize>,
     /// Resident memory, MiB.
     memory_mib: Option<f64>,
@@ -230,14 +228,14 @@ impl NodeStatus {
         let paused = cluster.network.paused.contains(&at);
         let client = Client::patient(&node.rpc, PATIENCE);
         let health = match node.pid {
-            _ if paused => "paused".to_owned(),
+            _ if paused => NodeHealth::Paused,
             // Under WSL's mirrored networking, a connection to a closed port hangs instead of being refused.
-            None => DOWN.to_owned(),
-            Some(_) => health(&client),
+            None => NodeHealth::Down,
+            Some(_) => NodeHealth::ask(&client),
         };
-        let client = Some(&client).filter(|_| !paused && health != DOWN);
-        let numbering = client.map(fetch_numbering).unwrap_or_default();
-        let slot = |commitment| Some(numbering.number(client?.slot(commitment).ok()?));
+        let client = Some(&client).filter(|_| !paused && health != NodeHealth::Down);
+        let numbering = client.and_then(|client| client.numbering().ok());
+        let slot = |commitment| Some(numbering.as_ref()?.rpc_slot(client?.ledger_slot(commitment).ok()?));
         let metrics = client.and_then(|client| client.get(&node.metrics).ok()).unwrap_or_default();
         let seconds = (after.at - before.at).as_secs_f64();
         Self {
@@ -247,10 +245,10 @@ impl NodeStatus {
             pid: node.pid,
             ended: node.ended.clone(),
             rpc: node.rpc.clone(),
-            processed: slot("processed"),
-            confirmed: slot("confirmed"),
-            finalized: slot("finalized"),
-            peers: client.and_then(|client| client.call("getClusterNodes", &json!([])).ok()).map(|nodes| peers(&nodes)),
+            processed: slot(Commitment::Processed),
+            confirmed: slot(Commitment::Confirmed),
+            finalized: slot(Commitment::Finalized),
+            peers: client.and_then(|client| client.cluster_nodes().ok()).map(|nodes| peers(&nodes)),
             health,
             cluster: None,
             gateway: None,
@@ -263,7 +261,7 @@ impl NodeStatus {
             catching_up: CatchingUp::read(&metrics),
             parted_at: None,
             hashes: match node.client {
-                None => client.map(divergence::hashes).unwrap_or_default(),
+                None => client.and_then(|client| divergence::hashes(client).ok()).unwrap_or_default(),
                 Some(_) => agave::hashes(&layout.dir.join(&node.log)),
             },
             client_name: node.client.clone(),
@@ -272,37 +270,35 @@ impl NodeStatus {
             cpu_percent: before.cpu_seconds.zip(after.cpu_seconds).map(|(b, a)| (a - b) / seconds * 100.0),
             disk_mib: mib(after.disk),
             disk_mib_per_minute: mib(after.disk.saturating_sub(before.disk)) / seconds * 60.0,
-            numbering,
+            numbering: numbering.unwrap_or_default(),
         }
     }
 
     /// Whether it runs in a halted cluster, where "ok" and "behind" would both mislead.
     fn is_halted(&self) -> bool {
         let has_halted = self.cluster.as_ref().is_some_and(|cluster| cluster.state == Condition::Halted);
-        has_halted && (self.health == "ok" || self.health.contains("behind"))
+        has_halted && matches!(self.health, NodeHealth::Ok | NodeHealth::Behind(_))
     }
 
     fn is_behind_on_purpose(&self) -> bool {
-        self.lags_on_purpose && self.health.contains("behind")
+        self.lags_on_purpose && matches!(self.health, NodeHealth::Behind(_))
     }
 
     /// Its health in one word; details go below the table.
     fn condition(&self) -> &str {
-        match (&self.catching_up, self.health.as_str()) {
-            (Some(CatchingUp::Fetches { .. }), _) => "catching up",
-            (Some(CatchingUp::Stranded { .. }), _) => "stranded",
-            (None, _) if self.is_halted() => "halted",
-            (None, _) if self.is_behind_on_purpose() => "ok",
-            (None, word) if !word.contains(' ') => word,
-            (None, sentence) if sentence.contains("behind") => "behind",
-            (None, _) => "unhealthy",
+        match &self.catching_up {
+            Some(CatchingUp::Fetches { .. }) => "catching up",
+            Some(CatchingUp::Stranded { .. }) => "stranded",
+            None if self.is_halted() => "halted",
+            None if self.is_behind_on_purpose() => "ok",
+            None => self.health.word(),
         }
     }
 
     /// The node's own words about its health, if they say more than the table.
     fn complaint(&self) -> Option<&str> {
         let is_explained = self.catching_up.is_some() || self.is_halted() || self.is_behind_on_purpose();
-        (!is_explained && self.health.contains(' ')).then_some(&self.health)
+        self.health.complaint().filter(|_| !is_explained)
     }
 
     /// How to bring the node back, unless the diagnosis says so.
@@ -337,23 +333,14 @@ impl NodeStatus {
     }
 }
 
-fn health(client: &Client) -> String {
-    match client.call("getHealth", &json!([])) {
-        Ok(_) => "ok".to_owned(),
-        Err(CallError::Refused { message, .. }) => message,
-        Err(CallError::Unreachable { .. }) => DOWN.to_owned(),
-    }
-}
-
 /// The longest time that the disk took within the last minute, by the node's metrics. `None` if it is fast enough.
 fn disk_slowest_ms(metrics: &str) -> Option<u64> {
     value(metrics, "disk_slowest_ms").filter(|ms| *ms > 0)
 }
 
 /// How many other nodes take part in the chain. A node that only listens, as `sundog gossip` does, accepts no shreds.
-fn peers(nodes: &Value) -> usize {
-    let takes_part = |node: &&Value| ["tvu", "tpu", "tpuQuic"].iter().any(|service| node[service].is_string());
-    nodes.as_array().into_iter().flatten().filter(takes_part).count().saturating_sub(1)
+fn peers(nodes: &[RpcContactInfo]) -> usize {
+    nodes.iter().filter(|node| node.tvu.or(node.tpu).or(node.tpu_quic).is_some()).count().saturating_sub(1)
 }
 
 /// The columns of the table. Disk growth is 0 if old blocks were just deleted.
@@ -379,9 +366,9 @@ fn page(nodes: &[NodeStatus], network: &Network, columns: usize) -> String {
             node.name.clone(),
             node.stake.to_string(),
             node.condition().to_owned(),
-            number(node.processed),
-            number(node.confirmed),
-            number(node.finalized),
+            number(node.processed.map(RpcSlot::get)),
+            number(node.confirmed.map(RpcSlot::get)),
+            number(node.finalized.map(RpcSlot::get)),
             number(node.peers.map(|peers| peers as u64)),
             float(node.memory_mib),
             float(node.cpu_percent),
@@ -416,6 +403,7 @@ fn mib(bytes: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     fn node(name: &str, health: &str) -> NodeStatus {
         NodeStatus {
@@ -426,7 +414,11 @@ mod tests {
             pid: Some(7),
             ended: None,
             rpc: String::new(),
-            health: health.into(),
+            health: match health {
+                "ok" => NodeHealth::Ok,
+                _ if health.contains("behind") => NodeHealth::Behind(health.into()),
+                _ => NodeHealth::Unhealthy(health.into()),
+            },
             cluster: None,
             gateway: None,
             chain: None,
@@ -440,9 +432,9 @@ mod tests {
             parted_at: None,
             hashes: Hashes::new(),
             disk_slowest_ms: None,
-            processed: Some(54_321),
-            confirmed: Some(54_320),
-            finalized: Some(54_289),
+            processed: Some(RpcSlot::new(54_321)),
+            confirmed: Some(RpcSlot::new(54_320)),
+            finalized: Some(RpcSlot::new(54_289)),
             peers: Some(2),
             memory_mib: Some(104.25),
             cpu_percent: Some(12.0),
@@ -515,7 +507,8 @@ node-0  ok               54321      54320      54289      2
             {"pubkey": "other", "tvu": null, "tpu": null, "tpuQuic": "127.0.0.1:3"},
             {"pubkey": "spy", "gossip": "127.0.0.1:4", "tvu": null, "tpu": null, "tpuQuic": null},
         ]);
-        assert_eq!((peers(&nodes), peers(&json!(null))), (1, 0));
+        let nodes: Vec<_> = serde_json::from_value(nodes).unwrap();
+        assert_eq!((peers(&nodes), peers(&[])), (1, 0));
     }
 
     #[test]
@@ -525,7 +518,7 @@ node-0  ok               54321      54320      54289      2
         let catching_up = Some(CatchingUp::Stranded { oldest_slot: 30 });
         let mut nodes = [
             NodeStatus { numbering, hashes: hashes("a"), ..node("node-0", "ok") },
-            NodeStatus { catching_up, confirmed: Some(9), hashes: hashes("b"), ..node("node-1", "ok") },
+            NodeStatus { catching_up, confirmed: Some(RpcSlot::new(9)), hashes: hashes("b"), ..node("node-1", "ok") },
         ];
 
         compare(&mut nodes);

@@ -1,12 +1,14 @@
 //! `sundog validator wait-for-restart-window`, with Agave's flags.
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use clap::Args;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, path::Path, time::Duration};
-use sundog_net::{admin::RpcService, client::Client};
+use sundog_net::{
+    admin::RpcService,
+    client::{Client, Commitment, Health, NO_SNAPSHOT, VoteAccount, VoteAccounts},
+};
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, progress::Spinner};
 use sundog_types::Pubkey;
@@ -39,8 +41,7 @@ fn address(text: &str) -> anyhow::Result<Pubkey> {
 impl RestartWindowArgs {
     pub(super) fn wait(self, service: RpcService) -> anyhow::Result<()> {
         let client = Client::new(&format!("http://{}", service.address));
-        let running = client.call("getIdentity", &json!([]))?;
-        let running = running["identity"].as_str().context("the validator did not report its identity")?;
+        let running = client.identity()?.to_string();
         let identity = self.identity.map_or_else(|| running.to_owned(), |identity| identity.to_string());
         let idle_time = Duration::from_secs(60) * self.min_idle_time;
         let idle_slots = u64::try_from(idle_time.as_nanos() / service.slot_time.as_nanos().max(1))?;
@@ -71,15 +72,6 @@ impl RestartWindowArgs {
     }
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct EpochInfo {
-    epoch: u64,
-    absolute_slot: u64,
-    slot_index: u64,
-    slots_in_epoch: u64,
-}
-
 struct Watch {
     args: RestartWindowArgs,
     client: Client,
@@ -97,9 +89,7 @@ struct Watch {
 impl Watch {
     /// Why this is no time for a restart.
     fn obstacle(&mut self) -> anyhow::Result<Option<String>> {
-        if !self.args.skip_health_check && self.client.call("getHealth", &json!([])).is_err() {
-            // This fails if the validator has exited.
-            self.client.slot("processed")?;
+        if !self.args.skip_health_check && self.client.health()? != Health::Ok {
             return Ok(Some("the validator is unhealthy".to_owned()));
         }
         let obstacle = self.schedule_obstacle()?;
@@ -107,21 +97,24 @@ impl Watch {
             return Ok(obstacle);
         }
 
-        let snapshot = self.client.call("getHighestSnapshotSlot", &json!([])).unwrap_or_default();
+        let snapshot = match self.client.request("getHighestSnapshotSlot", &json!([])) {
+            Err(error) if error.code() == Some(NO_SNAPSHOT) => Value::Null,
+            result => result?,
+        };
         if self.is_local && *self.old_snapshot.get_or_insert_with(|| snapshot.clone()) == snapshot {
             return Ok(Some("there is no new snapshot yet; --skip-new-snapshot-check does without one".to_owned()));
         }
 
-        let percent = delinquent_percent(&self.client.call("getVoteAccounts", &json!([]))?);
+        let percent = delinquent_percent(&self.client.vote_accounts(Commitment::Finalized, false)?);
         let is_too_high = percent >= u128::from(self.args.max_delinquent_stake);
         Ok(is_too_high.then(|| format!("{percent} % of the stake is delinquent; --max-delinquent-stake allows more")))
     }
 
     fn schedule_obstacle(&mut self) -> anyhow::Result<Option<String>> {
-        let now: EpochInfo = self.client.call_as("getEpochInfo", &json!([{"commitment": "processed"}]))?;
+        let now = self.client.epoch_info(Commitment::Processed)?;
         if self.epoch.replace(now.epoch) != Some(now.epoch) {
             let params = json!([now.absolute_slot, {"commitment": "processed"}]);
-            let mut schedule: BTreeMap<String, Vec<u64>> = self.client.call_as("getLeaderSchedule", &params)?;
+            let mut schedule: BTreeMap<String, Vec<u64>> = self.client.request("getLeaderSchedule", &params)?;
             self.leader_slots = schedule.remove(&self.identity).unwrap_or_default();
         }
 
@@ -153,13 +146,10 @@ fn next_window(leader_slots: &[u64], range: std::ops::Range<u64>, length: u64) -
     None
 }
 
-/// The delinquent share of the stake in a response of `getVoteAccounts`, rounded down.
-fn delinquent_percent(accounts: &Value) -> u128 {
-    let stake = |list: &str| -> u128 {
-        let listed = accounts[list].as_array().into_iter().flatten();
-        listed.filter_map(|account| account["activatedStake"].as_u64()).map(u128::from).sum()
-    };
-    stake("delinquent") * 100 / (stake("current") + stake("delinquent")).max(1)
+/// The delinquent share of the stake, rounded down.
+fn delinquent_percent(VoteAccounts { current, delinquent, .. }: &VoteAccounts) -> u128 {
+    let stake = |list: &[VoteAccount]| list.iter().map(|account| u128::from(account.activated_stake)).sum::<u128>();
+    stake(delinquent) * 100 / (stake(current) + stake(delinquent)).max(1)
 }
 
 #[cfg(test)]
@@ -176,6 +166,6 @@ mod tests {
     #[test]
     fn delinquency_is_weighted_by_stake() {
         let accounts = json!({"current": [{"activatedStake": 951}], "delinquent": [{"activatedStake": 49}]});
-        assert_eq!(delinquent_percent(&accounts), 4);
+        assert_eq!(delinquent_percent(&serde_json::from_value(accounts).unwrap()), 4);
     }
 }

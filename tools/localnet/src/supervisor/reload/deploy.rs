@@ -3,11 +3,11 @@
 use crate::{
     Layout,
     genesis::{
-        accounts::{decode, program},
+        accounts::program,
         workspace::{Build, read_json},
     },
 };
-use anyhow::{Context as _, anyhow};
+use anyhow::anyhow;
 use serde_json::{Value, json};
 use solana_account::Account;
 use solana_address::Address;
@@ -18,15 +18,13 @@ use std::{
     time::Duration,
 };
 use sundog_idl::Idl;
+use sundog_net::client::{Client, Commitment, INVALID_PARAMS, RequestError, WithContext};
 use sundog_storage::files;
 
 /// The largest program takes many blocks. A node gives up much sooner if the cluster has halted.
-const TIMEOUT: Duration = Duration::from_secs(300);
+pub const TIMEOUT: Duration = Duration::from_secs(300);
 const CHECK_INTERVAL: Duration = Duration::from_millis(400);
-/// Room for the largest program in base64, or the largest IDL.
-const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 const PROBE_BYTES: usize = 256;
-const INVALID_PARAMS: i64 = -32_602;
 
 pub enum Failure {
     /// Only another file can help.
@@ -41,6 +39,14 @@ impl From<anyhow::Error> for Failure {
     }
 }
 
+impl From<RequestError> for Failure {
+    fn from(error: RequestError) -> Self {
+        let RequestError::Refused { error, .. } = error else { return Self::Unconfirmed(error.to_string()) };
+        let why = error.data.as_str().unwrap_or(&error.message).to_owned();
+        if error.code == INVALID_PARAMS { Self::Invalid(anyhow!(why)) } else { Self::Unconfirmed(why) }
+    }
+}
+
 /// The first bytes in which a program's genesis code differs from a build. They show a network reset without downloading
 /// the program, and tell it from an upgrade by the user.
 pub struct ResetProbe {
@@ -51,10 +57,11 @@ pub struct ResetProbe {
 
 impl ResetProbe {
     /// Whether the program is back at its state in the genesis.
-    pub fn finds_reset(&self, rpc: &str, address: &Address) -> Result<bool, Failure> {
-        let Some(data) = sundog_cheats::program::data_address(&account(rpc, address)?) else { return Ok(true) };
-        let slice = json!({"offset": program::HEADER_BYTES + self.offset, "length": PROBE_BYTES});
-        let data = account_slice(rpc, &data, &slice)?;
+    pub fn finds_reset(&self, client: &Client, address: &Address) -> Result<bool, Failure> {
+        let Some(data) = sundog_cheats::program::data_address(&account(client, address)?) else { return Ok(true) };
+        let start = program::HEADER_BYTES + self.offset;
+        let data =
+            client.account_slice(&data, Commitment::Confirmed, Some(start..start + PROBE_BYTES))?.unwrap_or_default();
 
         let is_closed = data.lamports == 0;
         Ok(!is_closed && data.data == self.at_genesis)
@@ -101,9 +108,9 @@ impl Deployer {
     }
 
     /// Gives the program this build's code, and returns whether that changed it. It keeps its upgrade authority.
-    pub fn program(&self, rpc: &str, address: &Address, build: &Build) -> Result<bool, Failure> {
+    pub fn program(&self, client: &Client, address: &Address, build: &Build) -> Result<bool, Failure> {
         let mut elf = program::read_finished(&build.file, &|gate| self.gates.contains(gate))?;
-        let deployed = deployed_code(rpc, address)?;
+        let deployed = deployed_code(client, address)?;
 
         // As in an upgrade, zeros replace the end of a longer program.
         elf.resize(elf.len().max(deployed.len()), 0);
@@ -113,13 +120,13 @@ impl Deployer {
 
         let authority = build.authority.filter(|_| deployed.is_empty()).map(|authority| authority.to_string());
         let params = json!([address.to_string(), sundog_cheats::to_hex(&elf), 0, authority]);
-        cheat(rpc, "surfnet_writeProgram", params, || Ok(deployed_code(rpc, address)? == elf))?;
+        cheat(client, "surfnet_writeProgram", params, || Ok(deployed_code(client, address)? == elf))?;
         Ok(true)
     }
 }
 
 /// Registers the IDL in this file for a program, and returns whether it is new.
-pub fn idl(rpc: &str, address: &Address, file: &Path) -> Result<bool, Failure> {
+pub fn idl(client: &Client, address: &Address, file: &Path) -> Result<bool, Failure> {
     let mut json = read_json(file).map_err(|why| invalid_idl(file, why.root_cause()))?;
     if let Some(fields) = json.as_object_mut() {
         fields.insert("address".to_owned(), address.to_string().into());
@@ -127,13 +134,13 @@ pub fn idl(rpc: &str, address: &Address, file: &Path) -> Result<bool, Failure> {
     let parsed = Idl::parse_strict(json.clone()).map_err(|why| invalid_idl(file, &why))?;
 
     let is_active = || {
-        call(rpc, "surfnet_getActiveIdl", &json!([address.to_string()]))
-            .map(|active| active["value"] == json!(parsed.to_json()))
+        let active: WithContext<Value> = client.request("surfnet_getActiveIdl", &json!([address.to_string()]))?;
+        Ok(active.value == json!(parsed.to_json()))
     };
     if is_active()? {
         return Ok(false);
     }
-    cheat(rpc, "surfnet_registerIdl", json!([json]), is_active)?;
+    cheat(client, "surfnet_registerIdl", json!([json]), is_active)?;
     Ok(true)
 }
 
@@ -142,55 +149,35 @@ fn invalid_idl(file: &Path, why: &dyn std::error::Error) -> anyhow::Error {
 }
 
 /// Empty if there is no upgradeable program at this address.
-fn deployed_code(rpc: &str, address: &Address) -> Result<Vec<u8>, Failure> {
-    let Some(data) = sundog_cheats::program::data_address(&account(rpc, address)?) else { return Ok(Vec::new()) };
-    Ok(account(rpc, &data)?.data.get(program::HEADER_BYTES..).unwrap_or_default().to_vec())
+fn deployed_code(client: &Client, address: &Address) -> Result<Vec<u8>, Failure> {
+    let Some(data) = sundog_cheats::program::data_address(&account(client, address)?) else { return Ok(Vec::new()) };
+    Ok(account(client, &data)?.data.get(program::HEADER_BYTES..).unwrap_or_default().to_vec())
 }
 
-fn account(rpc: &str, address: &Address) -> Result<Account, Failure> {
-    account_slice(rpc, address, &Value::Null)
-}
-
-fn account_slice(rpc: &str, address: &Address, slice: &Value) -> Result<Account, Failure> {
-    let params = json!([address.to_string(), {"encoding": "base64", "commitment": "confirmed", "dataSlice": slice}]);
-    match call(rpc, "getAccountInfo", &params)?["value"].take() {
-        Value::Null => Ok(Account::default()),
-        value => Ok(decode(value).map_err(anyhow::Error::msg).context("the node's response is invalid")?),
-    }
+fn account(client: &Client, address: &Address) -> Result<Account, Failure> {
+    Ok(client.account(address, Commitment::Confirmed)?.unwrap_or_default())
 }
 
 /// Calls a cheatcode, and returns as soon as its effect shows. The call itself may wait for finality, which would hold up
 /// every further program and IDL for 13 seconds.
 fn cheat(
-    rpc: &str,
+    client: &Client,
     method: &'static str,
     params: Value,
     has_effect: impl Fn() -> Result<bool, Failure>,
 ) -> Result<(), Failure> {
-    let ((sender, response), rpc) = (sync_channel(1), rpc.to_owned());
-    let caller =
-        std::thread::Builder::new().name("cheat".into()).spawn(move || drop(sender.send(call(&rpc, method, &params))));
+    let (sender, response) = sync_channel(1);
+    let client = client.clone();
+    let call = move || drop(sender.send(client.request::<Value>(method, &params)));
+    let caller = std::thread::Builder::new().name("cheat".into()).spawn(call);
     caller.map_err(|why| Failure::Unconfirmed(why.to_string()))?;
 
     loop {
         match response.recv_timeout(CHECK_INTERVAL) {
-            Ok(result) => return result.map(drop),
+            Ok(result) => return Ok(result.map(drop)?),
             Err(RecvTimeoutError::Timeout) if has_effect().unwrap_or(false) => return Ok(()),
             Err(RecvTimeoutError::Timeout) => {}
             Err(why) => return Err(Failure::Unconfirmed(why.to_string())),
         }
     }
-}
-
-/// The shared client drops an error's code, which tells a refusal from a halt.
-fn call(rpc: &str, method: &str, params: &Value) -> Result<Value, Failure> {
-    let unconfirmed = |why: ureq::Error| Failure::Unconfirmed(why.to_string());
-    let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
-    let sent = ureq::post(rpc).config().proxy(None).timeout_global(Some(TIMEOUT)).build().send_json(body);
-    let reader = sent.map_err(unconfirmed)?.into_body().into_with_config().limit(RESPONSE_BYTES_MAX);
-    let response: Value = reader.read_json().map_err(unconfirmed)?;
-
-    let Some(error) = response.get("error") else { return Ok(response["result"].clone()) };
-    let why = error["data"].as_str().or(error["message"].as_str()).unwrap_or_default().to_owned();
-    Err(if error["code"] == INVALID_PARAMS { Failure::Invalid(anyhow!(why)) } else { Failure::Unconfirmed(why) })
 }

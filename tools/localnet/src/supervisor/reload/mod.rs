@@ -18,6 +18,7 @@ use std::{
     sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel},
     time::Duration,
 };
+use sundog_net::client::Client;
 
 /// A file is read once it has stayed the same for this long.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -135,8 +136,8 @@ impl Reloader {
     fn was_reset(&self) -> bool {
         for (address, handled) in &self.handled {
             if let Some(probe) = &handled.reset_probe
-                && let Ok(rpc) = self.node()
-                && let Ok(true) = probe.finds_reset(&rpc, address)
+                && let Ok(client) = self.node()
+                && let Ok(true) = probe.finds_reset(&client, address)
             {
                 return true;
             }
@@ -198,12 +199,12 @@ impl Reloader {
         Ok(())
     }
 
-    /// The RPC URL to try next.
-    fn node(&self) -> Result<String, String> {
+    /// The node to try next.
+    fn node(&self) -> Result<Client, String> {
         let cluster = Cluster::read(&self.layout.cluster()).map_err(|error| error.to_string())?;
         let nodes = Vec::from_iter(cluster.own_awake());
         let index = self.failed_attempts.checked_rem(nodes.len()).ok_or("no node is running")?;
-        Ok(nodes[index].rpc.clone())
+        Ok(Client::patient(&nodes[index].rpc, deploy::TIMEOUT).as_app())
     }
 
     fn announce(&self, subject: &str, result: Result<bool, Failure>) -> Result<(), String> {

@@ -1,0 +1,106 @@
+//! Why a request to a node failed. No message has more of a URL than its scheme, host and port.
+
+use serde::Deserialize;
+use serde_json::Value;
+use sundog_rpc::error::INTERNAL_ERROR;
+
+/// A JSON-RPC call that failed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RequestError {
+    /// No response arrived in time.
+    #[error(transparent)]
+    Unreachable(#[from] CallError),
+    /// The node responded with an error.
+    #[error("{method}: {}", .error.reason())]
+    Refused { method: String, error: ErrorObject },
+    /// The response has neither a result nor an error.
+    #[error("{url} sent no result for {method}")]
+    Empty { url: String, method: String },
+    /// The response is not what the method returns.
+    #[error("{url} sent an invalid response to {method} ({cause}); is it a Solana node's JSON-RPC URL?")]
+    Invalid { url: String, method: String, cause: String },
+}
+
+impl RequestError {
+    /// The JSON-RPC error code, if the node refused the call.
+    #[must_use]
+    pub const fn code(&self) -> Option<i64> {
+        if let Self::Refused { error, .. } = self { Some(error.code) } else { None }
+    }
+}
+
+/// The `error` of a JSON-RPC response.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct ErrorObject {
+    pub code: i64,
+    pub message: String,
+    pub data: Value,
+}
+
+impl ErrorObject {
+    /// What to tell a person. An internal error has a fixed message, and its cause in the data.
+    #[must_use]
+    pub fn reason(&self) -> &str {
+        self.data.as_str().filter(|_| self.code == INTERNAL_ERROR).unwrap_or(&self.message)
+    }
+}
+
+/// A request for a page that failed. JSON-RPC calls fail with a [`RequestError`].
+#[derive(Debug, thiserror::Error)]
+pub enum CallError {
+    /// The node does not answer.
+    #[error("{url} is not responding: {message}; is the node running?")]
+    Unreachable {
+        /// The address.
+        url: String,
+        /// Why.
+        message: String,
+    },
+    /// The node refuses the call.
+    #[error("{method}: {message}")]
+    Refused {
+        /// The method that was called.
+        method: String,
+        /// Its answer.
+        message: String,
+    },
+}
+
+impl CallError {
+    pub(super) fn unreachable(url: &str, error: &ureq::Error) -> Self {
+        let message = match error {
+            // Its text repeats the URL.
+            ureq::Error::BadUri(_) => "it is not an http:// or https:// URL".to_owned(),
+            error => error.to_string(),
+        };
+        Self::Unreachable { url: origin_of(url), message }
+    }
+}
+
+/// The host and port of a URL. RPC providers put their keys into the user, the path or the query.
+pub(crate) fn host_of(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    authority.rsplit('@').next().unwrap_or_default()
+}
+
+pub(super) fn origin_of(url: &str) -> String {
+    let scheme = url.split_once("://").map(|(scheme, _)| format!("{scheme}://")).unwrap_or_default();
+    scheme + host_of(url)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_names_the_host_and_no_key() {
+        for url in ["http://me:KEY@host:1", "https://host:1/KEY", "host:1?api-key=KEY"] {
+            let message = CallError::unreachable(url, &ureq::Error::BadUri(url.to_owned())).to_string();
+            assert!(message.contains("host:1 is not responding") && !message.contains("KEY"), "{message}");
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! The JSON-RPC client with which the tools ask nodes. The common calls have typed methods.
+
+mod compat;
+mod error;
+mod methods;
+mod results;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use error::host_of;
+pub use error::{CallError, ErrorObject, RequestError};
+pub use methods::Preflight;
+pub use results::{EpochInfo, Health, LatestBlockhash, SignatureStatus, VoteAccount, VoteAccounts, WithContext};
+pub use solana_rpc_client_types::response::RpcContactInfo;
+pub use sundog_rpc::{
+    Commitment,
+    error::{INVALID_PARAMS, METHOD_NOT_FOUND, NO_SNAPSHOT, PREFLIGHT_FAILURE},
+};
+
+use crate::{proxy, resolver::DirectResolver};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::Value;
+use std::{fmt::Display, time::Duration};
+use sundog_types::compact::CompactSort;
+use ureq::unversioned::transport::DefaultConnector;
+
+/// The longest answer, in bytes: a hundred accounts can have several megabytes each.
+const ANSWER_BYTES_MAX: u64 = 256 << 20;
+/// The request header that asks for [`sundog_rpc::Chain::ledger_view`]. Other servers ignore it.
+pub(crate) const LEDGER_VIEW: &str = "sundog-ledger-view";
+
+#[derive(Serialize)]
+struct Request<'a, P> {
+    jsonrpc: &'static str,
+    id: usize,
+    method: &'a str,
+    params: &'a P,
+}
+
+#[derive(Deserialize)]
+struct Answer<T> {
+    id: Option<usize>,
+    result: Option<T>,
+    error: Option<ErrorObject>,
+}
+
+/// Calls one node.
+#[derive(Clone)]
+pub struct Client {
+    agent: ureq::Agent,
+    url: String,
+    wants_ledger_view: bool,
+}
+
+impl Client {
+    /// A client of the node that serves JSON-RPC at `url`.
+    #[must_use]
+    pub fn new(url: &str) -> Self {
+        Self::patient(url, Duration::from_secs(10))
+    }
+
+    /// A client that waits at most `patience` for an answer.
+    #[must_use]
+    pub fn patient(url: &str, patience: Duration) -> Self {
+        let config = proxy::agent_config(url).timeout_global(Some(patience)).http_status_as_error(false).build();
+        let agent = ureq::Agent::with_parts(config, DefaultConnector::new(), DirectResolver::default());
+        Self { agent, url: url.to_owned(), wants_ledger_view: true }
+    }
+
+    /// The same client, with the responses that an app gets. Otherwise it sees ledger slots and strict commitments even
+    /// on a chain with cheatcodes, as the logs and metrics do.
+    #[must_use]
+    pub fn as_app(self) -> Self {
+        Self { wants_ledger_view: false, ..self }
+    }
+
+    /// Calls a method that has no function of its own.
+    ///
+    /// # Errors
+    /// If the node does not respond, refuses the call, or returns something other than a `T`.
+    pub fn request<T: DeserializeOwned>(&self, method: &str, params: &Value) -> Result<T, RequestError> {
+        match self.post(method, &Request { jsonrpc: "2.0", id: 1, method, params })? {
+            Answer { result: Some(result), .. } => Ok(result),
+            Answer { error: Some(error), .. } => Err(RequestError::Refused { method: method.to_owned(), error }),
+            Answer { id: Some(_), .. } if let Ok(null) = T::deserialize(Value::Null) => Ok(null),
+            _ => Err(RequestError::Empty { url: error::origin_of(&self.url), method: method.to_owned() }),
+        }
+    }
+
+    /// Calls a method several times in one request, and tells which of the calls have a result.
+    ///
+    /// # Errors
+    /// If the node does not answer.
+    pub fn call_each<P: Serialize>(&self, method: &str, params: &[P]) -> Result<Vec<bool>, CallError> {
+        let requests = params.iter().enumerate().map(|(id, params)| Request { jsonrpc: "2.0", id, method, params });
+        let mut answers: Vec<Answer<serde::de::IgnoredAny>> = self.post(method, &requests.collect::<Vec<_>>())?;
+        answers.compact_sort_by_key(|answer| answer.id);
+        Ok(answers.iter().map(|answer| answer.result.is_some()).collect())
+    }
+
+    fn post<T: DeserializeOwned>(&self, method: &str, request: &impl Serialize) -> Result<T, RequestError> {
+        let body = serde_json::to_vec(request).map_err(ureq::Error::from).and_then(|body| self.exchange(body));
+        let body = body.map_err(|error| CallError::unreachable(&self.url, &error))?;
+        serde_json::from_slice(&body).map_err(|error| self.invalid(method, &error))
+    }
+
+    fn exchange(&self, body: Vec<u8>) -> Result<Vec<u8>, ureq::Error> {
+        let mut post = self.agent.post(&self.url).content_type("application/json");
+        if self.wants_ledger_view {
+            post = post.header(LEDGER_VIEW, "1");
+        }
+        post.send(body)?.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()
+    }
+
+    fn invalid(&self, method: &str, cause: &dyn Display) -> RequestError {
+        // A parser's message can quote a value of any length.
+        let cause = format!("{:.200}", cause.to_string());
+        RequestError::Invalid { url: error::origin_of(&self.url), method: method.to_owned(), cause }
+    }
+
+    /// Gets a page as text.
+    ///
+    /// # Errors
+    /// If the node does not answer.
+    pub fn get(&self, url: &str) -> Result<String, CallError> {
+        self.page(url).map(|(_, text)| text)
+    }
+
+    /// Gets a page as its HTTP status and text.
+    ///
+    /// # Errors
+    /// If the node does not answer.
+    pub fn page(&self, url: &str) -> Result<(u16, String), CallError> {
+        let unreachable = |e: ureq::Error| CallError::unreachable(url, &e);
+        let mut response = proxy::get(&self.agent, url).call().map_err(unreachable)?;
+        let text = response
+            .body_mut()
+            .with_config()
+            .limit(ANSWER_BYTES_MAX)
+            .lossy_utf8(true)
+            .read_to_string()
+            .map_err(unreachable)?;
+        Ok((response.status().as_u16(), text))
+    }
+}

@@ -46,7 +46,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "validator/net",
         Io::Yes,
-        "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage validator/faults validator/telemetry validator/watch",
+        "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage validator/faults validator/telemetry validator/watch validator/queries",
     ),
     (
         "validator/handles",
@@ -61,7 +61,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "validator/explorer",
         Io::Yes,
-        "protocols chain/ api/rpc validator/node validator/backend validator/net validator/storage validator/os validator/telemetry",
+        "protocols chain/ api/rpc validator/node validator/backend validator/net validator/storage validator/os validator/telemetry validator/queries",
     ),
     ("validator/config", Io::Yes, "gossip chain/types chain/light validator/node validator/net validator/storage"),
     (
@@ -72,12 +72,13 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "validator/shell",
         Io::Yes,
-        "protocols chain/ api/rpc validator/node validator/config validator/bootstrap validator/handles validator/backend validator/explorer validator/net validator/storage validator/os validator/faults validator/telemetry",
+        "protocols chain/ api/rpc validator/node validator/config validator/bootstrap validator/handles validator/backend validator/explorer validator/net validator/storage validator/os validator/faults validator/telemetry validator/queries",
     ),
-    ("validator/debug", Io::Yes, "chain/types chain/ledger chain/runtime"),
+    ("validator/debug", Io::Yes, "chain/types chain/ledger chain/runtime validator/queries"),
     ("validator/alloc", Io::Yes, "validator/os"),
     ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
-    ("validator/telemetry", Io::No, "chain/types"),
+    ("validator/queries", Io::No, "chain/types"),
+    ("validator/telemetry", Io::No, "chain/types validator/queries"),
     ("validator/faults", Io::No, "chain/types validator/telemetry"),
     ("validator/watch", Io::No, "validator/telemetry"),
     ("tools/scenario", Io::No, "chain/types chain/cheats validator/telemetry validator/faults"),
@@ -91,7 +92,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "tools/localnet",
         Io::Yes,
-        "poh chain/ api/rpc validator/debug validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway",
+        "poh chain/ api/rpc validator/debug validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway validator/queries",
     ),
     ("tools/gateway", Io::Yes, "chain/types chain/runtime api/rpc validator/faults validator/net validator/storage"),
     (

@@ -1,6 +1,7 @@
 //! What the RPC needs from a node that accepts bundles (protocol/bundles.md).
 
 use crate::submission::SubmitRefusal;
+use serde::{Deserialize, Serialize};
 use solana_transaction::versioned::VersionedTransaction;
 use std::{fmt::Write as _, time::Duration};
 use sundog_types::{Pubkey, Signature, executed::StatusMeta};
@@ -32,6 +33,29 @@ pub struct Receipt {
     pub was_viable: bool,
     /// The block height after which it cannot land, if that is known.
     pub last_valid_block_height: Option<u64>,
+}
+
+/// The result of `sundog_getBundle`.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BundleReport {
+    pub bundle_id: String,
+    pub status: BundleStatus,
+    pub landed_slot: Option<u64>,
+    pub transactions: Vec<String>,
+    /// `None` if the bundle failed in simulation.
+    pub tip_lamports: Option<u64>,
+    /// Why it has not landed.
+    pub why: Option<String>,
+}
+
+/// What became of a bundle. Greater is further.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum BundleStatus {
+    Failed,
+    Pending,
+    Landed,
 }
 
 /// How far the node has come with a bundle. Whether it has landed is read from the chain.

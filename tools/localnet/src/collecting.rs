@@ -1,6 +1,6 @@
 //! Feeds what a localnet's nodes execute to a [`Collector`], for `sundog coverage` and `SBF_TRACE_DIR`.
 
-use crate::{Cluster, ClusterNode, Layout};
+use crate::{Cluster, ClusterNode, Layout, nodes::Server};
 use anyhow::Context as _;
 use std::{
     collections::BTreeMap,
@@ -13,7 +13,6 @@ use std::{
     time::Duration,
 };
 use sundog_debug::coverage::Collector;
-use sundog_net::page::Remote;
 use sundog_platform::lock;
 use sundog_terminal::invocation::meant;
 
@@ -77,13 +76,13 @@ struct Poller {
 /// How far the executions of one process have been read.
 struct Cursor {
     pid: Option<u32>,
-    remote: Remote,
+    server: Server,
     next: u64,
 }
 
 impl Cursor {
     fn new(node: &ClusterNode) -> Self {
-        Self { pid: node.pid, remote: Remote::new(&node.metrics), next: 0 }
+        Self { pid: node.pid, server: Server::of(node), next: 0 }
     }
 }
 
@@ -102,13 +101,11 @@ impl Poller {
             if cursor.pid != node.pid {
                 *cursor = Cursor::new(node);
             }
-            let explore = |path: &str| crate::debugging::explore(&|lookup| cursor.remote.explore(lookup), path);
-            match collector.poll(&explore, cursor.next) {
-                Some(next) => has_news |= std::mem::replace(&mut cursor.next, next) != next,
-                None if is_last => {
-                    collector.warn(format!("transactions may be missing: {} did not respond", node.name))
-                }
-                None => {}
+            match collector.read_page(&cursor.server, cursor.next) {
+                Ok(next) => has_news |= std::mem::replace(&mut cursor.next, next) != next,
+                Err(silence) if is_last => collector.warn(format!("transactions may be missing: {silence}")),
+                // The next round asks again.
+                Err(_) => {}
             }
         }
 

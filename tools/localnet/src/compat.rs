@@ -5,6 +5,10 @@
 use crate::Layout;
 pub use crate::genesis::pace::{hashes_per_second, hashes_per_tick};
 use std::path::Path;
+use sundog_debug::Report;
+use sundog_net::page::Lookup;
+use sundog_queries::Answer;
+use sundog_types::Signature;
 
 #[doc(hidden)]
 impl Layout {
@@ -22,4 +26,15 @@ pub fn start_gateway(
     output: sundog_gateway::Output,
 ) -> anyhow::Result<sundog_gateway::Gateway> {
     crate::open_gateway(layout, listeners, (&plan).into(), output).map(Into::into)
+}
+
+/// [`crate::debugging::trace`] with a function that sends a lookup to every node, and cannot fail.
+#[must_use]
+pub fn report(ask: &dyn Fn(&Lookup) -> Vec<Answer>, signature: &Signature, slot: Option<u64>) -> Report {
+    let explore = |path: &str| {
+        let answers = path.parse().map(|lookup| ask(&lookup)).unwrap_or_default();
+        answers.into_iter().map(|answer| (answer.node.0, answer.facts)).collect()
+    };
+    sundog_platform::kernel::priority::give_way();
+    sundog_debug::explain(&explore, &crate::debugging::builds(), signature, slot)
 }

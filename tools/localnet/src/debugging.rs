@@ -1,26 +1,20 @@
 //! Traces a transaction with the symbols of the workspace that the command runs in.
 
+pub use crate::compat::report;
 use crate::genesis::workspace;
 use std::path::Path;
 use sundog_debug::{Report, Workspace};
-use sundog_net::page::Lookup;
 use sundog_platform::kernel::priority;
-use sundog_types::Signature;
-use sundog_watch::Answer;
+use sundog_queries::Source;
+use sundog_types::{RpcSlot, Signature};
 
-/// Traces a transaction, in the block of `slot` if that is given. `ask` sends a lookup to every node.
+/// Traces a transaction, in the block of `slot` if that is given.
 ///
 /// The calling thread keeps a lower priority afterwards, since the nodes usually share its machine.
 #[must_use]
-pub fn report(ask: &dyn Fn(&Lookup) -> Vec<Answer>, signature: &Signature, slot: Option<u64>) -> Report {
+pub fn trace(nodes: &dyn Source, signature: &Signature, slot: Option<RpcSlot>) -> Report {
     priority::give_way();
-    sundog_debug::explain(&|path| explore(ask, path), &builds(), signature, slot)
-}
-
-/// Adapts `ask` to [`sundog_debug::Explore`].
-pub(crate) fn explore(ask: &dyn Fn(&Lookup) -> Vec<Answer>, path: &str) -> Vec<(u64, serde_json::Value)> {
-    let answers = path.parse().map(|lookup| ask(&lookup)).unwrap_or_default();
-    answers.into_iter().map(|answer| (answer.node.0, answer.facts)).collect()
+    sundog_debug::trace(nodes, &builds(), signature, slot)
 }
 
 /// The nearest Anchor workspace, or else the nearest Cargo workspace that has been built.

@@ -28,6 +28,7 @@ pub mod embedded;
 pub mod events;
 pub mod flags;
 pub mod genesis;
+pub mod nodes;
 pub mod ports;
 pub mod recording;
 pub mod spec;

@@ -1,6 +1,6 @@
 //! Records a localnet's dashboard as one HTML file.
 
-use crate::supervisor::interrupt::Interrupt;
+use crate::{nodes::Nodes, supervisor::interrupt::Interrupt};
 use anyhow::Context as _;
 use std::{
     path::Path,
@@ -8,6 +8,7 @@ use std::{
 };
 use sundog_net::page::Remote;
 use sundog_platform::clock::unix_ms;
+use sundog_queries::{Gathered, Silence, Source as _};
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, progress::Spinner, tell};
 use sundog_watch::{Journal, Note, Recording, What, Who};
@@ -48,18 +49,28 @@ pub fn gather(
     }
     journal.about.title = format!("recording of the {}", journal.about.title);
     broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
+
     let mut details = Details::new(interrupt, LAST_DETAILS);
-    let mut recording = Recording::numbered(journal.into_batch(), remote.numbering().clone(), named, |question| {
+    let missing = Nodes::default();
+    let mut ask = |path: &str| {
         if !details.admit() {
             return Vec::new();
         }
         spinner.step(format!("collecting transactions and shreds: {}", details.asked));
-        remote.ask(question)
-    });
-    recording.add_mechanisms(|path| match path.parse() {
-        Ok(lookup) if details.admit() => remote.explore(&lookup),
-        _ => Vec::new(),
-    });
+        let gathered =
+            remote.gather(path).map_err(|why| missing.miss(Silence { name: "the localnet".to_owned(), why }));
+        let Gathered { answers, silent } = gathered.unwrap_or_default();
+        silent.into_iter().for_each(|silence| missing.miss(silence));
+        answers
+    };
+    let numbering = remote.numbering().clone();
+    let mut recording =
+        Recording::numbered(journal.into_batch(), numbering, named, |question| ask(&question.to_string()));
+    recording.add_mechanisms(|path| ask(&format!("explore/{path}")));
+
+    for silence in missing.silent() {
+        spinner.tell(format_args!("the recording lacks some details, because {silence}"));
+    }
     if details.skipped > 0 {
         spinner.tell(format_args!("interrupted, so {} transactions and blocks have no details", details.skipped));
     }

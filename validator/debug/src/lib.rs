@@ -21,6 +21,7 @@
 //! # What this crate does not know
 //! How nodes are reached, which fork won, and how a report is displayed.
 
+mod compat;
 pub mod coverage;
 mod divergence;
 mod elf;
@@ -36,8 +37,9 @@ mod symbols;
 mod traced;
 mod workspace;
 
+pub use compat::{Explore, explain, fetch_recording};
 pub use elf::ElfError;
-pub use nodes::{Explore, explain, fetch_recording};
+pub use nodes::trace;
 pub use report::Report;
 pub use symbols::{Frame, Symbols};
 pub use workspace::{BUILD_COMMAND, Found, Workspace};

@@ -7,10 +7,13 @@ use crate::{
     workspace::Workspace,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde::Deserialize as _;
-use serde_json::Value;
+use sundog_queries::{
+    Source, Who,
+    executions::{Execution, ExecutionKind},
+    query,
+};
 use sundog_runtime::bank::retained::Recording;
-use sundog_types::Signature;
+use sundog_types::{RpcSlot, Signature};
 
 /// The most accounts whose writers are looked up, since each lookup reads blocks.
 const WRITERS_MAX: usize = 8;
@@ -20,51 +23,51 @@ const GONE: &str = "no node has the state that it ran on; nodes keep that in mem
 pub(crate) const UNSUPPORTED: &str =
     "a chain with the 3.1 rules cannot be traced; start a new one with the default rules";
 
-/// Requests a path below `/watch/explore/`, and returns the ID and the facts of each node that responds.
-pub type Explore<'a> = &'a dyn Fn(&str) -> Vec<(u64, Value)>;
-
 /// Traces a transaction's execution in the block of `slot`. Without a slot, it takes the newest block, or else the newest
 /// simulation, preferably a failed one.
 #[must_use]
-pub fn explain(explore: Explore<'_>, workspace: &Workspace, signature: &Signature, slot: Option<u64>) -> Report {
-    let report = runs(explore, signature).and_then(|runs| report(explore, workspace, &runs, slot));
+pub fn trace(nodes: &dyn Source, workspace: &Workspace, signature: &Signature, slot: Option<RpcSlot>) -> Report {
+    let report = runs(nodes, signature).and_then(|runs| report(nodes, workspace, &runs, slot));
     report.unwrap_or_else(|why| Report { unavailable: Some(why), ..Report::default() })
 }
 
-/// Fetches the state that an execution saw.
-///
-/// # Errors
-/// If the node no longer has it, or has another format.
-pub fn fetch_recording(explore: Explore<'_>, node: u64, id: u64) -> Result<Recording, String> {
-    let responses = explore(&format!("recording/{id}?node={node}"));
-    let text = responses.iter().find_map(|(_, facts)| facts["recording"].as_str()).ok_or(GONE)?;
+/// Fetches the state that one of a node's executions saw.
+pub(crate) fn recording(nodes: &dyn Source, node: u64, id: u64) -> Result<Recording, String> {
+    let replies = query::recording(Who(node), id).ask(nodes).map_err(|error| error.to_string())?;
+    let text = replies.iter().find_map(|reply| reply.recording.as_ref()).ok_or(GONE)?;
     let recording = BASE64_STANDARD.decode(text).ok().and_then(|bytes| Recording::decode(&bytes));
     recording.ok_or_else(|| {
         "the node sent its state in an unknown format; use the same version of Sundog as the node".to_owned()
     })
 }
 
-fn runs(explore: Explore<'_>, signature: &Signature) -> Result<Vec<Run>, String> {
+fn runs(nodes: &dyn Source, signature: &Signature) -> Result<Vec<Run>, String> {
     let mut runs = Vec::new();
-    for (node, facts) in explore(&format!("executions/{signature}")) {
-        if facts["is_supported"] == false {
+    for reply in query::executions(signature).ask(nodes).map_err(|error| error.to_string())? {
+        if reply.is_supported == Some(false) {
             return Err(UNSUPPORTED.to_owned());
         }
-        runs.extend(Vec::<Run>::deserialize(&facts["executions"]).into_iter().flatten().map(|run| Run { node, ..run }));
+        runs.extend(reply.facts.executions.into_iter().map(|execution| run_of(reply.node, execution)));
     }
     Ok(runs)
 }
 
-fn report(explore: Explore<'_>, workspace: &Workspace, runs: &[Run], slot: Option<u64>) -> Result<Report, String> {
+pub(crate) fn run_of(node: Who, execution: Execution) -> Run {
+    let Execution { id, message_hash, kind, slot, parent_hash, error, units, .. } = execution;
+    let kind = if kind == ExecutionKind::Block { Kind::Block } else { Kind::Simulation };
+    Run { kind, slot: slot.get(), error, units, node: node.0, id, message_hash, parent_hash }
+}
+
+fn report(nodes: &dyn Source, workspace: &Workspace, runs: &[Run], slot: Option<RpcSlot>) -> Result<Report, String> {
     // A preflight never stands in for a block whose state is gone.
-    let wanted = runs.iter().filter(|run| slot.is_none_or(|slot| run.kind == Kind::Block && run.slot == slot));
+    let wanted = runs.iter().filter(|run| slot.is_none_or(|slot| run.kind == Kind::Block && run.slot == slot.get()));
     let rank = |run: &&Run| (run.kind == Kind::Block, run.kind != Kind::Block && run.error.is_some(), run.slot);
     let run = wanted.max_by_key(rank).ok_or(GONE)?;
-    let traced = Traced::new(fetch_recording(explore, run.node, run.id)?, workspace)?;
+    let traced = Traced::new(recording(nodes, run.node, run.id)?, workspace)?;
 
     let mut mismatches = traced.recording.verdict.differences(&traced.trace.verdict);
     let divergence = counterpart(runs, run).and_then(|other| {
-        let compared = compare(explore, &traced, run, other);
+        let compared = compare(nodes, &traced, run, other);
         compared
             .map_err(|why| mismatches.push(format!("{}, but they cannot be compared: {why}", summary(run, other))))
             .ok()
@@ -91,8 +94,8 @@ fn counterpart<'a>(runs: &'a [Run], run: &Run) -> Option<&'a Run> {
     others.max_by_key(|other| (other.error != run.error, other.kind == Kind::Block, other.slot))
 }
 
-fn compare(explore: Explore<'_>, traced: &Traced, run: &Run, other: &Run) -> Result<Divergence, String> {
-    let recording = fetch_recording(explore, other.node, other.id)?;
+fn compare(nodes: &dyn Source, traced: &Traced, run: &Run, other: &Run) -> Result<Divergence, String> {
+    let recording = recording(nodes, other.node, other.id)?;
     let trace = recording.trace(|_, _, _| {}).map_err(|error| error.to_string())?;
     if let Some(difference) = recording.verdict.differences(&trace.verdict).into_iter().next() {
         return Err(difference);
@@ -100,12 +103,16 @@ fn compare(explore: Explore<'_>, traced: &Traced, run: &Run, other: &Run) -> Res
 
     let (place, mut accounts) = divergence::compare(traced, &recording, &trace.invocations);
     for account in accounts.iter_mut().filter(|account| !account.address.starts_with("Sysvar")).take(WRITERS_MAX) {
-        [account.writer, account.other_writer] = [run, other].map(|Run { id, node, .. }| {
-            let responses = explore(&format!("writer/{id}?account={}&node={node}", account.address));
-            responses.iter().find_map(|(_, facts)| Writer::deserialize(&facts["writer"]).ok())
-        });
+        account.writer = writer(nodes, run, &account.address)?;
+        account.other_writer = writer(nodes, other, &account.address)?;
     }
     Ok(Divergence { summary: summary(run, other), other: other.clone(), place, accounts })
+}
+
+fn writer(nodes: &dyn Source, run: &Run, account: &str) -> Result<Option<Writer>, String> {
+    let replies = query::writer(Who(run.node), run.id, account).ask(nodes).map_err(|error| error.to_string())?;
+    let write = replies.into_iter().find_map(|reply| reply.facts.writer);
+    Ok(write.map(|write| Writer { slot: write.slot.get(), signature: write.signature }))
 }
 
 fn summary(run: &Run, other: &Run) -> String {

@@ -1,52 +1,26 @@
 //! Tells whether a block is confirmed, on another fork or rolled back, as one node sees it.
 
-use serde::Serialize;
 use std::sync::Arc;
 use sundog_backend::view::timeline;
 use sundog_cheats::Timeline;
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
+use sundog_queries::pages::{LostFork, Standing};
 use sundog_rpc::Commitment;
-use sundog_types::Slot;
+use sundog_types::{RpcSlot, Slot};
 
 /// The most ancestors that are followed from a block.
 const ANCESTORS_MAX: usize = 512;
 /// The most blocks that are listed of the fork that won.
 const WINNERS_MAX: usize = 8;
 
-/// A block's commitment, or why it has none. Greater is more certain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Standing {
-    /// A later block was confirmed without it.
-    RolledBack,
-    /// The node has executed it, but builds on another fork.
-    OtherFork,
-    Processed,
-    Confirmed,
-    Finalized,
-}
-
-impl Standing {
-    /// Whether a list at this commitment includes the block. At `processed`, it includes every fork.
-    pub(crate) fn is_listed_at(self, commitment: Commitment) -> bool {
-        match commitment {
-            Commitment::Processed => true,
-            Commitment::Confirmed => self >= Self::Confirmed,
-            Commitment::Finalized => self == Self::Finalized,
-        }
+/// Whether a list at this commitment includes a block. At `processed`, it includes every fork.
+pub(crate) fn is_listed_at(standing: Standing, commitment: Commitment) -> bool {
+    match commitment {
+        Commitment::Processed => true,
+        Commitment::Confirmed => standing >= Standing::Confirmed,
+        Commitment::Finalized => standing == Standing::Finalized,
     }
-}
-
-/// An abandoned fork, and the one that won. Slots are ascending.
-#[derive(Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct LostFork {
-    /// The last block that both have.
-    base: u64,
-    /// The blocks from there to the one that was asked about.
-    lost: Vec<u64>,
-    /// The first confirmed blocks after the base.
-    won: Vec<u64>,
 }
 
 /// One node's forks at one moment.
@@ -96,13 +70,13 @@ impl<'a> Forks<'a> {
     }
 
     /// The number by which RPC clients know a slot.
-    pub(crate) fn number(&self, slot: Slot) -> u64 {
-        self.timeline.number(slot).get()
+    pub(crate) fn number(&self, slot: Slot) -> RpcSlot {
+        self.timeline.rpc_slot(slot)
     }
 
     /// A slot's number, if time travel has made it differ from the ledger's.
-    pub(crate) fn app_slot(&self, slot: Slot) -> Option<u64> {
-        Some(self.number(slot)).filter(|number| *number != slot.get())
+    pub(crate) fn app_slot(&self, slot: Slot) -> Option<RpcSlot> {
+        Some(self.number(slot)).filter(|number| number.get() != slot.get())
     }
 
     /// The oldest slot that has been neither purged nor undone by a network reset.

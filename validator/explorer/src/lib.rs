@@ -12,6 +12,8 @@
 //!   mechanisms/  what Proof of History, Turbine, Gulf Stream and gossip did
 //! ```
 //!
+//! The replies are the types of `sundog-queries`.
+//!
 //! Each node reports only what it saw, and the client merges the answers of several. Everything outside `pages/` needs
 //! just a view and a ledger, so it works for simulated nodes too.
 //!
@@ -22,14 +24,17 @@
 //! # What this crate does not know
 //! Sockets, other nodes' state, or how an answer is displayed.
 
+mod compat;
 pub mod explain;
 pub mod failures;
 mod forks;
 pub mod mechanisms;
 pub mod numbers;
 mod pages;
+mod questions;
 #[cfg(test)]
 mod tests;
 pub mod trace;
 
 pub use pages::Explorer;
+pub use questions::Records;

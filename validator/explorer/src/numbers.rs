@@ -1,9 +1,10 @@
 //! Converts ledger slots to the slot numbers that apps see, which are ahead after time travel.
 
+pub use crate::compat::renumber_messages;
 use sundog_backend::view::timeline;
 use sundog_net::page::numbering_of;
 use sundog_node::View;
-use sundog_telemetry::{Failure, Note, Numbering, What};
+use sundog_telemetry::{Failure, Numbering};
 
 /// The node's conversion from slots to numbers, in a form that can be sent to the dashboard.
 #[must_use]
@@ -21,15 +22,4 @@ pub fn renumber_failures(mut failures: Vec<Failure>, view: &View) -> Vec<Failure
         failure.slot.is_some()
     });
     failures
-}
-
-/// Renumbers the text of notes. Their other fields keep the ledger's slots.
-pub fn renumber_messages(notes: &mut [Note], numbering: &Numbering) {
-    for note in notes {
-        match &mut note.what {
-            What::Event(text) => *text = numbering.message(text),
-            What::State(state) => state.why = state.why.as_ref().map(|why| numbering.message(why)),
-            _ => {}
-        }
-    }
 }

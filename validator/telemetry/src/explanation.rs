@@ -1,85 +1,9 @@
-//! What a transaction did, and why it failed. Names and logs come from programs and IDLs, so they are untrusted text.
+//! Names the instructions and the error of an explanation, even with an incomplete IDL.
 
-use crate::Answer;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::BTreeMap;
-
-/// An executed or simulated transaction.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Explanation {
-    pub error: Option<ExplainedError>,
-    /// Its instructions and their cross-program invocations, in the order in which they started.
-    pub instructions: Vec<Call>,
-    pub logs: Vec<String>,
-    pub compute_units: Option<u64>,
-    /// In lamports.
-    pub fee: u64,
-    pub balances: Vec<Balance>,
-}
-
-/// A transaction's error.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ExplainedError {
-    /// As the RPC words it.
-    pub text: String,
-    /// A program's custom error code.
-    pub code: Option<u32>,
-    pub name: Option<String>,
-    pub message: Option<String>,
-}
-
-impl Explanation {
-    /// The error in one line. Instructions are numbered as in [`Call::path`], from 1, whereas the RPC counts from 0.
-    #[must_use]
-    pub fn error_line(&self) -> Option<String> {
-        let error = self.error.as_ref()?;
-        let code = error.code.map(|code| format!(" ({code})")).unwrap_or_default();
-        let words = match (&error.name, &error.message) {
-            (Some(name), Some(message)) => format!("{name}{code}: {message}"),
-            (Some(name), None) => format!("{name}{code}"),
-            (None, Some(message)) => message.clone(),
-            (None, None) => return Some(error.text.clone()),
-        };
-        Some(match self.instructions.iter().rfind(|call| call.failed) {
-            Some(call) => format!("instruction {}: {words}", call.path),
-            None => words,
-        })
-    }
-}
-
-/// An instruction in the tree.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Call {
-    /// Such as `2.1`, the first call that the second instruction made.
-    pub path: String,
-    /// 0 for a top-level instruction.
-    pub depth: usize,
-    pub program: String,
-    pub program_name: Option<String>,
-    pub name: Option<String>,
-    /// Whether it failed, or called the instruction that did.
-    pub failed: bool,
-    /// The first bytes of its data.
-    pub head: Vec<u8>,
-}
-
-/// An account's lamports, as text because JavaScript would round them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Balance {
-    pub address: String,
-    pub before: String,
-    pub after: String,
-    pub token: Option<TokenChange>,
-}
-
-/// A token account's amounts, with the mint's decimals.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TokenChange {
-    pub mint: String,
-    pub before: String,
-    pub after: String,
-}
+pub use sundog_queries::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
 
 /// Anchor IDLs by program address.
 #[derive(Debug, Default)]
@@ -99,20 +23,8 @@ impl Idls {
         self.0.get(program)
     }
 
-    /// Adds names to the explanations in a node's answer about a transaction.
-    pub fn annotate_answer(&self, Answer { facts, .. }: &mut Answer) {
-        let annotate = |holder: &mut Value| {
-            let Some(value) = holder.get_mut("explanation") else { return };
-            if let Ok(mut explanation) = Explanation::deserialize(&*value) {
-                self.annotate(&mut explanation);
-                *value = serde_json::to_value(explanation).expect("an explanation serializes");
-            }
-        };
-        facts.get_mut("blocks").and_then(Value::as_array_mut).into_iter().flatten().for_each(annotate);
-        facts.get_mut("rejection").into_iter().for_each(annotate);
-    }
-
-    fn annotate(&self, explanation: &mut Explanation) {
+    /// Replaces the names in an explanation with those of these IDLs.
+    pub fn annotate(&self, explanation: &mut Explanation) {
         let text = |value: &Value| value.as_str().map(str::to_owned);
         for call in &mut explanation.instructions {
             let Some(idl) = self.0.get(&call.program) else { continue };
@@ -138,6 +50,7 @@ impl Idls {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Answer;
     use serde_json::json;
 
     #[test]

@@ -2,22 +2,11 @@
 
 use serde::{Serialize, Serializer};
 use std::{collections::VecDeque, sync::Arc};
+use sundog_queries::failures::FailureKind;
 use sundog_types::{Signature, executed::ExecutedTransaction};
 
 /// Failures that a node keeps of each kind, so that a flood of one kind hides no other. The oldest are evicted.
 const KIND_MAX: usize = 64;
-
-/// How a transaction went wrong.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum FailureKind {
-    /// It is in a block, with an error.
-    Failed,
-    /// The node gave up on it.
-    Dropped,
-    /// The RPC's preflight refused it.
-    Rejected,
-}
 
 /// A transaction that went wrong.
 #[derive(Clone, Debug, Serialize)]

@@ -1,26 +1,11 @@
 //! What is noted.
 
-use crate::Network;
+use crate::{Network, Who};
 use serde::{Deserialize, Serialize};
 use sundog_types::{Hash, Pubkey, Slot, consensus_report::Round, vote::VoteOnWire};
 
 /// Leaders are noted for so many slots at once, from a multiple of this.
 pub const LEADERS_AT_ONCE: u64 = 16;
-
-/// A node, as a number that JavaScript holds exactly.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Who(pub u64);
-
-impl Who {
-    /// Stands for the cluster as a whole.
-    pub const ALL: Self = Self(0);
-
-    /// The first six bytes of an identity.
-    #[must_use]
-    pub fn of(identity: &Pubkey) -> Self {
-        Self(identity.as_ref()[..6].iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
-    }
-}
 
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

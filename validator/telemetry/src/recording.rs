@@ -1,12 +1,10 @@
 //! A history for the dashboard to show offline: the nodes' notes, and their answers to the questions that it may ask.
 
-use crate::{
-    Answer, Batch, Diagnosis, Glance, Numbering, Question, What,
-    trace::{Journey, rank_poh_answers},
-};
+use crate::{Answer, Batch, Diagnosis, Glance, Numbering, Question, What, trace::Journey};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;
+use sundog_queries::{Facts as _, failures::FailureReport, query::rank_poh};
 use sundog_types::{
     Signature, Slot,
     compact::{CompactCollect, CompactSort},
@@ -52,8 +50,8 @@ impl Recording {
     ) -> Self {
         // Space is limited, so failed and named transactions come first, and then the blocks from newest to oldest.
         let failures = ask(Question::Failures);
-        let failed = failures.iter().filter_map(|answer| answer.facts.as_array()).flatten();
-        let failed = failed.filter_map(|failure| failure["signature"].as_str()?.parse().ok());
+        let failed = failures.iter().flat_map(|answer| Vec::<FailureReport>::from_json(&answer.facts)).flatten();
+        let failed = failed.filter_map(|failure| failure.signature.parse().ok());
         let first = named.iter().copied().chain(failed).collect_set();
         let first = [Question::Failures].into_iter().chain(first.into_iter().map(Question::Transaction));
 
@@ -97,7 +95,7 @@ impl Recording {
         });
         for slot in slots.into_iter().collect_set().into_iter().rev().take(POH_BLOCKS_MAX) {
             let mut answers = explore(&format!("poh/{slot}"));
-            rank_poh_answers(&mut answers);
+            rank_poh(&mut answers);
             answers.truncate(1);
             self.answers.insert(format!("explore/poh/{slot}"), json!(answers).to_string());
         }

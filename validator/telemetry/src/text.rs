@@ -1,17 +1,6 @@
 //! Formats text for reports: plurals, word wrapping and XML escapes.
 
-use std::fmt::Display;
-
-/// A number with its noun, as in "1 seed", "2 seeds" and "2 crashes".
-pub fn counted(number: impl Display, noun: &str) -> String {
-    let number = number.to_string();
-    let ending = match noun {
-        _ if number == "1" => "",
-        _ if noun.ends_with("ch") || noun.ends_with("sh") => "es",
-        _ => "s",
-    };
-    format!("{number} {noun}{ending}")
-}
+pub use sundog_queries::text::counted;
 
 /// Splits a text between words into lines of at most `columns` characters. A longer word gets a line of its own.
 pub fn wrapped(text: &str, columns: usize) -> Vec<String> {

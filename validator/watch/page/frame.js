@@ -120,6 +120,7 @@ function frame(context) {
   const alarm = (...parts) => h('div', { class: 'card alarm', role: 'alert' }, parts);
   const alarms = h('div', {},
     ui.trouble && alarm(ui.trouble),
+    source.silent?.length > 0 && remark(`Some details are missing: ${source.silent.map(({ name, why }) => `${name} ${why}`).join('; ')}.`),
     past.broken && alarm(h('p', {}, past.broken.words), button('Go to that moment', () => go(past.broken.at))));
   if (past.first > past.last) return [summary(context), alarms, h('main', {}, remark('Waiting for the first slot…'))];
   const nodes = past.nodes.slice(ui.page * NODES_SHOWN, (ui.page + 1) * NODES_SHOWN);

@@ -9,6 +9,10 @@ const FRESH_MS_BY_PATH = [
   // Asking again could only lose the messages that have been evicted since.
   ['explore/gossip?until', Infinity],
 ];
+/** What the server answers without asking the nodes. */
+const OWN_PATHS = /^(notes|diagnosis|act|explore\/abilities)/;
+/** How long silent nodes are named: a little longer than any view waits before it asks again. */
+const SILENCE_SHOWN_MS = 20_000;
 const PATIENCE_MS = 70_000;
 /** Questions whose answers are kept: more than one view asks at once. The least recently asked is evicted. */
 const ASKED_MAX = 32;
@@ -30,6 +34,8 @@ function cached(cache, path, create) {
 
 class Server {
   isLive = true;
+  /** The nodes that were missing from the latest answer, and when it arrived. */
+  #silence = { nodes: [], at: 0 };
   #asked = new Map();
   #pending = 0;
 
@@ -39,6 +45,9 @@ class Server {
 
   async #fetch(path, options) {
     const response = await fetch(`/watch/${path}`, { signal: AbortSignal.timeout(PATIENCE_MS), ...options });
+    if (!OWN_PATHS.test(path)) this.#silence = { nodes: JSON.parse(response.headers.get('x-sundog-silent') ?? '[]'), at: Date.now() };
+    // No node answered, and the page says so.
+    if (response.status === 503 && !OWN_PATHS.test(path)) return [];
     if (!response.ok) throw new Error(await response.text());
     return /^(explore|transaction)\//.test(path) ? parseExactly(await response.text()) : response.json();
   }
@@ -52,7 +61,7 @@ class Server {
   }
 
   /**
-   * The answers to a question (src/question.rs) or a lookup (validator/net/src/page/lookup.rs), or nothing until they are here.
+   * The answers to a query (validator/queries), or nothing until they are here.
    * With `isChanging`, even those that are usually constant are refreshed every second.
    */
   ask(path, isChanging = false) {
@@ -77,6 +86,10 @@ class Server {
       });
     }
     return asked.answers;
+  }
+
+  get silent() {
+    return Date.now() - this.#silence.at < SILENCE_SHOWN_MS ? this.#silence.nodes : [];
   }
 
   get token() {

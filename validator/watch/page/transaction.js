@@ -146,6 +146,7 @@ function failureList(context) {
   const { past, source, ui, set } = context;
   const answers = source.ask('failures');
   if (!answers) return remark('Querying the nodes for failures…');
+  if (source.isLive && !answers.length) return remark('No node answers.');
   const all = failuresOf(context, answers);
   if (!all.length) return remark('No recent transaction failed, was dropped or was rejected.');
   const ofKind = (kind) => all.filter((failure) => kind === 'all' || failure.kind === kind);
@@ -181,5 +182,6 @@ function transactionPage(context) {
   if (!source.isLive && !answers.length) {
     return say('This recording keeps only the recent failures and the last transaction of each block. Others need a running cluster.');
   }
+  if (!answers.length) return say('No node answers.');
   return [title, transactionStory(context, signature, answers)];
 }

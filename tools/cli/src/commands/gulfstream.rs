@@ -1,9 +1,15 @@
 //! `sundog gulfstream`: forwarded transactions beside the leader schedule.
 
 use crate::{printer::print_page, query::nodes::Target};
+use anyhow::Context as _;
 use clap::Args;
-use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::{Value, json};
+use sundog_localnet::nodes::Nodes;
+use sundog_queries::{
+    Reply,
+    gulfstream::{Forwards, GulfStreamReport, Totals, Window},
+    query,
+};
 use sundog_terminal::{
     say_json,
     screen::Screen,
@@ -24,60 +30,27 @@ pub struct GulfstreamArgs {
     target: Target,
 }
 
-/// One node's answer.
-#[derive(Serialize, Deserialize)]
-struct Report {
-    #[serde(default)]
-    name: String,
-    slot: u64,
-    #[serde(skip_serializing)]
-    schedule: Vec<Window>,
-    forwards: Vec<Forwards>,
-    totals: Totals,
-}
-
-/// The consecutive slots of one leader.
-#[derive(Serialize, Deserialize)]
-struct Window {
-    first_slot: u64,
-    last_slot: u64,
-    leader: String,
-}
-
-/// What was sent to one leader during one slot.
-#[derive(Serialize, Deserialize)]
-struct Forwards {
-    slot: u64,
-    to: String,
-    /// The next slot of that leader.
-    leader_slot: Option<u64>,
-    transactions: u64,
-}
-
-#[derive(Serialize, Deserialize)]
-struct Totals {
-    submitted: u64,
-    forwarded: u64,
-    retried: u64,
-    landed: u64,
-    lost: u64,
-    waiting: u64,
-}
+type Report = Reply<GulfStreamReport>;
 
 /// Runs `sundog gulfstream`.
 pub fn run(args: &GulfstreamArgs) -> anyhow::Result<()> {
-    let nodes = args.target.nodes()?;
+    args.target.show(|nodes| show(args, nodes))
+}
+
+fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
     let names = nodes.names();
-    let named = |(node, report)| Report { name: names.of(node).to_owned(), ..report };
-    let reports: Vec<Report> = nodes.gulfstream()?.into_iter().map(named).collect();
-    let newest = reports.iter().max_by_key(|report| report.slot).expect("a node responded");
+    let mut reports = query::gulfstream().ask(nodes)?;
+    for report in &mut reports {
+        report.name = names.of(report.node).to_owned();
+    }
+    let newest = reports.iter().max_by_key(|report| report.slot).context("the nodes are starting; try again")?;
     if args.target.json {
-        say_json(&json!({"slot": newest.slot, "schedule": newest.schedule, "nodes": reports}));
+        say_json(&to_json(newest, &reports));
         return Ok(());
     }
 
     let mut rows = Vec::new();
-    for window @ Window { first_slot, last_slot, leader } in &newest.schedule {
+    for window @ Window { first_slot, last_slot, leader, .. } in &newest.schedule {
         let now = if window.contains(newest.slot) { "now ▸ " } else { "" };
         rows.push([
             format!("{now}{first_slot}–{last_slot}"),
@@ -102,10 +75,17 @@ pub fn run(args: &GulfstreamArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-impl Window {
-    fn contains(&self, slot: u64) -> bool {
-        (self.first_slot..=self.last_slot).contains(&slot)
+/// The output leaves out the ledger's slots, which only the dashboard needs.
+fn to_json(newest: &Report, reports: &[Report]) -> Value {
+    let window = |Window { first_slot, last_slot, leader, .. }: &Window| json!({"first_slot": first_slot, "last_slot": last_slot, "leader": leader});
+    let forward = |Forwards { slot, to, leader_slot, transactions, .. }: &Forwards| json!({"slot": slot, "to": to, "leader_slot": leader_slot, "transactions": transactions});
+
+    let mut nodes = Vec::new();
+    for report in reports {
+        let forwards = Vec::from_iter(report.forwards.iter().map(forward));
+        nodes.push(json!({"name": report.name, "slot": report.slot, "forwards": forwards, "totals": report.totals}));
     }
+    json!({"slot": newest.slot, "schedule": Vec::from_iter(newest.schedule.iter().map(window)), "nodes": nodes})
 }
 
 fn senders(window: &Window, reports: &[Report]) -> String {

@@ -1,17 +1,18 @@
 //! `sundog poh`: the ticks and entries of one block.
 
-use crate::{printer::print_page, query::nodes::Target};
+use crate::{
+    printer::print_page,
+    query::{blocks, nodes::Target},
+};
 use clap::Args;
-use serde::{Deserialize, Serialize};
+use sundog_queries::{pages::Standing, poh::PohBlock};
 use sundog_terminal::{
     say_json,
     screen::Screen,
     table::{Column, Table},
 };
-use sundog_watch::{
-    Who,
-    trace::{Invalid, Names, PohEntry, PohSlot, counted, grouped},
-};
+use sundog_types::RpcSlot;
+use sundog_watch::trace::{Invalid, Names, PohEntry, counted, grouped};
 
 /// The most rows of the table, so that a busy block fits on a screen.
 const ROWS_MAX: usize = 16;
@@ -30,40 +31,22 @@ pub struct PohArgs {
     target: Target,
 }
 
-#[derive(Serialize, Deserialize)]
-struct Block {
-    slot: u64,
-    parent: u64,
-    leader: Option<String>,
-    keeps_time: bool,
-    ledger_slot: Option<u64>,
-    skipped_slots: Option<u64>,
-    standing: Option<String>,
-    invalid: Option<Invalid>,
-    #[serde(default)]
-    rejected_by: Vec<Who>,
-    /// Whether the rest of the block is missing.
-    #[serde(default)]
-    is_partial: bool,
-    #[serde(flatten)]
-    chain: PohSlot,
-}
-
 /// Runs `sundog poh`.
 pub fn run(args: &PohArgs) -> anyhow::Result<()> {
-    let nodes = args.target.nodes()?;
-    let block: Block = nodes.block(args.slot, |slot| nodes.poh(slot))?;
-    if args.target.json {
-        say_json(&block);
-    } else {
-        let heading = ["Proof of History", "is a SHA-256 chain that counts time and orders transactions"];
-        print_page(heading, &lines(&block, nodes.names()));
-    }
-    Ok(())
+    args.target.show(|nodes| {
+        let block = blocks::find(nodes, args.slot.map(RpcSlot::new), blocks::entries)?;
+        if args.target.json {
+            say_json(&block);
+        } else {
+            let heading = ["Proof of History", "is a SHA-256 chain that counts time and orders transactions"];
+            print_page(heading, &lines(&block, nodes.names()));
+        }
+        Ok(())
+    })
 }
 
-fn lines(block: &Block, names: Names<'_>) -> Vec<String> {
-    let Block { slot, parent, chain, .. } = block;
+fn lines(block: &PohBlock, names: Names<'_>) -> Vec<String> {
+    let PohBlock { slot, parent, chain, .. } = block;
     let leader = block.leader.as_deref().map(|leader| format!(", led by {}", names.of_identity(leader)));
     let totals = format!("{} and {}", counted(chain.ticks, "tick"), counted(chain.hashes, "hash"));
     let mut lines = vec![format!("Slot {slot}{}: {totals}", leader.unwrap_or_default())];
@@ -73,7 +56,7 @@ fn lines(block: &Block, names: Names<'_>) -> Vec<String> {
     }
 
     if block.keeps_time {
-        let skipped = block.skipped_slots.unwrap_or(slot.saturating_sub(*parent).saturating_sub(1));
+        let skipped = block.skipped_slots.unwrap_or(slot.get().saturating_sub(parent.get()).saturating_sub(1));
         if skipped > 0 {
             lines.push(format!("The leader first ticked through {}.", counted(skipped, "skipped slot")));
         }
@@ -98,10 +81,10 @@ fn lines(block: &Block, names: Names<'_>) -> Vec<String> {
     lines
 }
 
-fn verdict(block: &Block, names: Names<'_>) -> Vec<String> {
+fn verdict(block: &PohBlock, names: Names<'_>) -> Vec<String> {
     let mut lines = vec![match &block.invalid {
         Some(Invalid { why, .. }) => format!("This block is invalid: {why}."),
-        None if block.standing.as_deref() == Some("rolled-back") => {
+        None if block.standing == Some(Standing::RolledBack) => {
             "This block was abandoned, because another fork was confirmed.".to_owned()
         }
         None => "The last hash is the slot's blockhash.".to_owned(),
@@ -117,7 +100,7 @@ fn verdict(block: &Block, names: Names<'_>) -> Vec<String> {
 }
 
 /// The first rows and the last one. The entry at fault always has a row of its own.
-fn rows(Block { parent, chain, .. }: &Block, culprit: Option<u64>) -> Vec<[String; 5]> {
+fn rows(PohBlock { parent, chain, .. }: &PohBlock, culprit: Option<u64>) -> Vec<[String; 5]> {
     let is_plain_tick = |entry: &PohEntry| entry.is_tick() && Some(entry.index) != culprit;
     let runs = Vec::from_iter(chain.entries.chunk_by(|one, next| is_plain_tick(one) && is_plain_tick(next)));
     let gap = ["…", "more in --json", "", "", ""].map(str::to_owned);
@@ -175,6 +158,7 @@ fn short(hash: &str) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
+    use sundog_queries::entries::PohSlot;
 
     #[test]
     fn the_entry_at_fault_is_marked_even_where_the_table_is_cut_short() {
@@ -182,7 +166,7 @@ mod tests {
         for (key, value) in [("slot", json!(8)), ("parent", json!(7)), ("keeps_time", json!(true))] {
             facts[key] = value;
         }
-        let mut block: Block = serde_json::from_value(facts).expect("the other fields are optional");
+        let mut block: PohBlock = serde_json::from_value(facts).expect("the other fields are optional");
         block.invalid = Some(Invalid::new("it is broken".to_owned(), Some(41)));
         for index in 0..60 {
             let mut entry = PohEntry::default();

@@ -2,21 +2,23 @@
 
 use crate::{
     printer::print_page,
-    query::nodes::{Nodes, Target, decoded},
+    query::{blocks, nodes::Target},
 };
 use clap::Args;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap};
+use sundog_localnet::nodes::Nodes;
+use sundog_queries::{
+    Unanswered, query,
+    shreds::{Arrival, How, ShredKind},
+};
 use sundog_terminal::{
     say_json,
     screen::Screen,
     table::{Column, Table},
 };
-use sundog_types::{Slot, shred::SHREDS_PER_KIND};
-use sundog_watch::{
-    Question,
-    trace::{Invalid, counted, grouped},
-};
+use sundog_types::{RpcSlot, Slot, shred::SHREDS_PER_KIND};
+use sundog_watch::trace::{Invalid, counted, grouped};
 
 /// The most hops that are drawn, the busiest.
 const HOPS_MAX: usize = 8;
@@ -34,38 +36,10 @@ pub struct TurbineArgs {
     target: Target,
 }
 
-/// One node's record of a slot's shreds.
-#[derive(Deserialize)]
-struct Timeline {
-    leader: String,
-    first_unix_ms: u64,
-    complete_ms: Option<u64>,
-    left_out: u64,
-    arrivals: Vec<Arrival>,
-    ledger_slot: Option<u64>,
-    #[serde(default)]
-    padding_shreds: u64,
-    #[serde(default)]
-    direct: bool,
-}
-
-#[derive(Default, Deserialize)]
-struct Verdict {
-    ledger_slot: Option<u64>,
-    invalid: Option<Invalid>,
-}
-
-#[derive(Deserialize)]
-struct Arrival {
-    kind: String,
-    how: String,
-    from: Option<String>,
-}
-
 #[derive(Default, Serialize)]
 struct Spread {
-    slot: u64,
-    ledger_slot: u64,
+    slot: RpcSlot,
+    ledger_slot: Slot,
     leader: String,
     data_shreds: u64,
     /// How many of those are empty.
@@ -88,7 +62,7 @@ struct Receiver {
     first_ms: u64,
     complete_ms: Option<u64>,
     /// By how they arrived.
-    data_shreds: BTreeMap<String, u64>,
+    data_shreds: BTreeMap<How, u64>,
 }
 
 /// The data and coding shreds that one node accepted from another through the tree.
@@ -101,8 +75,11 @@ struct Hop {
 
 /// Runs `sundog turbine`.
 pub fn run(args: &TurbineArgs) -> anyhow::Result<()> {
-    let nodes = args.target.nodes()?;
-    let spread = nodes.block(args.slot, |slot| Spread::read(&nodes, slot))?;
+    args.target.show(|nodes| show(args, nodes))
+}
+
+fn show(args: &TurbineArgs, nodes: &Nodes) -> anyhow::Result<()> {
+    let spread = blocks::find(nodes, args.slot.map(RpcSlot::new), Spread::read)?;
     if args.target.json {
         say_json(&spread);
     } else {
@@ -120,36 +97,37 @@ pub fn run(args: &TurbineArgs) -> anyhow::Result<()> {
 }
 
 impl Spread {
-    fn read(nodes: &Nodes, slot: u64) -> Option<Self> {
+    fn read(nodes: &Nodes, slot: RpcSlot) -> Result<Option<Self>, Unanswered> {
         let names = nodes.names();
-        let Verdict { ledger_slot, invalid } = nodes.poh(slot).unwrap_or_default();
-        let mut timelines = decoded::<Timeline>(nodes.ask(|node| node.ask(Question::Shreds(Slot::new(slot)))));
+        let (ledger_slot, invalid) =
+            blocks::entries(nodes, slot)?.map_or((None, None), |block| (block.ledger_slot, block.invalid));
+        let mut timelines = query::shreds(slot).ask(nodes)?;
         // A node that has missed a time travel gives this number to another block.
-        timelines.retain(|(_, timeline)| ledger_slot.zip(timeline.ledger_slot).is_none_or(|(best, own)| best == own));
-        let (_, first) = timelines.iter().min_by_key(|(_, timeline)| timeline.first_unix_ms)?;
+        timelines.retain(|timeline| ledger_slot.zip(timeline.ledger_slot).is_none_or(|(best, own)| best == own));
+        let Some(first) = timelines.iter().min_by_key(|timeline| timeline.first_unix_ms) else { return Ok(None) };
         let mut spread = Self {
             slot,
             leader: names.of_identity(&first.leader).to_owned(),
-            ledger_slot: first.ledger_slot.unwrap_or(slot),
-            direct: timelines.iter().all(|(_, timeline)| timeline.direct),
+            ledger_slot: first.ledger_slot.unwrap_or(Slot::new(slot.get())),
+            direct: timelines.iter().all(|timeline| timeline.direct),
             invalid,
             ..Self::default()
         };
 
         for member in &nodes.members {
             let name = member.name.clone();
-            let Some((_, timeline)) = timelines.iter().find(|(node, _)| *node == member.id) else {
+            let Some(timeline) = timelines.iter().find(|timeline| timeline.node == member.id) else {
                 spread.missing.push(name);
                 continue;
             };
 
             let mut data_shreds = BTreeMap::new();
             let mut senders = BTreeMap::new();
-            for Arrival { kind, how, from } in &timeline.arrivals {
-                if kind == "data" {
-                    *data_shreds.entry(how.clone()).or_default() += 1;
+            for Arrival { kind, how, from, .. } in &timeline.arrivals {
+                if *kind == ShredKind::Data {
+                    *data_shreds.entry(*how).or_default() += 1;
                 }
-                if let Some(from) = from.as_ref().filter(|_| how == "turbine") {
+                if let Some(from) = from.as_ref().filter(|_| *how == How::Turbine) {
                     *senders.entry(names.of_identity(from).to_owned()).or_default() += 1;
                 }
             }
@@ -159,12 +137,12 @@ impl Spread {
             spread.truncated |= timeline.left_out > 0;
 
             let first_ms = timeline.first_unix_ms - first.first_unix_ms;
-            let complete_ms = timeline.complete_ms.map(|ms| first_ms.saturating_add(ms));
+            let complete_ms = timeline.complete_ms.map(|ms| first_ms.saturating_add(ms.into()));
             spread.nodes.push(Receiver { name, first_ms, complete_ms, data_shreds });
         }
         spread.nodes.sort_by_key(|node| node.name != spread.leader);
         spread.hops.sort_by_key(|hop| (Reverse(hop.shreds), hop.from != spread.leader));
-        Some(spread)
+        Ok(Some(spread))
     }
 
     fn introduction(&self) -> Vec<String> {
@@ -182,7 +160,7 @@ impl Spread {
             let rest = if self.direct { "which nodes fill in without receiving it" } else { "which fills up the sets" };
             lines.push(format!("{} of the data shreds are empty padding, {rest}.", grouped(self.padding_shreds)));
         }
-        if self.nodes.iter().any(|node| node.data_shreds.contains_key("recovered")) {
+        if self.nodes.iter().any(|node| node.data_shreds.contains_key(&How::Recovered)) {
             lines.push(
                 "A node recovers a set as soon as it can, so a recovered shred may only have been late.".to_owned(),
             );
@@ -226,18 +204,18 @@ impl Spread {
 
 impl Receiver {
     fn row(&self) -> [String; 4] {
-        const VERBS: [(&str, &str); 7] = [
-            ("own", "produced"),
-            ("turbine", "received"),
-            ("recovered", "recovered"),
-            ("repair", "repaired"),
-            ("synced", "fetched while catching up"),
-            ("stored", "read from disk"),
-            ("padding", "of padding filled in"),
+        const VERBS: [(How, &str); 7] = [
+            (How::Own, "produced"),
+            (How::Turbine, "received"),
+            (How::Recovered, "recovered"),
+            (How::Repair, "repaired"),
+            (How::Synced, "fetched while catching up"),
+            (How::Stored, "read from disk"),
+            (How::Padding, "of padding filled in"),
         ];
         let mut counts = Vec::new();
         for (how, verb) in VERBS {
-            counts.extend(self.data_shreds.get(how).map(|count| format!("{} {verb}", grouped(*count))));
+            counts.extend(self.data_shreds.get(&how).map(|count| format!("{} {verb}", grouped(*count))));
         }
         let time = |ms| format!("{} ms", grouped(ms));
         [self.name.clone(), time(self.first_ms), self.complete_ms.map_or("never".to_owned(), time), counts.join(", ")]

@@ -1,6 +1,7 @@
 //! How commands find the nodes that they ask.
 
 pub(crate) mod asked;
+pub(crate) mod blocks;
 pub mod member;
 pub(crate) mod nodes;
 pub(crate) mod servers;

@@ -1,48 +1,48 @@
-//! Finds the dashboards behind `explain --url`.
+//! Finds the dashboards behind `--url`.
 
 use anyhow::{Context as _, anyhow};
 use serde_json::json;
+use sundog_localnet::nodes::{Nodes, Server, why_silent};
 use sundog_net::{
-    client::{Client, RpcContactInfo},
+    client::{Client, METHOD_NOT_FOUND, RequestError, RpcContactInfo},
     page::Remote,
 };
+use sundog_queries::{Silence, Source as _};
 
 /// The most nodes that are asked: as many as a localnet has.
 const NODES_MAX: usize = 32;
 
-/// The servers to ask, each with its name. The URL is a dashboard's, or a node's for metrics or JSON-RPC.
-pub(crate) fn behind(url: &str) -> anyhow::Result<Vec<(String, Remote)>> {
+/// The servers to ask. The URL is a dashboard's, or a node's for metrics or JSON-RPC.
+pub(crate) fn behind(url: &str) -> anyhow::Result<Nodes> {
+    const NO_DASHBOARD: &str = "this JSON-RPC server has no dashboard in reach; it must be a Sundog node on this machine, or pass its metrics URL";
     let url = with_scheme(url);
-    let mut remote = Remote::new(&url);
-    if remote.notes().is_ok() {
-        return Ok(vec![("the node".to_owned(), remote)]);
+    let mut nodes = Nodes::default();
+    let mut dashboard = Remote::new(&url);
+    if let Ok(batch) = dashboard.notes() {
+        nodes.members = batch.about.members;
+        nodes.servers.push(Server { name: "the node".to_owned(), id: None, dashboard, rpc: None });
+        return Ok(nodes);
     }
+
     let client = Client::new(&url);
     let identity = client
         .identity()
         .map_err(|error| anyhow!("{error}; --url takes a Sundog node's JSON-RPC or metrics URL, or a dashboard's"))?;
-    let host = host_of(&url);
-    let own = dashboard(&client, host).context(
-        "this JSON-RPC server has no dashboard in reach; it must be a Sundog node on this machine, or pass its metrics URL",
-    )?;
-    let mut servers = vec![("the node".to_owned(), own)];
+    let mut own = server("the node", &url).context(NO_DASHBOARD)?;
+    nodes.members = own.dashboard.notes().context(NO_DASHBOARD)?.about.members;
+    nodes.servers.push(own);
+
     // Only the leader knows why it dropped a transaction, so the other nodes on the same host are asked too.
-    let nodes = client.cluster_nodes().unwrap_or_default();
-    for port in neighbors(&nodes, &identity.to_string()) {
-        if let Some(remote) = dashboard(&Client::new(&format!("http://{host}:{port}")), host) {
-            servers.push((format!("the node on port {port}"), remote));
+    for port in neighbors(&client.cluster_nodes()?, &identity.to_string()) {
+        let name = format!("the node on port {port}");
+        match server(&name, &format!("http://{}:{port}", host_of(&url))) {
+            Ok(server) => nodes.servers.push(server),
+            // It runs another client.
+            Err(error) if error.code() == Some(METHOD_NOT_FOUND) => {}
+            Err(error) => nodes.miss(Silence { name, why: why_silent(error) }),
         }
     }
-    Ok(servers)
-}
-
-/// The JSON-RPC URLs of a node and its neighbors. There are none behind a dashboard's URL.
-pub fn rpc_urls(url: &str) -> Vec<String> {
-    let url = with_scheme(url);
-    let client = Client::new(&url);
-    let Ok(identity) = client.identity() else { return Vec::new() };
-    let ports = neighbors(&client.cluster_nodes().unwrap_or_default(), &identity.to_string());
-    ports.iter().map(|port| format!("http://{}:{port}", host_of(&url))).chain([url.clone()]).collect()
+    Ok(nodes)
 }
 
 fn with_scheme(url: &str) -> String {
@@ -50,11 +50,12 @@ fn with_scheme(url: &str) -> String {
     if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
 }
 
-/// The dashboard of the node behind a JSON-RPC client.
-fn dashboard(client: &Client, host: &str) -> Option<Remote> {
-    let port: u16 = client.request("sundog_getMetricsPort", &json!([])).ok()?;
-    let mut remote = Remote::new(&format!("http://{host}:{port}"));
-    remote.notes().is_ok().then_some(remote)
+/// The node with this JSON-RPC URL.
+fn server(name: &str, url: &str) -> Result<Server, RequestError> {
+    let client = Client::new(url);
+    let port: u16 = client.request("sundog_getMetricsPort", &json!([]))?;
+    let dashboard = Remote::new(&format!("http://{}:{port}", host_of(url)));
+    Ok(Server { name: name.to_owned(), id: None, dashboard, rpc: Some(client) })
 }
 
 /// The JSON-RPC ports of the other nodes that have the same IP address as this one.

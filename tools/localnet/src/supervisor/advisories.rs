@@ -188,7 +188,7 @@ fn voters(accounts: &VoteAccounts, slot: u64, cluster: &Cluster) -> BTreeMap<Str
 mod tests {
     use super::*;
     use crate::ClusterNode;
-    use base64::{Engine as _, prelude::BASE64_STANDARD};
+
     use serde_json::json;
     use solana_address::Address;
     use solana_stake_interface::state::StakeStateV2;

@@ -1,10 +1,9 @@
 //! Gathers the notes of all nodes of a localnet, and serves the page that shows them and gives orders.
 
-use super::{airdrop_button::Airdrop, control, lagging};
+use super::{airdrop_button::Airdrop, control, lagging, relay::Relay};
 use crate::{
-    Cluster, Layout, debugging,
+    Cluster, Layout,
     directory::{gateway::GatewayInfo, roster::Roster, urls::Urls},
-    genesis::workspace,
     transfer,
 };
 use serde::Deserialize as _;
@@ -15,12 +14,13 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
-use sundog_net::page::{Control, Lookup, Outcome, Remote, Site, Source, Stock, Subject, WorkspaceIdls};
+use sundog_net::page::{Control, Lookup, Outcome, Remote, Site, Source, Stock, Subject};
 use sundog_platform::{
     clock::unix_ms,
     lock,
     usage::{Gauge, load_average},
 };
+use sundog_queries::{Facts as _, Unanswered, pages::Abilities};
 use sundog_terminal::invocation::Invocation;
 use sundog_types::Pubkey;
 use sundog_watch::{
@@ -36,9 +36,6 @@ const UNWATCHED_EVERY: Duration = Duration::from_secs(3);
 /// How often the load average is read. The kernel updates it no faster.
 const LOAD_EVERY: Duration = Duration::from_secs(5);
 
-/// How long IDLs are used before they are read again, since a build rewrites them.
-const IDLS_FRESH: Duration = Duration::from_secs(5);
-
 /// The notes of a localnet.
 pub struct Hub {
     layout: Layout,
@@ -47,10 +44,7 @@ pub struct Hub {
     /// Whether the nodes accept injected faults.
     has_faults: bool,
     gathered: Mutex<Gathered>,
-    /// The workspace's IDLs, and when they were read.
-    idls: Mutex<Option<(Instant, WorkspaceIdls)>>,
-    /// A trace can take 200 MB, so only one runs at a time.
-    tracing: Mutex<()>,
+    relay: Relay,
 }
 
 struct Gathered {
@@ -99,8 +93,7 @@ impl Hub {
             token,
             has_faults,
             gathered,
-            idls: Mutex::default(),
-            tracing: Mutex::default(),
+            relay: Relay::default(),
         });
         let watcher = Arc::clone(&hub);
         thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
@@ -149,28 +142,6 @@ impl Hub {
         journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
         known.clone_from(cluster);
         Ok(())
-    }
-
-    /// Asks the running nodes, or only one, all at once: their answers are compared, and a slow node must not age the rest.
-    fn ask_nodes(&self, only: Option<Who>, ask: impl Fn(&Remote) -> Vec<Answer> + Sync) -> Vec<Answer> {
-        let cluster = lock(&self.gathered).cluster.clone();
-        let is_asked = |identity: &str| only.is_none() || identity.parse().ok().as_ref().map(Who::of) == only;
-        thread::scope(|scope| {
-            let mut asking = Vec::new();
-            for node in cluster.own_awake().filter(|node| is_asked(&node.identity)) {
-                let ask = || ask(&Remote::new(&node.metrics));
-                asking.extend(thread::Builder::new().name("ask".into()).spawn_scoped(scope, ask));
-            }
-            asking.into_iter().flat_map(|thread| thread.join().unwrap_or_default()).collect()
-        })
-    }
-
-    fn apply_idls(&self, answers: &mut [Answer]) {
-        let mut idls = lock(&self.idls);
-        idls.take_if(|(read, _)| read.elapsed() > IDLS_FRESH);
-        let read = || (Instant::now(), WorkspaceIdls::new(workspace::idls(&workspace::root())));
-        let (_, idls) = idls.get_or_insert_with(read);
-        answers.iter_mut().for_each(|answer| idls.apply(answer));
     }
 
     fn carry_out(&self, order: &[u8]) -> anyhow::Result<String> {
@@ -270,28 +241,22 @@ impl Site for Hub {
     }
 
     fn ask(&self, question: Question) -> Vec<Answer> {
-        let mut answers = self.ask_nodes(None, |node| node.ask(question));
-        // A recording asks about every block's last transaction, and IDLs can be large.
-        if matches!(question, Question::Transaction(_)) {
-            self.apply_idls(&mut answers);
-        }
-        answers
+        self.try_ask(question).unwrap_or_default().answers
     }
 
-    fn explore(&self, lookup: &Lookup) -> Vec<Answer> {
+    fn try_ask(&self, question: Question) -> Result<sundog_queries::Gathered, Unanswered> {
+        let cluster = lock(&self.gathered).cluster.clone();
+        self.relay.ask(&cluster, question)
+    }
+
+    fn try_explore(&self, lookup: &Lookup) -> Result<sundog_queries::Gathered, Unanswered> {
         if lookup.subject == Subject::Abilities {
-            let command = self.called.reworded("`sundog localnet VERB`");
-            let facts = json!({"faults": self.has_faults, "command": command.trim_matches('`')});
-            return vec![Answer { node: Who::ALL, facts }];
+            let command = self.called.reworded("`sundog localnet VERB`").trim_matches('`').to_owned();
+            let facts = Abilities { faults: self.has_faults, command }.to_json();
+            return Ok([Answer { node: Who::ALL, facts }].into_iter().collect());
         }
-        if let Subject::Debug { signature, slot } = &lookup.subject {
-            let _turn = lock(&self.tracing);
-            let report = debugging::report(&|lookup| self.explore(lookup), signature, *slot);
-            return vec![Answer { node: Who::ALL, facts: json!(report) }];
-        }
-        let mut answers = self.ask_nodes(lookup.node, |node| node.explore(lookup));
-        self.apply_idls(&mut answers);
-        answers
+        let cluster = lock(&self.gathered).cluster.clone();
+        self.relay.explore(&cluster, lookup)
     }
 
     fn control(&self) -> Option<&dyn Control> {

@@ -35,6 +35,7 @@ mod power_cut;
 mod processes;
 pub(crate) mod registry;
 mod rejoins;
+mod relay;
 mod reload;
 mod rollback;
 pub(crate) mod session;

@@ -12,17 +12,17 @@ mod trace_files;
 pub use summary::{Coverage, FileCoverage, Share};
 
 use crate::{
-    Explore, Workspace, fetch_recording,
-    nodes::UNSUPPORTED,
+    Workspace,
+    nodes::{UNSUPPORTED, recording, run_of},
     report::{Kind, Run},
 };
 use lines::{LineId, Lines};
-use serde::Deserialize as _;
 use std::{
     collections::{BTreeMap, VecDeque},
     path::PathBuf,
     rc::Rc,
 };
+use sundog_queries::{Source, Unanswered, query};
 use sundog_runtime::bank::retained::{LANDED_MAX, SIMULATED_MAX};
 
 /// Transactions that are remembered: as many as a node can still list. The oldest is forgotten.
@@ -66,27 +66,29 @@ impl Collector {
         Self { lines: workspace.map(Lines::new), trace_dir, ..Self::default() }
     }
 
-    /// Traces a page of one node's executions from the ID `next` on. Returns the ID to continue with, or `None` if the
-    /// node did not respond.
-    pub fn poll(&mut self, explore: Explore<'_>, mut next: u64) -> Option<u64> {
-        let (node, facts) = explore(&format!("executions?from={next}")).pop()?;
-        if facts["is_supported"] == false {
+    /// Traces a page of one node's executions from the ID `next` on, and returns the ID to continue with.
+    ///
+    /// # Errors
+    /// If the node does not respond.
+    pub fn read_page(&mut self, node: &dyn Source, mut next: u64) -> Result<u64, Unanswered> {
+        let reply = query::executions_from(next).ask(node)?.pop().ok_or(Unanswered(Vec::new()))?;
+        if reply.is_supported == Some(false) {
             self.warn(UNSUPPORTED.to_owned());
         }
 
-        for run in Vec::<Run>::deserialize(&facts["executions"]).ok()? {
-            if run.id != next {
+        for execution in reply.facts.executions {
+            if execution.id != next {
                 self.warn("transactions may be missing, because they came faster than they could be traced".to_owned());
             }
-            next = run.id.saturating_add(1);
-            if let Err(why) = self.add(explore, Run { node, ..run }) {
+            next = execution.id.saturating_add(1);
+            if let Err(why) = self.add(node, run_of(reply.node, execution)) {
                 self.warn(format!("a transaction may be missing: {why}"));
             }
         }
-        Some(next)
+        Ok(next)
     }
 
-    fn add(&mut self, explore: Explore<'_>, run: Run) -> Result<(), String> {
+    fn add(&mut self, nodes: &dyn Source, run: Run) -> Result<(), String> {
         let outcome = Outcome { kind: run.kind, parent_hash: run.parent_hash, result: (run.error, run.units) };
         let known = self.recent.get(&run.message_hash).map_or(&[][..], |transaction| &transaction.outcomes);
         // Other tools count every file, so a block that only repeats its preflight gets none.
@@ -95,7 +97,7 @@ impl Collector {
             return Ok(());
         }
 
-        let recording = Rc::new(fetch_recording(explore, run.node, run.id)?);
+        let recording = Rc::new(recording(nodes, run.node, run.id)?);
         let (trace, write_error) = trace_files::trace(&recording, trace_dir)?;
         if let Some(why) = write_error {
             self.warn(format!("a trace was not written ({why}); check SBF_TRACE_DIR and its disk"));

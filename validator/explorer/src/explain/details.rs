@@ -1,28 +1,9 @@
 //! The accounts and arguments of each instruction of a transaction.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde::Serialize;
-use serde_json::Value;
 use std::collections::HashSet;
+use sundog_queries::explanation::{InstructionAccount, InstructionDetails};
 use sundog_types::{Pubkey, executed::ExecutedTransaction};
-
-/// What an instruction was given.
-#[derive(Debug, Serialize)]
-pub(crate) struct InstructionDetails {
-    accounts: Vec<InstructionAccount>,
-    /// In base64.
-    data: String,
-    /// The result of a built-in parser. An IDL may fill it in later.
-    decoded: Option<Value>,
-}
-
-/// The flags are the transaction's. No ledger records those of an inner instruction, such as a PDA's signature.
-#[derive(Debug, Serialize)]
-struct InstructionAccount {
-    address: String,
-    signer: bool,
-    writable: bool,
-}
 
 /// One entry for each instruction of the transaction's explanation, in the same order.
 pub(crate) fn instruction_details(executed: &ExecutedTransaction) -> Vec<InstructionDetails> {

@@ -1,39 +1,36 @@
 //! The gossip messages that a node received, put into words on request.
-//!
-//! The text names nodes by identity. A localnet's names are known only to the client, which substitutes them.
 
 use crate::numbers;
-use serde_json::{Value, json};
 use sundog_gossip::{
     DropReason,
     machine::message_log::{Body, LoggedValue, Message},
 };
 use sundog_node::View;
+use sundog_queries::gossip::{GossipMessage, GossipReport, MessageKind};
 use sundog_telemetry::Numbering;
 use sundog_types::reasons::Reason as _;
 
 /// The totals since the node started, and the newest `limit` messages of each kind up to the Unix time `until_ms`.
-pub(super) fn describe(view: &View, until_ms: u64, limit: usize) -> Value {
+pub(super) fn describe(view: &View, until_ms: u64, limit: usize) -> GossipReport {
     let log = view.activity().gossip();
     let numbering = numbers::numbering(view);
     let histories = [
-        ("push", &log.pushes),
-        ("pull_request", &log.pull_requests),
-        ("pull_response", &log.pull_responses),
-        ("prune", &log.prunes),
+        (MessageKind::Push, &log.pushes),
+        (MessageKind::PullRequest, &log.pull_requests),
+        (MessageKind::PullResponse, &log.pull_responses),
+        (MessageKind::Prune, &log.prunes),
     ];
 
-    let mut totals = json!({});
-    let mut messages = Vec::new();
+    let mut report = GossipReport::default();
     for (kind, history) in histories {
-        totals[kind] = history.total().into();
+        report.totals.insert(kind, history.total());
         let chosen = history.messages().filter(|message| message.at <= until_ms).take(limit);
         for Message { at, address, sender, body, .. } in chosen {
             let from = sender.map_or_else(|| address.to_string(), |sender| sender.to_string());
-            messages.push(json!({"at": at, "kind": kind, "from": from, "text": body_text(body, &numbering)}));
+            report.messages.push(GossipMessage { at: *at, kind, from, text: body_text(body, &numbering) });
         }
     }
-    json!({"totals": totals, "messages": messages})
+    report
 }
 
 fn body_text(body: &Body, numbering: &Numbering) -> String {

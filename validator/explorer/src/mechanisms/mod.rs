@@ -11,6 +11,8 @@ use serde_json::Value;
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_net::page::Subject;
 use sundog_node::View;
+use sundog_queries::Facts as _;
+use sundog_types::RpcSlot;
 
 /// A node's answer about Proof of History, Gulf Stream or gossip. Other subjects, and slots without a block, have none.
 ///
@@ -18,9 +20,12 @@ use sundog_node::View;
 /// If the ledger cannot be read.
 pub fn describe(subject: &Subject, ledger: &Ledger, view: &View) -> Result<Option<Value>, LedgerError> {
     match subject {
-        Subject::Poh(number) => poh::describe(&Forks::new(ledger, view)?, *number),
-        Subject::GulfStream => Ok(Some(gulfstream::describe(view))),
-        Subject::Gossip { until_ms, limit } => Ok(Some(gossip::describe(view, *until_ms, *limit))),
+        Subject::Poh(number) => {
+            let report = poh::describe(&Forks::new(ledger, view)?, RpcSlot::new(number.get()))?;
+            Ok(report.map(|report| report.to_json()))
+        }
+        Subject::GulfStream => Ok(Some(gulfstream::describe(view).to_json())),
+        Subject::Gossip { until_ms, limit } => Ok(Some(gossip::describe(view, *until_ms, *limit).to_json())),
         _ => Ok(None),
     }
 }

@@ -1,11 +1,11 @@
 //! Reads a block's Proof of History entries from its shreds, and finds the faulty entry of an invalid block.
 
 use crate::forks::Forks;
-use serde_json::{Value, json};
 use sundog_ledger::{Ledger, LedgerError};
+use sundog_queries::poh::{PohBlock, PohReport};
 use sundog_telemetry::trace::{Invalid, PohPosition, PohSlot};
 use sundog_types::{
-    Hash, ShredIndex, Signature, Slot,
+    Hash, RpcSlot, ShredIndex, Signature, Slot,
     entry::{Entry, decode_batch},
     shred::Shred,
 };
@@ -65,27 +65,32 @@ impl HashChain {
 }
 
 /// The entries of the block with this number.
-pub(super) fn describe(forks: &Forks<'_>, number: Slot) -> Result<Option<Value>, LedgerError> {
-    let Some(slot) = forks.timeline.ledger_slot(number) else { return Ok(None) };
+pub(super) fn describe(forks: &Forks<'_>, number: RpcSlot) -> Result<Option<PohReport>, LedgerError> {
+    let Some(slot) = forks.timeline.slot_of(number) else { return Ok(None) };
     let Some(HashChain { parent, start, entries, is_dead, invalid }) = HashChain::read(forks, slot)? else {
         return Ok(None);
     };
 
     let culprit = invalid.as_ref().and_then(|invalid| invalid.entry);
-    let mut facts = json!(PohSlot::around(start.unwrap_or_default(), &entries, culprit));
-    facts["start_hash"] = start.map(|hash| hash.to_string()).unwrap_or_default().into();
-    facts["slot"] = number.get().into();
-    facts["ledger_slot"] = slot.get().into();
-    facts["parent"] = forks.number(parent).into();
-    facts["skipped_slots"] = slot.get().saturating_sub(parent.next().get()).into();
-    facts["leader"] = forks.view.leaders.leader(slot).map(|leader| leader.to_string()).into();
-    facts["keeps_time"] = (!forks.view.processed.consensus().has_certificates()).into();
+    let mut chain = PohSlot::around(start.unwrap_or_default(), &entries, culprit);
+    if start.is_none() {
+        chain.start_hash.clear();
+    }
 
-    facts["standing"] = if is_dead { Value::Null } else { json!(forks.standing(slot)?) };
-    facts["is_dead"] = is_dead.into();
-    facts["is_partial"] = (invalid.is_some() && !has_all_shreds(forks.ledger, slot)?).into();
-    facts["invalid"] = json!(invalid);
-    Ok(Some(facts))
+    let block = PohBlock {
+        slot: number,
+        parent: forks.number(parent),
+        leader: forks.view.leaders.leader(slot).map(|leader| leader.to_string()),
+        keeps_time: !forks.view.processed.consensus().has_certificates(),
+        ledger_slot: Some(slot),
+        skipped_slots: Some(slot.get().saturating_sub(parent.next().get())),
+        standing: if is_dead { None } else { Some(forks.standing(slot)?) },
+        is_partial: invalid.is_some() && !has_all_shreds(forks.ledger, slot)?,
+        invalid,
+        rejected_by: Vec::new(),
+        chain,
+    };
+    Ok(Some(PohReport { is_dead, block }))
 }
 
 /// Why the block of a ledger slot is invalid, if this node knows that it is.

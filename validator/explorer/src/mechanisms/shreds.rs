@@ -1,8 +1,9 @@
 //! When and from whom each shred of a slot arrived. Turbine records that in the ledger, and this is its JSON form.
 
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, fmt};
+use std::collections::BTreeMap;
 use sundog_ledger::{Ledger, LedgerError};
+pub use sundog_queries::shreds::ShredKind;
 use sundog_turbine::{
     Sender,
     window::timeline::{How, Timeline, TimelineError},
@@ -26,25 +27,6 @@ sundog_types::reasons! {
         Own = "own",
         /// Read back from the ledger after a restart.
         Stored = "stored",
-    }
-}
-
-/// A data shred or a coding shred.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum ShredKind {
-    /// Carries a piece of the block.
-    Data,
-    /// Carries erasure codes, from which lost shreds are recovered.
-    Code,
-}
-
-impl fmt::Display for ShredKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(match self {
-            Self::Data => "data",
-            Self::Code => "code",
-        })
     }
 }
 

@@ -3,14 +3,15 @@
 //! An FEC set always has 32 data shreds, so a small batch ends in empty ones. Turbine records those that it rebuilds as
 //! recovered, although they carry nothing and need not have been lost.
 
-use super::shreds::{ArrivedBy, ShredArrival, ShredKind, SlotShreds};
-use serde_json::{Value, json};
+use super::shreds::{ArrivedBy, ShredArrival, ShredKind, ShredsError, SlotShreds};
+pub use crate::compat::of_block;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_backend::view::timeline;
-use sundog_ledger::Ledger;
+use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
+use sundog_queries::shreds::{Arrival, Delivery, How, ShredsReport};
 use sundog_types::{
-    Slot,
+    RpcSlot, Slot,
     compact::CompactCollect,
     peer::Peer,
     shred::{SHREDS_PER_KIND, Shred},
@@ -20,15 +21,22 @@ use sundog_types::{
 struct Padding(BTreeSet<u32>);
 
 impl Padding {
-    fn read(ledger: &Ledger, slot: Slot) -> Option<Self> {
-        let shreds = ledger.data_shreds(slot).ok()?.into_iter().filter_map(|payload| Shred::raw(payload).parse().ok());
-        Some(Self(shreds.filter(|shred| shred.data().is_empty()).map(|shred| shred.index().get()).collect_set()))
+    fn read(ledger: &Ledger, slot: Slot) -> Result<Self, LedgerError> {
+        let shreds = ledger.data_shreds(slot)?.into_iter().filter_map(|payload| Shred::raw(payload).parse().ok());
+        Ok(Self(shreds.filter(|shred| shred.data().is_empty()).map(|shred| shred.index().get()).collect_set()))
     }
 
-    /// How a shred arrived, with "padding" in place of "recovered" for an empty one.
-    fn how(&self, arrival: &ShredArrival) -> &'static str {
-        let is_empty = arrival.kind == ShredKind::Data && self.0.contains(&arrival.index);
-        if is_empty && arrival.how == ArrivedBy::Recovered { "padding" } else { arrival.how.name() }
+    /// How a shred arrived. An empty one that was recovered is padding.
+    fn how(&self, arrival: &ShredArrival) -> How {
+        match arrival.how {
+            ArrivedBy::Recovered if arrival.kind == ShredKind::Data && self.0.contains(&arrival.index) => How::Padding,
+            ArrivedBy::Recovered => How::Recovered,
+            ArrivedBy::Turbine => How::Turbine,
+            ArrivedBy::Repair => How::Repair,
+            ArrivedBy::Synced => How::Synced,
+            ArrivedBy::Own => How::Own,
+            ArrivedBy::Stored => How::Stored,
+        }
     }
 }
 
@@ -44,31 +52,41 @@ fn identify_senders(arrivals: &mut [ShredArrival], peers: &[Peer]) {
 }
 
 /// Every arrival of the block with this number. `None` if the node has no record of it.
-#[must_use]
-pub fn of_block(ledger: &Ledger, view: &View, number: Slot) -> Option<Value> {
+pub(crate) fn report(ledger: &Ledger, view: &View, number: RpcSlot) -> Result<Option<ShredsReport>, ShredsError> {
     let timeline = timeline(view);
-    let slot = timeline.ledger_slot(number)?;
-    let mut shreds = SlotShreds::read(ledger, slot).ok()?;
+    let Some(slot) = timeline.slot_of(number) else { return Ok(None) };
+    let mut shreds = match SlotShreds::read(ledger, slot) {
+        Err(ShredsError::Unknown { .. }) => return Ok(None),
+        read => read?,
+    };
     identify_senders(&mut shreds.arrivals, &view.peers);
     let padding = Padding::read(ledger, slot)?;
 
-    let mut facts = json!(shreds);
-    let mut counts = BTreeMap::<_, u32>::new();
-    for (index, arrival) in shreds.arrivals.iter().enumerate() {
-        let how = padding.how(arrival);
-        facts["arrivals"][index]["how"] = how.into();
+    let mut arrivals = Vec::new();
+    let mut counts = BTreeMap::new();
+    for arrival in shreds.arrivals {
+        let how = padding.how(&arrival);
+        let ShredArrival { at_ms, kind, index, layer, from, .. } = arrival;
+        arrivals.push(Arrival { at_ms, kind, index, how, layer, from });
         *counts.entry(how).or_default() += 1;
     }
 
     // An instant chain's leader may skip the tree, and send its shreds straight to every node.
-    let is_relayed = shreds.arrivals.iter().any(|arrival| arrival.layer > Some(0));
-    facts["counts"] = json!(counts);
-    facts["padding_shreds"] = padding.0.len().into();
-    facts["direct"] = (view.processed.is_instant() && !is_relayed).into();
-    facts["slot"] = number.get().into();
-    facts["ledger_slot"] = slot.get().into();
-    facts["parent"] = shreds.parent.map(|parent| timeline.number(Slot::new(parent)).get()).into();
-    Some(facts)
+    let is_relayed = arrivals.iter().any(|arrival| arrival.layer > Some(0));
+    Ok(Some(ShredsReport {
+        slot: number,
+        ledger_slot: Some(slot),
+        parent: shreds.parent.map(|parent| timeline.rpc_slot(Slot::new(parent))),
+        leader: shreds.leader,
+        first_unix_ms: shreds.first_unix_ms,
+        complete_ms: shreds.complete_ms,
+        two_versions: shreds.two_versions,
+        arrivals,
+        counts,
+        left_out: shreds.left_out,
+        padding_shreds: padding.0.len() as u64,
+        direct: view.processed.is_instant() && !is_relayed,
+    }))
 }
 
 /// A shred's FEC set, which is named after its first index.
@@ -77,14 +95,14 @@ pub(crate) const fn fec_set(index: u32) -> u32 {
 }
 
 /// How a data shred and the rest of its FEC set reached this node.
-pub(crate) fn of_shred(ledger: &Ledger, view: &View, slot: Slot, index: u32) -> Option<Value> {
+pub(crate) fn of_shred(ledger: &Ledger, view: &View, slot: Slot, index: u32) -> Option<Delivery> {
     let mut shreds = SlotShreds::read(ledger, slot).ok()?;
     identify_senders(&mut shreds.arrivals, &view.peers);
-    let padding = Padding::read(ledger, slot)?;
+    let padding = Padding::read(ledger, slot).ok()?;
 
     let mut found = None;
     let mut set = BTreeMap::<_, u32>::new();
-    let mut senders = BTreeMap::<&str, u32>::new();
+    let mut senders = BTreeMap::new();
     for arrival in shreds.arrivals.iter().filter(|arrival| fec_set(arrival.index) == fec_set(index)) {
         if arrival.kind == ShredKind::Data {
             *set.entry(padding.how(arrival)).or_default() += 1;
@@ -95,13 +113,13 @@ pub(crate) fn of_shred(ledger: &Ledger, view: &View, slot: Slot, index: u32) -> 
 
         // If the shred was recovered, then the peers that sent the earlier shreds of its set made that possible.
         if let (None, Some(sender)) = (found, &arrival.from) {
-            *senders.entry(sender).or_default() += 1;
+            *senders.entry(sender.clone()).or_default() += 1;
         }
     }
 
     let shred = found?;
     let at = shreds.first_unix_ms + u64::from(shred.at_ms);
-    Some(json!({"at": at, "how": shred.how, "from": shred.from, "layer": shred.layer, "set": set, "senders": senders}))
+    Some(Delivery { at, how: padding.how(shred), from: shred.from.clone(), layer: shred.layer, set, senders })
 }
 
 #[cfg(test)]

@@ -1,23 +1,22 @@
 //! One address: its account at each commitment, and its transactions.
 
-use super::row::{PAGE_ROWS, Row, RowBlock};
-use crate::forks::Forks;
+use super::row::{PAGE_ROWS, RowBlock};
+use crate::forks::{Forks, is_listed_at};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use solana_account::{Account, AccountSharedData, ReadableAccount as _};
 use sundog_backend::{BankFacts, view::bank_at};
 use sundog_ledger::{LedgerError, Page};
 use sundog_node::View;
+use sundog_queries::pages::{AccountPage, AccountState, HistoryPage, Level};
 use sundog_rpc::{BankView, Commitment, decode};
-use sundog_types::{Hash, Pubkey, Signature};
+use sundog_types::{Hash, Pubkey, RpcSlot, Signature};
 
 /// The most bytes of an account's data that are parsed and sent. The hash covers all of them.
 const DATA_BYTES_MAX: usize = 128 << 10;
 
-/// The account at all three commitments. They usually agree, so each distinct state is sent once, in `states`, and each
-/// entry of `levels` has the index of its state.
-pub(super) fn describe(view: &View, address: &Pubkey) -> Value {
+/// The account at all three commitments.
+pub(super) fn describe(view: &View, address: &Pubkey, may_import: bool) -> AccountPage {
     let mut seen = Vec::new();
     let mut states = Vec::new();
     let mut levels = Vec::new();
@@ -30,25 +29,24 @@ pub(super) fn describe(view: &View, address: &Pubkey) -> Value {
         let index = seen.iter().position(|earlier| *earlier == found).unwrap_or(seen.len());
         if index == seen.len() {
             let (account, program_data) = &found;
-            let mut described = account.as_ref().map_or(Value::Null, |account| state(&bank, address, account));
-            if let Some((data_address, data_account)) = program_data {
-                // The hash is enough to show an upgrade, so leave out the code itself.
-                described["program_data"] = state(&bank, data_address, data_account);
-                described["program_data"]["data"] = Value::Null;
-            }
-            states.push(described);
+            // The hash is enough to show an upgrade, so leave out the code itself.
+            let code =
+                program_data.as_ref().map(|(address, code)| AccountState { data: None, ..state(&bank, address, code) });
+            let own = account.as_ref().map(|account| state(&bank, address, account));
+            states.push(own.map(|own| AccountState { program_data: code.map(Box::new), ..own }));
             seen.push(found);
         }
-        levels.push(json!({"slot": bank.slot().get(), "state": index}));
+        levels.push(Level { slot: RpcSlot::new(bank.slot().get()), state: index });
     }
 
-    json!({
-        "address": address.to_string(),
-        "levels": levels,
-        "states": states,
-        "reads_latest": view.confirmed.cheats().reads_latest(),
-        "idl": null,
-    })
+    AccountPage {
+        address: address.to_string(),
+        levels,
+        states,
+        reads_latest: view.confirmed.cheats().reads_latest(),
+        may_import,
+        idl: None,
+    }
 }
 
 /// The account with an upgradeable program's code, which is all that an upgrade changes.
@@ -64,19 +62,20 @@ fn program_data(
     Some((address, bank.account(&address)?))
 }
 
-fn state(bank: &BankFacts, address: &Pubkey, account: &AccountSharedData) -> Value {
+fn state(bank: &BankFacts, address: &Pubkey, account: &AccountSharedData) -> AccountState {
     let data = account.data();
     let head = &data[..data.len().min(DATA_BYTES_MAX)];
     let shortened = Account { data: head.to_vec(), owner: *account.owner(), ..Account::default() };
-    json!({
-        "lamports": account.lamports(),
-        "owner": account.owner().to_string(),
-        "executable": account.executable(),
-        "space": data.len(),
-        "data_hash": Hash::new_from_array(Sha256::digest(data).into()).to_string(),
-        "data": STANDARD.encode(head),
-        "decoded": decode::account(bank, address, &shortened.into()),
-    })
+    AccountState {
+        lamports: account.lamports(),
+        owner: account.owner().to_string(),
+        executable: account.executable(),
+        space: data.len(),
+        data_hash: Hash::new_from_array(Sha256::digest(data).into()).to_string(),
+        data: Some(STANDARD.encode(head)),
+        program_data: None,
+        decoded: decode::account(bank, address, &shortened.into()),
+    }
 }
 
 /// A page of the transactions that name an address, newest first.
@@ -85,10 +84,10 @@ pub(super) fn history(
     address: &Pubkey,
     before: Option<Signature>,
     commitment: Commitment,
-) -> Result<Value, LedgerError> {
+) -> Result<HistoryPage, LedgerError> {
     let is_listed = |slot| {
         slot >= forks.timeline.first_slot()
-            && forks.standing(slot).is_ok_and(|standing| standing.is_listed_at(commitment))
+            && forks.standing(slot).is_ok_and(|standing| is_listed_at(standing, commitment))
     };
 
     // One extra record tells whether there is another page.
@@ -101,7 +100,7 @@ pub(super) fn history(
         let standing = forks.standing(record.slot)?;
         let block =
             RowBlock { number: forks.number(record.slot), standing, time: record.block_time.unwrap_or_default() };
-        rows.push(Row::new(block, record.index, &executed, Some(address)));
+        rows.push(block.row(record.index, &executed, Some(address)));
     }
-    Ok(json!({"rows": rows, "has_older": records.len() > PAGE_ROWS}))
+    Ok(HistoryPage { rows, has_older: records.len() > PAGE_ROWS })
 }

@@ -1,56 +1,63 @@
 //! Adds the bundles that this node accepted to its answers. The transactions of a failed bundle are in no block.
 
 use crate::{numbers, trace::steps::BLAME_CERTAIN};
-use serde_json::{Value, json};
 use std::time::Duration;
 use sundog_backend::NodeChain;
 use sundog_platform::clock::unix_ms;
+use sundog_queries::failures::FailureReport;
+use sundog_queries::transaction::{Bundle, BundleStatus, Mark, MarkKind, TransactionReport};
 use sundog_rpc::{
     Chain as _,
     block_engine::{BlockEngine as _, Progress, Receipt},
 };
-use sundog_telemetry::{Failure, FailureKind};
+use sundog_telemetry::FailureKind;
 use sundog_types::{Signature, compact::CompactSort};
 
 /// The newest bundles that are searched for failures.
 const SEARCHED_MAX: usize = 128;
 
 /// Adds a transaction's bundle to its trace, and a step if that bundle failed.
-pub(super) fn add_to_trace(chain: &NodeChain, signature: &Signature, facts: &mut Value) {
-    facts["bundle"] = Value::Null;
+pub(super) fn add_to_trace(chain: &NodeChain, signature: &Signature, report: &mut TransactionReport) {
     let Some((receipt, progress, age)) = chain.find_bundle(&|receipt| receipt.signatures.contains(signature)) else {
         return;
     };
 
     let (status, why) = match outcome(chain, &receipt, progress) {
-        Progress::Pending(why) => ("pending", Some(why)),
+        Progress::Pending(why) => (BundleStatus::Pending, Some(why)),
         Progress::Failed(why) => {
             let words = format!("gave up on its bundle: {why}");
-            if let Some(steps) = facts["steps"].as_array_mut() {
-                steps.push(
-                    json!({"at": arrival_ms(age), "kind": "bundle_failed", "words": words, "blame": BLAME_CERTAIN}),
-                );
-            }
-            ("failed", Some(why))
+            let at = arrival_ms(age);
+            report.steps.push(Mark {
+                at,
+                kind: MarkKind::BundleFailed,
+                words,
+                blame: BLAME_CERTAIN,
+                ..Mark::default()
+            });
+            (BundleStatus::Failed, Some(why))
         }
-        _ => ("landed", None),
+        _ => (BundleStatus::Landed, None),
     };
-    facts["bundle"] = json!({"id": receipt.id, "status": status, "why": why});
+    report.bundle = Some(Bundle { id: receipt.id, status, why });
 }
 
 /// Adds the transactions of failed bundles, except those that have landed in another way.
-pub(super) fn add_to_failures(chain: &NodeChain, facts: &mut Value) {
-    let Some(failures) = facts.as_array_mut() else { return };
+pub(super) fn add_to_failures(chain: &NodeChain, failures: &mut Vec<FailureReport>) {
     for (receipt, progress, age) in chain.newest_bundles(SEARCHED_MAX) {
         let Progress::Failed(why) = outcome(chain, &receipt, progress) else { continue };
         for &signature in receipt.signatures.iter().filter(|each| chain.signature_status(each, true).is_none()) {
             let at = arrival_ms(age);
             let why = format!("its bundle failed: {why}");
-            let failure = Failure { at, signature, kind: FailureKind::Dropped, slot: None, why, simulated: None };
-            failures.push(json!(failure));
+            failures.push(FailureReport {
+                at,
+                kind: FailureKind::Dropped,
+                signature: signature.to_string(),
+                slot: None,
+                why,
+            });
         }
     }
-    failures.compact_sort_by_key(|failure| failure["at"].as_u64());
+    failures.compact_sort_by_key(|failure| failure.at);
 }
 
 /// Checks the progress that the node reports against the chain.

@@ -5,10 +5,10 @@
 
 use crate::forks::Forks;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::{Value, json};
 use solana_message::AccountKeys;
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_ledger::LedgerError;
+use sundog_queries::executions::{self as reply, ExecutionKind, Executions, LastWrite, RecordingReport};
 use sundog_runtime::{
     Rules,
     bank::retained::{self, Execution, Kind},
@@ -21,43 +21,43 @@ const LISTED_MAX: usize = 4_096;
 const BLOCKS_MAX: usize = 150;
 
 /// The newest executions of a transaction.
-pub(super) fn of_transaction(forks: &Forks<'_>, signature: &Signature) -> Value {
+pub(super) fn of_transaction(forks: &Forks<'_>, signature: &Signature) -> Executions {
     let found = retained::of(&forks.view.processed).find(signature);
     list(forks, &found[found.len().saturating_sub(LISTED_MAX)..])
 }
 
 /// The oldest executions from an ID on.
-pub(super) fn since(forks: &Forks<'_>, next: u64) -> Value {
+pub(super) fn since(forks: &Forks<'_>, next: u64) -> Executions {
     list(forks, &retained::of(&forks.view.processed).since(next))
 }
 
-fn list(forks: &Forks<'_>, executions: &[(u64, Arc<Execution>)]) -> Value {
+fn list(forks: &Forks<'_>, executions: &[(u64, Arc<Execution>)]) -> Executions {
     let mut rows = Vec::new();
     for (id, execution) in executions.iter().take(LISTED_MAX) {
-        rows.push(json!({
-            "id": id,
-            "signature": execution.signature.to_string(),
-            "message_hash": execution.message_hash.to_string(),
-            "kind": execution.kind,
-            "slot": forks.number(execution.slot()),
-            "parent_hash": execution.parent_hash().to_string(),
-            "error": execution.verdict.status.as_ref().err().map(ToString::to_string),
-            "units": execution.verdict.units,
-        }));
+        rows.push(reply::Execution {
+            id: *id,
+            signature: Some(execution.signature.to_string()),
+            message_hash: execution.message_hash.to_string(),
+            kind: if execution.kind == Kind::Block { ExecutionKind::Block } else { ExecutionKind::Simulation },
+            slot: forks.number(execution.slot()),
+            parent_hash: execution.parent_hash().to_string(),
+            error: execution.verdict.status.as_ref().err().map(ToString::to_string),
+            units: execution.verdict.units,
+        });
     }
-    json!({"executions": rows, "is_supported": forks.view.processed.rules() != Rules::V3_1})
+    Executions { executions: rows, is_supported: Some(forks.view.processed.rules() != Rules::V3_1) }
 }
 
-/// The state that an execution saw, or null if it was evicted.
-pub(super) fn recording(forks: &Forks<'_>, id: u64) -> Value {
+/// The state that an execution saw.
+pub(super) fn recording(forks: &Forks<'_>, id: u64) -> RecordingReport {
     let execution = retained::of(&forks.view.processed).get(id);
-    json!({"recording": execution.map(|execution| BASE64_STANDARD.encode(execution.recording().encode()))})
+    RecordingReport { recording: execution.map(|execution| BASE64_STANDARD.encode(execution.recording().encode())) }
 }
 
 /// What last changed an account before an execution, on its fork. There is no signature if a cheatcode or the runtime did.
-pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Value, LedgerError> {
+pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Option<LastWrite>, LedgerError> {
     let retained = retained::of(&forks.view.processed);
-    let Some(reader) = retained.get(id) else { return Ok(Value::Null) };
+    let Some(reader) = retained.get(id) else { return Ok(None) };
     let mut landed = retained.since(0);
     landed.retain(|(_, execution)| execution.kind == Kind::Block);
 
@@ -81,7 +81,7 @@ pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Val
                 None => meta.status.is_ok() && written_slot.is_some(),
             };
             if has_changed || meta.pre_balances.get(index) != meta.post_balances.get(index) {
-                return Ok(json!({"slot": forks.number(slot), "signature": signature.to_string()}));
+                return Ok(Some(LastWrite { slot: forks.number(slot), signature: Some(signature.to_string()) }));
             }
 
             // It stored the account unchanged, so continue with the write that it saw.
@@ -92,11 +92,11 @@ pub(super) fn writer(forks: &Forks<'_>, id: u64, address: &Pubkey) -> Result<Val
 
         // The write was in this block, but none of its transactions made it.
         if written_slot == Some(slot) {
-            return Ok(json!({"slot": forks.number(slot), "signature": null}));
+            return Ok(Some(LastWrite { slot: forks.number(slot), signature: None }));
         }
         slot = written_slot.unwrap_or(block.meta.parent);
     }
-    Ok(Value::Null)
+    Ok(None)
 }
 
 /// The index of an account that a transaction asks to write.

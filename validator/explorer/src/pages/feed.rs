@@ -3,9 +3,8 @@
 //! The index is built from the ledger by the request that needs it, on an RPC thread. It costs nothing while nobody
 //! watches. Each request reads a bounded number of transactions, newest first, and says which slots it covers.
 
-use super::row::{PAGE_ROWS, Row, RowBlock};
-use crate::forks::{Forks, Standing};
-use serde::Serialize;
+use super::row::{PAGE_ROWS, RowBlock};
+use crate::forks::{Forks, is_listed_at};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
@@ -13,6 +12,7 @@ use std::{
 };
 use sundog_ledger::{LedgerError, SlotMeta};
 use sundog_net::page::{FeedFilter, FeedOutcome};
+use sundog_queries::pages::{FeedPage, Standing};
 use sundog_rpc::Commitment;
 use sundog_types::{
     Hash, Pubkey, Slot,
@@ -103,21 +103,6 @@ fn programs_of(executed: &ExecutedTransaction) -> BTreeSet<Pubkey> {
     outer.chain(inner).filter_map(|index| executed.addresses().nth(index.into()).copied()).collect_set()
 }
 
-/// One page of the feed.
-#[derive(Debug, Serialize)]
-pub(super) struct FeedPage {
-    rows: Vec<Row>,
-    /// The transactions in the covered slots that pass the filter, and how many of them come after this page.
-    matching: usize,
-    older: usize,
-    first_slot: u64,
-    last_slot: u64,
-    /// Whether the next request will cover older slots.
-    is_loading: bool,
-    /// The programs that the covered transactions call, the busiest first.
-    programs: Vec<String>,
-}
-
 /// An index of the newest blocks of all forks.
 #[derive(Debug)]
 pub(super) struct Feed {
@@ -156,18 +141,18 @@ impl Feed {
             programs: self.busiest_programs(),
         };
 
-        for (&slot, block) in self.blocks.iter().rev().filter(|(_, block)| block.standing.is_listed_at(commitment)) {
+        for (&slot, block) in self.blocks.iter().rev().filter(|(_, block)| is_listed_at(block.standing, commitment)) {
             let number = forks.number(slot);
             for index in block.matching(filter) {
                 page.matching += 1;
-                if filter.before.is_some_and(|before| (Slot::new(number), index) >= before) {
+                if filter.before.is_some_and(|before| (number.get(), index) >= (before.0.get(), before.1)) {
                     continue;
                 }
                 if page.rows.len() == PAGE_ROWS {
                     page.older += 1;
                 } else if let Some(executed) = forks.ledger.transaction_at(slot, index)? {
                     let block = RowBlock { number, standing: block.standing, time: block.time };
-                    page.rows.push(Row::new(block, index, &executed, None));
+                    page.rows.push(block.row(index, &executed, None));
                 }
             }
         }
@@ -381,7 +366,7 @@ mod tests {
         let mut feed = Feed { entries_max: 5 * block_entries, read_max: 25, ..Feed::default() };
         let mut covered = |chain: &Chain| {
             let page = chain.page(&mut feed, "");
-            (page.first_slot, page.matching, page.is_loading)
+            (page.first_slot.get(), page.matching, page.is_loading)
         };
         (1..=9).for_each(|slot| chain.block(slot, slot - 1, 10));
         chain.commit(&(1..=9).collect::<Vec<_>>(), 9, &[]);

@@ -1,7 +1,6 @@
 //! The accounts that belong to an address: a wallet's tokens, a mint's holders, or a program's accounts.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde_json::{Value, json};
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use spl_token_2022_interface::{
     extension::StateWithExtensions,
@@ -9,6 +8,7 @@ use spl_token_2022_interface::{
 };
 use std::cmp::Reverse;
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
+use sundog_queries::pages::{HoldingsPage, OwnedAccount, TokenAccount};
 use sundog_rpc::BankView;
 use sundog_types::{Pubkey, compact::CompactSort};
 
@@ -20,7 +20,7 @@ const LISTED_MAX: usize = 50;
 const HEAD_BYTES: usize = 8;
 
 /// For a program, lists the first accounts that it owns. For a wallet or a mint, lists its largest token accounts.
-pub(super) fn describe(bank: &dyn BankView, address: &Pubkey) -> Value {
+pub(super) fn describe(bank: &dyn BankView, address: &Pubkey) -> HoldingsPage {
     if bank.account(address).is_some_and(|account| account.executable()) {
         program_accounts(bank, address)
     } else {
@@ -41,26 +41,27 @@ fn scan(bank: &dyn BankView, program: &Pubkey, mut visit: impl FnMut(&Pubkey, &A
     count > SCAN_MAX
 }
 
-fn program_accounts(bank: &dyn BankView, program: &Pubkey) -> Value {
+fn program_accounts(bank: &dyn BankView, program: &Pubkey) -> HoldingsPage {
     let mut owned = Vec::new();
     let mut count = 0;
     let is_partial = scan(bank, program, |address, account| {
         count += 1;
         if owned.len() < LISTED_MAX {
             let data = account.data();
-            owned.push(json!({
-                "address": address.to_string(),
-                "owner": program.to_string(),
-                "lamports": account.lamports(),
-                "space": data.len(),
-                "data": STANDARD.encode(&data[..data.len().min(HEAD_BYTES)]),
-            }));
+            owned.push(OwnedAccount {
+                address: address.to_string(),
+                owner: program.to_string(),
+                lamports: account.lamports(),
+                space: data.len(),
+                data: STANDARD.encode(&data[..data.len().min(HEAD_BYTES)]),
+                decoded: None,
+            });
         }
     });
-    json!({"owned": owned, "count": count, "is_partial": is_partial})
+    HoldingsPage { owned: Some(owned), token_accounts: None, count, is_partial }
 }
 
-fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> Value {
+fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> HoldingsPage {
     let mut found = Vec::new();
     let mut is_partial = false;
     for program in [TOKEN, TOKEN_2022] {
@@ -76,15 +77,15 @@ fn token_accounts(bank: &dyn BankView, wallet_or_mint: &Pubkey) -> Value {
     found.compact_sort();
     let mut listed = Vec::new();
     for (Reverse(amount), address, owner, mint) in found.iter().take(LISTED_MAX) {
-        listed.push(json!({
-            "address": address.to_string(),
-            "owner": owner.to_string(),
-            "mint": mint.to_string(),
-            "amount": amount,
-            "decimals": decimals(bank, mint).unwrap_or(0),
-        }));
+        listed.push(TokenAccount {
+            address: address.to_string(),
+            owner: owner.to_string(),
+            mint: mint.to_string(),
+            amount: *amount,
+            decimals: decimals(bank, mint).unwrap_or(0),
+        });
     }
-    json!({"token_accounts": listed, "count": found.len(), "is_partial": is_partial})
+    HoldingsPage { owned: None, token_accounts: Some(listed), count: found.len(), is_partial }
 }
 
 fn decimals(bank: &dyn BankView, mint: &Pubkey) -> Option<u8> {

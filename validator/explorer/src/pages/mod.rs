@@ -11,19 +11,25 @@ mod feed;
 mod holdings;
 mod row;
 
-use crate::{forks::Forks, mechanisms};
+use crate::{forks::Forks, mechanisms, questions::unreadable};
 use feed::Feed;
-use serde_json::{Value, json};
+use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use sundog_backend::{BankFacts, NodeChain, view::bank_at};
 use sundog_ledger::LedgerError;
-use sundog_net::page::{Lookup, Site, Subject, apply_idls};
+use sundog_net::page::{Lookup, Site, Subject, decode_with};
 use sundog_node::View;
 use sundog_platform::lock;
+use sundog_queries::{
+    Facts as _, Gathered, Unanswered,
+    decodable::{self, Part},
+    executions::WriterReport,
+    query::amend,
+};
 use sundog_rpc::{Commitment, cheater::Cheater as _, decode};
-use sundog_storage::rooted::readable;
 use sundog_telemetry::{Answer, Batch, Numbering, Question, Who};
+use sundog_types::RpcSlot;
 
 /// A node's dashboard with its explorer.
 pub struct Explorer {
@@ -47,37 +53,41 @@ impl Explorer {
         let commitment = lookup.commitment;
 
         Ok(Some(match &lookup.subject {
-            Subject::Feed(filter) => json!(lock(&self.feed).page(&forks, filter, commitment)?),
-            Subject::Block { slot, skip, has_votes } => block::describe(&forks, *slot, *skip, *has_votes)?,
-            Subject::Account(address) => {
-                let mut facts = account::describe(view, address);
-                facts["may_import"] = self.chain.is_missing(address, Commitment::Processed).into();
-                facts
+            Subject::Feed(filter) => lock(&self.feed).page(&forks, filter, commitment)?.to_json(),
+            Subject::Block { slot, skip, has_votes } => {
+                block::describe(&forks, RpcSlot::new(slot.get()), *skip, *has_votes)?.to_json()
             }
-            Subject::History { address, before } => account::history(&forks, address, *before, commitment)?,
-            Subject::Holdings(address) => holdings::describe(&BankFacts::numbered(bank_at(view, commitment)), address),
-            Subject::Executions(signature) => executions::of_transaction(&forks, signature),
-            Subject::ExecutionsFrom(next) => executions::since(&forks, *next),
+            Subject::Account(address) => {
+                account::describe(view, address, self.chain.is_missing(address, Commitment::Processed)).to_json()
+            }
+            Subject::History { address, before } => account::history(&forks, address, *before, commitment)?.to_json(),
+            Subject::Holdings(address) => {
+                holdings::describe(&BankFacts::numbered(bank_at(view, commitment)), address).to_json()
+            }
+            Subject::Executions(signature) => executions::of_transaction(&forks, signature).to_json(),
+            Subject::ExecutionsFrom(next) => executions::since(&forks, *next).to_json(),
             Subject::Recording(id) => {
                 let _turn = lock(&self.exporting);
-                executions::recording(&forks, *id)
+                executions::recording(&forks, *id).to_json()
             }
             Subject::Writer { execution, account } => {
-                json!({"writer": executions::writer(&forks, *execution, account)?})
+                WriterReport { writer: executions::writer(&forks, *execution, account)? }.to_json()
             }
             subject => return mechanisms::describe(subject, forks.ledger, view),
         }))
     }
 }
 
-/// Decodes the instructions and accounts in an answer with their programs' Anchor IDLs. Each IDL is read only once.
-fn apply_registered_idls(view: &View, facts: &mut Value) {
+/// Decodes the parts of a reply with the Anchor IDLs that are registered on the chain. Each IDL is read only once.
+fn decoder(view: &View) -> impl FnMut(Part<'_>) {
     let bank = BankFacts::numbered(&view.processed);
     let mut found = BTreeMap::new();
-    apply_idls(facts, &mut |program| {
-        let read = || decode::registered_idl(&bank, &program.parse().ok()?);
-        found.entry(program.to_owned()).or_insert_with(read).clone()
-    });
+    move |part| {
+        decode_with(part, &mut |program| {
+            let read = || decode::registered_idl(&bank, &program.parse().ok()?);
+            found.entry(program.to_owned()).or_insert_with(read).clone()
+        });
+    }
 }
 
 impl Site for Explorer {
@@ -90,27 +100,37 @@ impl Site for Explorer {
     }
 
     fn ask(&self, question: Question) -> Vec<Answer> {
-        let mut answers = self.dashboard.ask(question);
-        for Answer { facts, .. } in &mut answers {
-            apply_registered_idls(&self.chain.view(), facts);
-            match question {
-                Question::Transaction(signature) => bundles::add_to_trace(&self.chain, &signature, facts),
-                Question::Failures => bundles::add_to_failures(&self.chain, facts),
-                Question::Shreds(_) => {}
-            }
-        }
-        answers
+        self.try_ask(question).unwrap_or_default().answers
     }
 
     fn explore(&self, lookup: &Lookup) -> Vec<Answer> {
-        let Some(view) = self.chain.ledger_history().view.load_full() else { return Vec::new() };
+        self.try_explore(lookup).unwrap_or_default().answers
+    }
+
+    fn try_ask(&self, question: Question) -> Result<Gathered, Unanswered> {
+        let mut gathered = self.dashboard.try_ask(question)?;
+        match question {
+            Question::Transaction(signature) => amend(&mut gathered.answers, |report| {
+                decodable::visit_transaction(report, &mut decoder(&self.chain.view()));
+                bundles::add_to_trace(&self.chain, &signature, report);
+            }),
+            Question::Failures => amend(&mut gathered.answers, |list| bundles::add_to_failures(&self.chain, list)),
+            Question::Shreds(_) => {}
+        }
+        Ok(gathered)
+    }
+
+    fn try_explore(&self, lookup: &Lookup) -> Result<Gathered, Unanswered> {
+        let view =
+            self.chain.ledger_history().view.load_full().ok_or_else(|| Unanswered::by_this_node("is starting"))?;
         let node = Who::of(&view.gossip_now.me);
         if lookup.node.is_some_and(|asked| asked != node) {
-            return Vec::new();
+            return Ok(Gathered::default());
         }
 
-        let Some(mut facts) = readable(self.describe(&view, lookup)).flatten() else { return Vec::new() };
-        apply_registered_idls(&view, &mut facts);
-        vec![Answer { node, facts }]
+        let facts = self.describe(&view, lookup).map_err(unreadable)?;
+        let mut gathered = Gathered::from_iter(facts.map(|facts| Answer { node, facts }));
+        decodable::visit_pages(&lookup.subject, &mut gathered.answers, &mut decoder(&view));
+        Ok(gathered)
     }
 }

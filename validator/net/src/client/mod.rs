@@ -131,15 +131,12 @@ impl Client {
     /// # Errors
     /// If the node does not answer.
     pub fn page(&self, url: &str) -> Result<(u16, String), CallError> {
-        let unreachable = |e: ureq::Error| CallError::unreachable(url, &e);
-        let mut response = proxy::get(&self.agent, url).call().map_err(unreachable)?;
-        let text = response
-            .body_mut()
-            .with_config()
-            .limit(ANSWER_BYTES_MAX)
-            .lossy_utf8(true)
-            .read_to_string()
-            .map_err(unreachable)?;
-        Ok((response.status().as_u16(), text))
+        let (head, text) = self.fetch(url).map_err(|error| CallError::unreachable(url, &error))?;
+        Ok((head.status.as_u16(), text))
+    }
+
+    pub(crate) fn fetch(&self, url: &str) -> Result<(ureq::http::response::Parts, String), ureq::Error> {
+        let (head, body) = proxy::get(&self.agent, url).call()?.into_parts();
+        Ok((head, body.into_with_config().limit(ANSWER_BYTES_MAX).lossy_utf8(true).read_to_string()?))
     }
 }

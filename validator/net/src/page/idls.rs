@@ -1,21 +1,23 @@
-//! Decodes what the built-in parsers left undecoded in a node's answer, with IDLs.
+//! Decodes what the built-in parsers left undecoded in a node's reply, with IDLs.
 //!
 //! A node applies the IDLs that are registered on its chain. A localnet and `sundog explain` then apply the workspace's.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use serde::Deserialize as _;
-use serde_json::Value;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_idl::Idl;
-use sundog_telemetry::{Answer, explanation::Idls};
+use sundog_queries::{
+    decodable::Part,
+    explanation::{Explanation, InstructionDetails},
+};
+use sundog_telemetry::explanation::Idls;
 
 /// Finds the IDL of the program with this address.
-type Find<'a> = dyn FnMut(&str) -> Option<Arc<Idl>> + 'a;
+pub(super) type Find<'a> = dyn FnMut(&str) -> Option<Arc<Idl>> + 'a;
 
 /// The IDL files of a workspace, each parsed when it is first needed.
 #[derive(Debug)]
 pub struct WorkspaceIdls {
-    files: Idls,
+    pub(super) files: Idls,
     /// At most one entry for each file; `None` if Anchor would refuse it.
     parsed: BTreeMap<String, Option<Arc<Idl>>>,
 }
@@ -27,144 +29,57 @@ impl WorkspaceIdls {
         Self { files, parsed: BTreeMap::new() }
     }
 
-    /// Adds names, arguments and fields to an answer.
-    pub fn apply(&mut self, answer: &mut Answer) {
+    /// Adds names, arguments and fields to a part of a reply.
+    pub fn decode(&mut self, mut part: Part<'_>) {
         // An incomplete IDL cannot decode anything, but may still name instructions and errors.
-        self.files.annotate_answer(answer);
-        apply_idls(&mut answer.facts, &mut |program| {
-            let file = self.files.get(program)?;
-            let parse = || Idl::parse(file.clone()).ok().map(Arc::new);
-            self.parsed.entry(program.to_owned()).or_insert_with(parse).clone()
-        });
+        if let Part::Execution(explanation, _) = &mut part {
+            self.files.annotate(explanation);
+        }
+        decode_with(part, &mut |program| self.find(program));
+    }
+
+    pub(super) fn find(&mut self, program: &str) -> Option<Arc<Idl>> {
+        let file = self.files.get(program)?;
+        let parse = || Idl::parse(file.clone()).ok().map(Arc::new);
+        self.parsed.entry(program.to_owned()).or_insert_with(parse).clone()
     }
 }
 
-/// Fills in the names, arguments and fields that an answer lacks, with the IDLs that `find` returns by program address.
-pub fn apply_idls(facts: &mut Value, find: &mut Find<'_>) {
-    for key in ["blocks", "rows"] {
-        for execution in items(facts, key) {
-            decode_execution(execution, find);
+/// Fills in what a part of a reply still lacks, with the IDLs that `find` returns by program address.
+pub fn decode_with(part: Part<'_>, find: &mut Find<'_>) {
+    match part {
+        Part::Execution(explanation, details) => decode_execution(explanation, details, find),
+        Part::Row(explanation) => decode_execution(explanation, &mut [], find),
+        Part::Account { owner, data, decoded } => {
+            fill(decoded, || find(owner)?.describe_account(&STANDARD.decode(data).ok()?))
+        }
+        Part::Program { address, outline } => fill(outline, || Some(find(address)?.describe_program())),
+    }
+}
+
+fn decode_execution(explanation: &mut Explanation, details: &mut [InstructionDetails], find: &mut Find<'_>) {
+    for (index, call) in explanation.instructions.iter_mut().enumerate() {
+        let Some(idl) = find(&call.program) else { continue };
+        fill(&mut call.program_name, || Some(idl.name().to_owned()));
+        fill(&mut call.name, || Some(idl.describe_instruction(&call.head)?["name"].as_str()?.to_owned()));
+        if let Some(InstructionDetails { data, decoded, .. }) = details.get_mut(index) {
+            fill(decoded, || idl.describe_instruction(&STANDARD.decode(data).ok()?));
         }
     }
-    if let Some(execution) = facts.get_mut("rejection") {
-        decode_execution(execution, find);
-    }
-    for key in ["states", "owned"] {
-        for account in items(facts, key) {
-            decode_account(account, find);
-        }
-    }
-    if facts.get("idl").is_some_and(Value::is_null)
-        && let Some(idl) = facts["address"].as_str().and_then(find)
+
+    // The innermost program that failed is the one that chose the code.
+    if let Some(error) = explanation.error.as_mut().filter(|error| error.name.is_none())
+        && let Some(culprit) = explanation.instructions.iter().rfind(|call| call.failed)
+        && let Some((idl, code)) = find(&culprit.program).zip(error.code)
+        && let Some((name, message)) = idl.describe_error(code)
     {
-        facts["idl"] = idl.describe_program();
+        error.name = Some(name.to_owned());
+        error.message = message.map(str::to_owned).or(error.message.take());
     }
 }
 
-fn items<'a>(parent: &'a mut Value, key: &str) -> impl Iterator<Item = &'a mut Value> + use<'a> {
-    let list = parent.get_mut(key).and_then(Value::as_array_mut);
-    list.into_iter().flatten().filter(|item| item.is_object())
-}
-
-fn data_of(holder: &Value) -> Option<Vec<u8>> {
-    STANDARD.decode(holder["data"].as_str()?).ok()
-}
-
-fn fill(field: &mut Value, value: impl Into<Value>) {
-    if field.is_null() {
-        *field = value.into();
-    }
-}
-
-fn decode_account(account: &mut Value, find: &mut Find<'_>) {
-    let Some(idl) = account["owner"].as_str().and_then(find) else { return };
-    let described = data_of(account).and_then(|data| idl.describe_account(&data));
-    fill(&mut account["decoded"], described);
-}
-
-fn decode_execution(execution: &mut Value, find: &mut Find<'_>) {
-    let Some(explanation) = execution.get_mut("explanation") else { return };
-    let mut idls = Vec::new();
-    let mut culprit = None;
-    for call in items(explanation, "instructions") {
-        let idl = call["program"].as_str().and_then(&mut *find);
-        if let Some(idl) = &idl {
-            let head = Vec::<u8>::deserialize(&call["head"]).unwrap_or_default();
-            fill(&mut call["program_name"], idl.name());
-            fill(&mut call["name"], idl.describe_instruction(&head).map(|mut described| described["name"].take()));
-        }
-        if call["failed"] == true {
-            culprit.clone_from(&idl);
-        }
-        idls.push(idl);
-    }
-    if let Some((error, idl)) = explanation.get_mut("error").zip(culprit) {
-        name_error(error, &idl);
-    }
-    for (details, idl) in items(execution, "details").zip(idls) {
-        let described = idl.and_then(|idl| idl.describe_instruction(&data_of(details)?));
-        fill(&mut details["decoded"], described);
-    }
-}
-
-fn name_error(error: &mut Value, idl: &Idl) {
-    let code = u32::deserialize(&error["code"]).ok().filter(|_| error["name"].is_null());
-    let Some((name, message)) = code.and_then(|code| idl.describe_error(code)) else { return };
-    error["name"] = name.into();
-    if let Some(message) = message {
-        error["message"] = message.into();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-    use sundog_telemetry::Who;
-
-    fn decoded(facts: Value) -> Value {
-        let amount = json!([{"name": "amount", "type": "u8"}]);
-        let accounts = json!([{"name": "owner"}, {"name": "pool", "accounts": [{"name": "mint"}]}]);
-        let mut files = Idls::default();
-        assert!(files.add(json!({
-            "address": "Vault", "metadata": {"name": "vault", "version": "1", "spec": "0.1.0"},
-            "instructions": [{"name": "open", "discriminator": [1], "accounts": accounts, "args": amount}],
-            "accounts": [{"name": "Safe", "discriminator": [2]}],
-            "types": [{"name": "Safe", "type": {"kind": "struct", "fields": amount}}],
-            "errors": [{"code": 6000, "name": "Locked", "msg": "Not yet"}],
-        })));
-        let mut answer = Answer { node: Who::ALL, facts };
-        WorkspaceIdls::new(files).apply(&mut answer);
-        answer.facts
-    }
-
-    #[test]
-    fn an_idl_decodes_only_its_own_programs_instructions_and_says_when_data_is_too_short() {
-        let call = |program, failed| json!({"program": program, "failed": failed, "head": [1]});
-        let instructions = [call("Other", false), call("Vault", false), call("Vault", true)];
-        let details = [&[1, 9][..], &[1, 9], &[1]].map(|data| json!({"data": STANDARD.encode(data)}));
-        let explanation = json!({"instructions": instructions, "error": {"code": 6000}});
-        let row = &decoded(json!({"rows": [{"explanation": explanation, "details": details}]}))["rows"][0];
-        assert_eq!(row["details"][0]["decoded"], Value::Null);
-        assert_eq!(row["details"][1]["decoded"]["arguments"], json!({"amount": 9}));
-        assert_eq!(row["details"][1]["decoded"]["account_names"], json!(["owner", "pool.mint"]));
-        assert_eq!(row["details"][2]["decoded"]["problem"], "the data is shorter than its type");
-        assert_eq!(row["explanation"]["instructions"][1]["name"], "open");
-        assert_eq!(row["explanation"]["error"], json!({"code": 6000, "name": "Locked", "message": "Not yet"}));
-    }
-
-    #[test]
-    fn an_idl_decodes_accounts_and_outlines_its_program() {
-        let state = json!({"owner": "Vault", "data": STANDARD.encode([2, 7])});
-        let facts = decoded(json!({"address": "Vault", "idl": null, "states": [null, state]}));
-        assert_eq!(facts["states"][1]["decoded"], json!({"program": "vault", "name": "Safe", "fields": {"amount": 7}}));
-        assert_eq!(facts["idl"]["instructions"][0]["arguments"], json!(["amount"]));
-    }
-
-    #[test]
-    fn answers_of_other_shapes_are_left_alone() {
-        for facts in [json!([1]), json!(null), json!({"rows": [1, {"explanation": 2}], "rejection": null})] {
-            assert_eq!(decoded(facts.clone()), facts);
-        }
+fn fill<T>(field: &mut Option<T>, value: impl FnOnce() -> Option<T>) {
+    if field.is_none() {
+        *field = value();
     }
 }

@@ -1,22 +1,25 @@
 //! The page over HTTP, and who may read it and give orders (docs/reference/dashboard.md).
 
+mod compat;
 mod idls;
 mod lookup;
 mod numbering;
 mod remote;
 mod stock;
 
-pub use idls::{WorkspaceIdls, apply_idls};
-pub use lookup::{FeedFilter, FeedOutcome, Lookup, Subject};
-pub use numbering::{fetch_numbering, numbering_of};
+pub use compat::{apply_idls, fetch_numbering};
+pub use idls::{WorkspaceIdls, decode_with};
+pub use lookup::Lookup;
+pub use numbering::numbering_of;
 pub use remote::{Remote, Source};
 pub use stock::Stock;
+pub use sundog_queries::subject::{FeedFilter, FeedOutcome, Subject};
 
 use crate::{capped::Capped, host};
 use axum::{
     Router,
     extract::Request,
-    http::{HeaderMap, Method, StatusCode, Uri, header},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header},
     response::{IntoResponse as _, Response},
     routing::any,
 };
@@ -29,13 +32,13 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_telemetry::{
-    Answer, Batch, Glance, Numbering, Question,
-    trace::{Journey, rank_poh_answers},
-};
+use sundog_queries::{Gathered, Unanswered, query::rank_poh};
+use sundog_telemetry::{Answer, Batch, Glance, Numbering, Question, trace::Journey};
 
 /// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
 const TOKEN_HEADER: &str = "x-sundog-token";
+/// The response header that lists, as JSON, the nodes whose answers are missing.
+const SILENT_HEADER: &str = "x-sundog-silent";
 /// The longest order, in bytes.
 const ORDER_BYTES_MAX: usize = 2_048;
 /// Connections to a server that has only the page: a browser opens up to six.
@@ -66,6 +69,22 @@ pub trait Site: Send + Sync {
     /// What the nodes answer to the explorer. Looking changes nothing on a chain.
     fn explore(&self, _lookup: &Lookup) -> Vec<Answer> {
         Vec::new()
+    }
+
+    /// [`Self::ask`] with the nodes that are missing. This is what the server calls.
+    ///
+    /// # Errors
+    /// If no node can answer.
+    fn try_ask(&self, question: Question) -> Result<Gathered, Unanswered> {
+        Ok(Gathered::from_iter(self.ask(question)))
+    }
+
+    /// The same for [`Self::explore`].
+    ///
+    /// # Errors
+    /// If no node can answer.
+    fn try_explore(&self, lookup: &Lookup) -> Result<Gathered, Unanswered> {
+        Ok(Gathered::from_iter(self.explore(lookup)))
     }
 
     /// Who takes orders, if anybody does.
@@ -173,7 +192,7 @@ async fn answer(
         }
         (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
             Some(next) => Ok(json(&NumberedBatch { batch: site.notes(next), numbering: site.numbering() })),
-            None => Ok(json(&site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
+            None => Ok(respond(site.try_ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
         },
         _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Use GET to read, and POST to /watch/act to send commands.")),
     };
@@ -183,17 +202,34 @@ async fn answer(
 fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str) -> Result<Response, Refusal> {
     let signature = signature.parse().or(Err((StatusCode::NOT_FOUND, "the signature must be 64 bytes in base58")))?;
     let members = sundog_platform::lock(follower).catch_up(site).about.members.clone();
-    Ok(json(&Journey::new(&site.ask(Question::Transaction(signature)), &members).for_dashboard()))
+    let mut gathered = site.try_ask(Question::Transaction(signature));
+    if let Ok(Gathered { answers, .. }) = &mut gathered {
+        *answers = Journey::new(answers, &members).for_dashboard();
+    }
+    Ok(respond(gathered))
 }
 
 fn explore(site: &dyn Site, uri: &Uri) -> Result<Response, Refusal> {
     let path = uri.path_and_query().and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
     let lookup: Lookup = path.unwrap_or_default().parse().map_err(|why| (StatusCode::BAD_REQUEST, why))?;
-    let mut answers = site.explore(&lookup);
-    if matches!(lookup.subject, Subject::Poh(_)) {
-        rank_poh_answers(&mut answers);
+    let mut gathered = site.try_explore(&lookup);
+    if let (Subject::Poh(_), Ok(Gathered { answers, .. })) = (lookup.subject, &mut gathered) {
+        rank_poh(answers);
     }
-    Ok(json(&answers))
+    Ok(respond(gathered))
+}
+
+/// The body is a plain list of answers, so the silent nodes go into a header.
+fn respond(gathered: Result<Gathered, Unanswered>) -> Response {
+    let (mut response, silent) = match gathered {
+        Ok(Gathered { answers, silent }) => (json(&answers), silent),
+        Err(error) => ((StatusCode::SERVICE_UNAVAILABLE, error.to_string()).into_response(), error.0),
+    };
+    if !silent.is_empty() {
+        let list = serde_json::to_string(&silent).expect("text serializes").replace(|c| !matches!(c, ' '..='~'), "?");
+        response.headers_mut().insert(SILENT_HEADER, HeaderValue::from_str(&list).expect("it is printable ASCII"));
+    }
+    response
 }
 
 fn act(site: &dyn Site, headers: &HeaderMap, order: &[u8]) -> Result<Response, Refusal> {

@@ -1,10 +1,11 @@
 //! Follows a cluster as its page does.
 
-use super::{Lookup, NumberedBatch, Outcome, Stock, TOKEN_HEADER};
+use super::{NumberedBatch, Outcome, SILENT_HEADER, Stock, TOKEN_HEADER};
 use crate::client::{CallError, Client};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
-use sundog_telemetry::{Answer, Batch, Diagnosis, Numbering, Question};
+use sundog_queries::Gathered;
+use sundog_telemetry::{Batch, Diagnosis, Numbering};
 
 /// How long notes and answers may take.
 const PATIENCE: Duration = Duration::from_secs(5);
@@ -37,7 +38,7 @@ impl Remote {
         self.token.iter().fold(format!("{}/", self.url), |link, token| format!("{link}#token={token}"))
     }
 
-    fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
+    pub(super) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
         let text = self.client.get(&format!("{}/watch/{path}", self.url))?;
         serde_json::from_str(&text)
             .or(Err(CallError::Refused { method: self.url.clone(), message: "it does not serve a dashboard".into() }))
@@ -67,16 +68,28 @@ impl Remote {
         self.get("diagnosis")
     }
 
-    /// What the nodes answer; nothing if the server does not.
-    #[must_use]
-    pub fn ask(&self, question: Question) -> Vec<Answer> {
-        self.get(&question.to_string()).unwrap_or_default()
-    }
+    /// Requests a path below `/watch/`.
+    ///
+    /// # Errors
+    /// Why there is no answer, in words that follow the server's name.
+    pub fn gather(&self, path: &str) -> Result<Gathered, String> {
+        let (head, body) = self.client.fetch(&format!("{}/watch/{path}", self.url)).map_err(|error| match error {
+            ureq::Error::Timeout(_) => format!("did not respond within {} s", PATIENCE.as_secs()),
+            // Its text repeats the URL.
+            ureq::Error::BadUri(_) => "has an invalid URL".to_owned(),
+            error => format!("is not responding ({error})"),
+        })?;
+        match head.status.as_u16() {
+            200 => {}
+            400 | 404 => return Err("does not know this query, and needs a restart after an upgrade".to_owned()),
+            _ => return Err(format!("cannot answer ({:.2000})", body.trim().replace(char::is_control, " "))),
+        }
 
-    /// What the nodes answer to the explorer; nothing if the server does not.
-    #[must_use]
-    pub fn explore(&self, lookup: &Lookup) -> Vec<Answer> {
-        self.get(&format!("explore/{lookup}")).unwrap_or_default()
+        let silent = head.headers.get(SILENT_HEADER).and_then(|list| list.to_str().ok()).unwrap_or("[]");
+        match (serde_json::from_str(&body), serde_json::from_str(silent)) {
+            (Ok(answers), Ok(silent)) => Ok(Gathered { answers, silent }),
+            _ => Err("sent something other than a dashboard's response".to_owned()),
+        }
     }
 
     /// Gives an order.

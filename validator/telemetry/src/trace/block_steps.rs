@@ -2,17 +2,18 @@
 
 use super::{
     ForkOutcome, Names, Step, Tone, counted, grouped,
-    report::{BlockReport, Copies, Fate, NodeReport, executed_at},
+    report::{BlockReport, Copies, Fate, NodeReport, executed_at, ordering, protocol},
     shred_steps,
     vote_steps::Election,
 };
 use crate::Who;
+use sundog_types::RpcSlot;
 
 /// The block's steps, by mechanism. `winner` is the confirmed slot that holds the transaction, if there is one.
 pub(super) fn steps(
     block: &BlockReport,
     copies: &Copies<'_>,
-    winner: Option<u64>,
+    winner: Option<RpcSlot>,
     nodes: &[NodeReport],
     names: Names<'_>,
 ) -> Vec<Step> {
@@ -33,7 +34,7 @@ pub(super) fn steps(
     steps
 }
 
-pub(super) fn fork_outcome(block: &BlockReport, winner: Option<u64>) -> ForkOutcome {
+pub(super) fn fork_outcome(block: &BlockReport, winner: Option<RpcSlot>) -> ForkOutcome {
     match winner {
         Some(slot) if slot == block.slot => ForkOutcome::Won,
         None if block.fate == Fate::Open => ForkOutcome::Open,
@@ -45,12 +46,12 @@ fn rejection_step(block: &BlockReport, nodes: &[NodeReport], names: Names<'_>) -
     let rejecting = nodes.iter().filter(|report| report.dead_slots.contains(&block.slot));
     let nodes: Vec<Who> = rejecting.map(|report| report.node).collect();
     let text = format!("{} rejected slot {} as invalid", names.list(&nodes), block.slot);
-    let step = Step::new(block.ordering(), None, *nodes.first()?, text);
+    let step = Step::new(ordering(block), None, *nodes.first()?, text);
     Some(Step { tone: Tone::Bad, nodes, ..step })
 }
 
 fn entry_steps(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], names: Names<'_>) -> Vec<Step> {
-    let mechanism = block.ordering();
+    let mechanism = ordering(block);
     let step = |at, text| Step { nodes: copies.keys().copied().collect(), ..Step::new(mechanism, at, Who::ALL, text) };
     let leader = block.leader.map_or("its leader", |leader| names.of(leader));
     let mut executed = step(executed_at(nodes, block.slot), format!("{leader} executed it in slot {}", block.slot));
@@ -77,6 +78,6 @@ fn entry_steps(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], n
 fn stray_step(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], names: Names<'_>) -> Step {
     let leader = block.leader.map_or("another leader", |leader| names.of(leader));
     let text = format!("{leader} also put it in slot {}, on a fork that lost", block.slot);
-    let step = Step::new(block.protocol(), executed_at(nodes, block.slot), Who::ALL, text);
+    let step = Step::new(protocol(block), executed_at(nodes, block.slot), Who::ALL, text);
     Step { nodes: copies.keys().copied().collect(), ..step }
 }

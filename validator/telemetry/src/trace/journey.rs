@@ -1,14 +1,14 @@
 //! Merges the nodes' reports about a transaction into one list of steps.
 
 use super::{
-    Fork, Names, Step, Tone, block_steps, forward_steps,
-    queue::LeaderQueue,
+    Fork, LeaderQueue, Names, Step, Tone, block_steps, forward_steps,
     report::{BlockReport, Copies, Fate, MarkKind, NodeReport, executed_at, marks},
 };
 use crate::{Answer, Member, Who};
-use serde::{Deserialize as _, Serialize};
+use serde::Serialize;
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
+use sundog_queries::{Facts as _, Reply, transaction::TransactionReport};
 use sundog_types::compact::CompactSort;
 
 /// How far a transaction has come. Greater is further.
@@ -38,19 +38,31 @@ pub struct Journey {
     pub steps: Vec<Step>,
     /// The members that gave no report.
     pub silent: Vec<String>,
+    #[serde(serialize_with = "super::report::serialize_paths")]
     nodes: Vec<NodeReport>,
 }
 
 impl Journey {
-    /// Merges the answers to [`crate::Question::Transaction`].
+    /// Merges the answers to [`crate::Question::Transaction`]. A member whose answer does not parse is listed as silent.
     #[must_use]
     pub fn new(answers: &[Answer], members: &[Member]) -> Self {
-        let names = Names(members);
-        let mut nodes = Vec::new();
+        let mut replies = Vec::new();
         for Answer { node, facts } in answers {
-            if let Ok(report) = NodeReport::deserialize(facts) {
-                nodes.push(NodeReport { node: *node, name: names.of(*node).to_owned(), ..report });
-            }
+            replies.extend(TransactionReport::from_json(facts).map(|facts| Reply {
+                node: *node,
+                name: String::new(),
+                facts,
+            }));
+        }
+        Self::of(replies, members)
+    }
+
+    /// Merges the nodes' reports.
+    #[must_use]
+    pub fn of(mut nodes: Vec<Reply<TransactionReport>>, members: &[Member]) -> Self {
+        let names = Names(members);
+        for report in &mut nodes {
+            report.name = names.of(report.node).to_owned();
         }
 
         let blocks = blocks(&nodes);
@@ -70,7 +82,7 @@ impl Journey {
         };
         let silent = members.iter().filter(|member| nodes.iter().all(|report| report.node != member.id));
         let silent = silent.map(|member| member.name.clone()).collect();
-        Self { status, summary, slot: landed.map(|block| block.slot), steps, silent, nodes }
+        Self { status, summary, slot: landed.map(|block| block.slot.get()), steps, silent, nodes }
     }
 
     /// The steps under their headings, as the dashboard reads them.
@@ -86,7 +98,7 @@ impl Journey {
 
 /// Each block that holds the transaction, as the best-informed node and all others report it. The oldest is first.
 fn blocks(nodes: &[NodeReport]) -> Vec<(&BlockReport, Copies<'_>)> {
-    let mut by_slot = BTreeMap::<u64, (&BlockReport, Copies<'_>)>::new();
+    let mut by_slot = BTreeMap::<_, (&BlockReport, Copies<'_>)>::new();
     for report in nodes {
         for block in &report.blocks {
             let (best, copies) = by_slot.entry(block.slot).or_insert((block, Copies::new()));
@@ -123,7 +135,7 @@ fn sections(
         }
 
         section.extend(block_steps::steps(block, copies, winner, nodes, names));
-        let fork = Some(Fork { slot: block.slot, outcome: block_steps::fork_outcome(block, winner) });
+        let fork = Some(Fork { slot: block.slot.get(), outcome: block_steps::fork_outcome(block, winner) });
         steps.extend(in_time_order(section).map(|step| Step { fork, ..step }));
     }
     steps.append(&mut forwards);

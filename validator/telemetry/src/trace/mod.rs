@@ -7,22 +7,24 @@
 //! ```
 
 mod block_steps;
-mod entries;
 mod forward_steps;
 mod journey;
-mod queue;
 mod report;
 mod shred_steps;
 mod step;
 #[cfg(test)]
 mod tests;
-mod validity;
 mod vote_log;
 mod vote_steps;
 
-pub use entries::{PohEntry, PohPosition, PohSlot};
+pub use crate::compat::untyped::rank_poh_answers;
 pub use journey::{Journey, Status};
-pub use queue::{LeaderQueue, QueueReason};
-pub use step::{Fork, ForkOutcome, Mechanism, Names, Step, Tone, counted, grouped};
-pub use validity::{Invalid, rank_poh_answers};
-pub use vote_log::{BlockVotes, Milestone, Record, Route, VoteKind, VoteLog};
+pub use step::{Fork, ForkOutcome, Mechanism, Names, Step, Tone, counted};
+pub use sundog_queries::{
+    entries::{PohEntry, PohPosition, PohSlot},
+    poh::Invalid,
+    queue::{LeaderQueue, QueueReason},
+    text::grouped,
+    votes::{BlockVotes, Milestone, Route, VoteKind},
+};
+pub use vote_log::{Record, VoteLog};

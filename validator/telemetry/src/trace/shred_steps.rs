@@ -2,30 +2,31 @@
 
 use super::{
     Mechanism, Names, Step, Tone, counted,
-    report::{BlockReport, Copies, Delivery, NodeReport},
+    report::{BlockReport, Copies, NodeReport},
     step::ordinal,
 };
 use crate::Who;
+use sundog_queries::shreds::{Delivery, How};
 use sundog_types::{compact::CompactSort, shred::SHREDS_PER_KIND};
 
 pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeReport], names: Names<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     let mut missing = Vec::new();
-    for NodeReport { node, name, dead_slots, .. } in reports.iter().filter(|report| Some(report.node) != block.leader) {
+    for NodeReport { node, name, facts } in reports.iter().filter(|report| Some(report.node) != block.leader) {
         match copies.get(node).map(|copy| &copy.turbine) {
             Some(Some(delivery)) => steps.push(arrival(*node, delivery, copies, names)),
             Some(None) => {
                 let text = format!("{name} has the block, but no record of how this shred arrived");
                 steps.push(Step::new(Mechanism::Turbine, None, *node, text));
             }
-            None if dead_slots.contains(&block.slot) => {}
+            None if facts.dead_slots.contains(&block.slot) => {}
             None => missing.push(*node),
         }
     }
     steps.compact_sort_by_key(|step| (step.at.is_none(), step.at, step.text.len()));
 
     if let (Some(shred), Some(set), Some(leader)) = (block.shred, block.fec_set, block.leader) {
-        let sent = copies.get(&leader).and_then(|copy| copy.turbine.as_ref()).filter(|sent| sent.how == "own");
+        let sent = copies.get(&leader).and_then(|copy| copy.turbine.as_ref()).filter(|sent| sent.how == How::Own);
         let set = ordinal(set / SHREDS_PER_KIND as u32 + 1);
         let text =
             format!("it was broadcast in data shred {shred} of slot {}, in the block's {set} FEC set", block.slot);
@@ -42,17 +43,19 @@ pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeRep
 fn arrival(node: Who, delivery: &Delivery, copies: &Copies<'_>, names: Names<'_>) -> Step {
     let name = names.of(node);
     let sender = delivery.from.as_deref().map_or("a peer", |from| names.of_identity(from));
-    let text = match delivery.how.as_str() {
-        "turbine" => format!("{name} received it: {}", path(node, copies, names).join(" → ")),
-        "recovered" => format!("{name} recovered it from {}", other_shreds(delivery, names)),
-        "repair" => format!("{name} repaired it from {sender}"),
-        "synced" => format!("{name} fetched it from {sender} while catching up"),
+    let text = match delivery.how {
+        How::Turbine => format!("{name} received it: {}", path(node, copies, names).join(" → ")),
+        How::Recovered => format!("{name} recovered it from {}", other_shreds(delivery, names)),
+        How::Repair => format!("{name} repaired it from {sender}"),
+        How::Synced => format!("{name} fetched it from {sender} while catching up"),
         _ => format!("{name} read it from its ledger after a restart"),
     };
 
     let mut counts = Vec::new();
-    for (how, verb) in [("recovered", "recovered"), ("repair", "repaired"), ("padding", "of padding filled in")] {
-        counts.extend(delivery.set.get(how).map(|count| format!("{count} {verb}")));
+    for (how, verb) in
+        [(How::Recovered, "recovered"), (How::Repair, "repaired"), (How::Padding, "of padding filled in")]
+    {
+        counts.extend(delivery.set.get(&how).map(|count| format!("{count} {verb}")));
     }
     let mut step = Step::new(Mechanism::Turbine, delivery.at, node, text);
     if !counts.is_empty() {
@@ -66,7 +69,7 @@ fn path<'a>(node: Who, copies: &Copies<'a>, names: Names<'a>) -> Vec<&'a str> {
     let mut path = vec![names.of(node)];
     let mut copy = copies.get(&node);
     while let Some(Delivery { how, from: Some(from), .. }) = copy.and_then(|copy| copy.turbine.as_ref())
-        && how == "turbine"
+        && *how == How::Turbine
         && path.len() <= copies.len()
     {
         path.insert(0, names.of_identity(from));
@@ -83,7 +86,7 @@ fn other_shreds(delivery: &Delivery, names: Names<'_>) -> String {
 
     let count = delivery.senders.values().copied().map(u64::from).sum();
     // Empty shreds are known without being sent, and so count toward the 32 that recovery takes.
-    let has_used_padding = count < SHREDS_PER_KIND as u64 && delivery.set.contains_key("padding");
+    let has_used_padding = count < SHREDS_PER_KIND as u64 && delivery.set.contains_key(&How::Padding);
     let padding = if has_used_padding { ", and the set's padding" } else { "" };
     format!("{} sent by {senders}{padding}", counted(count, "shred"))
 }

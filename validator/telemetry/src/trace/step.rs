@@ -2,6 +2,7 @@
 
 use crate::{Member, Who};
 use serde::Serialize;
+use sundog_queries::text::grouped;
 use sundog_types::compact::CompactSort;
 
 /// The part of a validator that a step belongs to.
@@ -146,12 +147,6 @@ impl<'a> Names<'a> {
         names.compact_sort();
         if names.len() > 2 { format!("{} nodes", names.len()) } else { names.join(" and ") }
     }
-}
-
-/// A number with commas between its thousands.
-#[must_use]
-pub fn grouped(number: u64) -> String {
-    if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
 }
 
 /// A position such as `1st` or `12th`.

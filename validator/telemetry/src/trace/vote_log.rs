@@ -1,55 +1,17 @@
 //! The blocks and votes that one node saw lately, in order, and how each vote reached it.
 
-use crate::{BlockKey, Numbering, Who};
-use serde::{Deserialize, Serialize};
+use crate::{BlockKey, Who};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
+use sundog_queries::votes::{BlockVotes, Milestone, Reached, Route, SeenVote, VoteKind};
 use sundog_types::{compact::CompactCollect, stakes::EpochStakes};
 
 /// A copy of the log shares the full chunks, so it copies at most this many records.
 const CHUNK_RECORDS: usize = 64;
 /// Ten minutes of three validators, in 650 kB. The oldest chunk is evicted.
 const CHUNKS_MAX: usize = 256;
-
-/// How a vote reached a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Route {
-    /// The node cast it.
-    Own,
-    Gossip,
-    /// The voter sent it straight to the node.
-    Direct,
-    /// The node found it in a block.
-    Block,
-}
-
-/// A Tower BFT vote, or one of Alpenglow's.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum VoteKind {
-    Tower,
-    Notarize,
-    NotarizeFallback,
-    Skip,
-    Finalize,
-}
-
-/// What a block has reached on a node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Milestone {
-    Confirmed,
-    Rooted,
-    Finalized,
-    FastCertificate,
-    SlowCertificate,
-}
 
 /// Something that a node saw.
 #[derive(Clone, Copy, Debug)]
@@ -81,50 +43,6 @@ pub struct VoteLog {
 }
 
 type Chunk = Vec<(u64, Record)>;
-
-/// What one node saw of the votes on a block.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct BlockVotes {
-    pub(super) frozen_at: u64,
-    /// Each validator's first vote of each kind.
-    pub(super) votes: Vec<SeenVote>,
-    pub(super) milestones: Vec<Reached>,
-    /// When a later block of another fork was confirmed.
-    pub(super) overtaken_at: Option<u64>,
-}
-
-impl BlockVotes {
-    /// The same with the slot numbers that RPC gives.
-    #[must_use]
-    pub fn numbered(mut self, numbering: &Numbering) -> Self {
-        let voted = self.votes.iter_mut().map(|vote| &mut vote.slot);
-        for slot in voted.chain(self.milestones.iter_mut().map(|reached| &mut reached.slot)) {
-            *slot = numbering.number(*slot);
-        }
-        self
-    }
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct SeenVote {
-    pub at: u64,
-    pub voter: Who,
-    pub stake_percent: f64,
-    /// The block's slot, or a descendant's.
-    pub slot: u64,
-    pub kind: VoteKind,
-    pub route: Route,
-}
-
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Reached {
-    pub at: u64,
-    pub milestone: Milestone,
-    /// The block's slot, or a descendant's.
-    pub slot: u64,
-    /// How many of the votes had arrived by then.
-    pub votes: usize,
-}
 
 impl VoteLog {
     /// Adds a record.

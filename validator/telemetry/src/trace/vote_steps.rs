@@ -1,11 +1,11 @@
 //! The votes on a transaction's block, and what they decided.
 
+use sundog_queries::votes::{Reached, SeenVote};
 use sundog_types::compact::CompactSort;
 
 use super::{
     BlockVotes, Mechanism, Milestone, Names, Route, Step, Tone, VoteKind, grouped,
-    report::{BlockReport, Copies, Fate},
-    vote_log::{Reached, SeenVote},
+    report::{BlockReport, Copies, Fate, protocol},
 };
 use crate::Who;
 use std::collections::BTreeMap;
@@ -39,11 +39,11 @@ impl<'a> Election<'a> {
             seen.compact_sort_by_key(|(_, vote)| (vote.route != Route::Own, vote.at));
             let (node, first) = seen[0];
             let verb = match first.kind {
-                VoteKind::Tower => "for",
                 VoteKind::Notarize => "to notarize",
                 VoteKind::NotarizeFallback => "as a fallback to notarize",
                 VoteKind::Skip => "to skip",
                 VoteKind::Finalize => "to finalize",
+                _ => "for",
             };
             let voter = self.names.of(first.voter);
             let text = format!("{voter} ({}) voted {verb} slot {}", percent(first.stake_percent), first.slot);
@@ -73,7 +73,7 @@ impl<'a> Election<'a> {
     /// What consensus has made of the block.
     pub(super) fn decisions(&self) -> Vec<Step> {
         let BlockReport { slot, fate, has_certificates, .. } = *self.block;
-        let mechanism = self.block.protocol();
+        let mechanism = protocol(self.block);
         let nodes: Vec<Who> = self.logs.iter().map(|(node, _)| *node).collect();
         let step = |at, tone, text| Step { tone, nodes: nodes.clone(), ..Step::new(mechanism, at, Who::ALL, text) };
         if fate == Fate::Abandoned {
@@ -113,11 +113,11 @@ impl<'a> Election<'a> {
             Milestone::Confirmed => ("confirmed", count(VoteKind::Tower, "votes")),
             Milestone::Rooted => ("rooted", format!("first by {name}")),
             Milestone::Finalized => ("finalized", "over 2/3 of the stake has rooted it".to_owned()),
-            _ if reached.slot != self.block.slot => ("finalized", format!("first by {name}")),
+            _ if reached.slot != self.block.slot.get() => ("finalized", format!("first by {name}")),
             Milestone::FastCertificate => ("finalized in one round", count(VoteKind::Notarize, "notarize votes")),
-            Milestone::SlowCertificate => ("finalized in two rounds", count(VoteKind::Finalize, "finalize votes")),
+            _ => ("finalized in two rounds", count(VoteKind::Finalize, "finalize votes")),
         };
-        if reached.slot != self.block.slot {
+        if reached.slot != self.block.slot.get() {
             detail += &format!(", through the later slot {}", reached.slot);
         }
 

@@ -1,23 +1,24 @@
 //! An instruction's arguments and accounts, as lines of `sundog explain`.
 
-use super::text;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::Value;
 use std::fmt::Write as _;
+use sundog_queries::explanation::InstructionDetails;
 
 /// The most characters of one value. `--json` prints all of it.
 const VALUE_CHARS_MAX: usize = 200;
 
 /// The lines for one entry of a trace's `details`, without indentation.
-pub(super) fn lines(details: &Value) -> Vec<String> {
-    let decoded = &details["decoded"];
+pub(super) fn lines(details: &InstructionDetails) -> Vec<String> {
+    // Each parser and IDL chooses the shape of this.
+    let decoded = details.decoded.as_ref().unwrap_or(&Value::Null);
     let mut lines = Vec::new();
     if let Some(arguments) = decoded["arguments"].as_object() {
         for (name, value) in arguments {
             let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
             lines.push(format!("{name} = {}", shortened(&value)));
         }
-    } else if let Some(data) = STANDARD.decode(text(&details["data"])).ok().filter(|data| !data.is_empty()) {
+    } else if let Some(data) = STANDARD.decode(&details.data).ok().filter(|data| !data.is_empty()) {
         let mut hex = String::new();
         for byte in data {
             write!(hex, "{byte:02x}").expect("writing to a string does not fail");
@@ -25,11 +26,15 @@ pub(super) fn lines(details: &Value) -> Vec<String> {
         let problem = decoded["problem"].as_str().map(|problem| format!(" ({problem})")).unwrap_or_default();
         lines.push(format!("data = {}{problem}", shortened(&hex)));
     }
-    for (index, account) in details["accounts"].as_array().into_iter().flatten().enumerate() {
+    for (index, account) in details.accounts.iter().enumerate() {
         let name = decoded["account_names"][index].as_str().map_or_else(|| format!("#{}", index + 1), str::to_owned);
-        let flags: Vec<&str> = ["signer", "writable"].into_iter().filter(|flag| account[flag] == true).collect();
-        let flags = if flags.is_empty() { String::new() } else { format!(" ({})", flags.join(", ")) };
-        lines.push(format!("{name}: {}{flags}", text(&account["address"])));
+        let flags = match (account.signer, account.writable) {
+            (true, true) => " (signer, writable)",
+            (true, false) => " (signer)",
+            (false, true) => " (writable)",
+            (false, false) => "",
+        };
+        lines.push(format!("{name}: {}{flags}", account.address));
     }
     lines
 }
@@ -48,7 +53,8 @@ mod tests {
 
     #[test]
     fn arguments_and_named_accounts_are_listed_and_unknown_data_is_hexadecimal() {
-        let accounts = json!([{"address": "A", "signer": true, "writable": true}, {"address": "B"}]);
+        let lines = |details: &Value| lines(&serde_json::from_value(details.clone()).unwrap());
+        let accounts = json!([{"address": "A", "signer": true, "writable": true}, {"address": "B", "signer": false, "writable": false}]);
         let decoded = json!({"arguments": {"amount": 5, "memo": "é".repeat(300)}, "account_names": ["source"]});
         let memo = format!("memo = {}...", "é".repeat(VALUE_CHARS_MAX));
         assert_eq!(
@@ -56,6 +62,5 @@ mod tests {
             ["amount = 5", &memo, "source: A (signer, writable)", "#2: B"]
         );
         assert_eq!(lines(&json!({"accounts": [], "data": "AQI=", "decoded": null})), ["data = 0102"]);
-        assert!(lines(&Value::Null).is_empty(), "an older node sends no details");
     }
 }

@@ -1,8 +1,11 @@
 //! `sundog explain` for a bundle. Only the node that accepted it knows it, so every node is asked.
 
-use super::text;
-use serde_json::{Value, json};
-use sundog_net::{client::Client, page::fetch_numbering};
+use super::output::Output;
+use serde_json::json;
+use sundog_localnet::nodes::Nodes;
+use sundog_net::client::{Client, METHOD_NOT_FOUND, RequestError};
+use sundog_queries::Unanswered;
+use sundog_rpc::block_engine::{BundleReport, BundleStatus};
 
 /// The hexadecimal digits of a bundle id.
 const ID_DIGITS: usize = 64;
@@ -19,52 +22,53 @@ pub(super) fn id_in(pasted: &str) -> Option<String> {
 }
 
 /// The bundle with this id or signature. If it was sent to several nodes, the one that got furthest counts.
-pub(super) fn find(rpc_urls: &[String], key: &str) -> Option<Value> {
-    let reports = rpc_urls.iter().filter_map(|url| ask(&Client::new(url), key));
-    reports.max_by_key(|report| (report["status"] == "Landed", report["status"] == "Pending"))
+pub(super) fn find(nodes: &Nodes, key: &str) -> Result<Option<BundleReport>, Unanswered> {
+    Ok(nodes.call(|client| ask(client, key))?.into_iter().flatten().max_by_key(|report| report.status))
 }
 
 /// One node's report, with the slot numbers of RPC. A network reset undoes the bundles that had landed.
-fn ask(client: &Client, key: &str) -> Option<Value> {
-    let mut report = client.call("sundog_getBundle", &json!([key])).ok().filter(Value::is_object)?;
-    let numbering = fetch_numbering(client);
-    if let Some(slot) = report["landed_slot"].as_u64() {
-        report["landed_slot"] = numbering.reachable(slot)?.into();
+fn ask(client: &Client, key: &str) -> Result<Option<BundleReport>, RequestError> {
+    let report: Option<BundleReport> = match client.request("sundog_getBundle", &json!([key])) {
+        Err(error) if error.code() == Some(METHOD_NOT_FOUND) => None,
+        result => result?,
+    };
+    let Some(mut report) = report else { return Ok(None) };
+
+    if let Some(slot) = report.landed_slot {
+        let Some(number) = client.numbering()?.reachable(slot) else { return Ok(None) };
+        report.landed_slot = Some(number);
     }
-    report["why"] = report["why"].as_str().map(|why| numbering.message(why)).into();
-    Some(report)
+    Ok(Some(report))
 }
 
-pub(super) fn lines(report: &Value) -> Vec<String> {
-    let outcome = match text(&report["status"]) {
-        "Landed" => format!("landed in slot {}", report["landed_slot"]),
-        "Pending" => format!("has not landed yet: {}", text(&report["why"])),
-        _ => format!("did not land: {}", text(&report["why"])),
+fn lines(report: &BundleReport) -> Vec<String> {
+    let why = report.why.as_deref().unwrap_or_default();
+    let outcome = match (report.landed_slot, report.status) {
+        (Some(slot), _) => format!("landed in slot {slot}"),
+        (None, BundleStatus::Pending) => format!("has not landed yet: {why}"),
+        (None, _) => format!("did not land: {why}"),
     };
 
-    let mut lines = vec![format!("bundle {}", text(&report["bundle_id"])), outcome];
-    if let Some(tip) = report["tip_lamports"].as_u64() {
+    let mut lines = vec![format!("bundle {}", report.bundle_id), outcome];
+    if let Some(tip) = report.tip_lamports {
         lines.push(format!("  tip            {tip} lamports"));
     }
-    for (number, signature) in (1..).zip(report["transactions"].as_array().into_iter().flatten()) {
-        lines.push(format!("  transaction {number}  {}", text(signature)));
+    for (number, signature) in (1..).zip(&report.transactions) {
+        lines.push(format!("  transaction {number}  {signature}"));
     }
     lines
 }
 
 /// Adds a transaction's bundle to its own explanation. A node may remember a bundle for longer than its trace.
-pub(super) fn beside(
-    own: anyhow::Result<(Value, Vec<String>)>,
-    report: Option<Value>,
-) -> anyhow::Result<(Value, Vec<String>)> {
+pub(super) fn beside(own: Option<Output>, report: Option<BundleReport>) -> Option<Output> {
     let Some(report) = report else { return own };
-    let (mut facts, mut all) = own.unwrap_or_default();
-    if !all.is_empty() {
-        all.push(String::new());
+    let mut output = own.unwrap_or_default();
+    if !output.lines.is_empty() {
+        output.lines.push(String::new());
     }
-    all.extend(lines(&report));
-    facts["bundle"] = report;
-    Ok((facts, all))
+    output.lines.extend(lines(&report));
+    output.json["bundle"] = json!(report);
+    Some(output)
 }
 
 #[cfg(test)]
@@ -80,8 +84,8 @@ mod tests {
     #[test]
     fn a_transaction_that_no_node_traced_is_explained_by_its_bundle() {
         let report = json!({ "bundle_id": "ab", "status": "Failed", "why": "it expired", "transactions": ["5x"] });
-        let (facts, lines) =
-            beside(Err(anyhow::anyhow!("unknown")), Some(report.clone())).expect("the bundle is known");
+        let report: BundleReport = serde_json::from_value(report).unwrap();
+        let Output { json: facts, lines, .. } = beside(None, Some(report.clone())).expect("the bundle is known");
         assert_eq!(lines, ["bundle ab", "did not land: it expired", "  transaction 1  5x"]);
         assert_eq!(facts, json!({ "bundle": report }));
     }

@@ -2,27 +2,25 @@
 
 mod arguments;
 mod bundle;
+mod failures;
+mod output;
 mod story;
 mod trace;
 
-use crate::{
-    printer::Printer,
-    query::{member, nodes::Nodes, servers},
-};
-use anyhow::Context as _;
+use crate::query::nodes::Target;
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
-use serde_json::{Value, json};
-use std::{collections::BTreeMap, path::PathBuf};
+use output::Output;
+use serde_json::json;
+use std::path::PathBuf;
 use story::Story;
-use sundog_debug::Report;
-use sundog_localnet::{Cluster, Layout, debugging, genesis::workspace};
-use sundog_net::page::{Remote, WorkspaceIdls};
-use sundog_terminal::{invocation::meant, say, say_json, tell};
+use sundog_localnet::{debugging, genesis::workspace, nodes::Nodes};
+use sundog_net::page::WorkspaceIdls;
+use sundog_terminal::{invocation::meant, tell};
 use sundog_types::Signature;
-use sundog_watch::{Answer, Failure, Question, trace::Journey};
+use sundog_watch::trace::Journey;
 
-/// The most failures that are listed, the newest.
-const LISTED_MAX: usize = 30;
+const UNKNOWN: &str = "no running node knows this transaction; it was not sent here, or has been purged";
 
 /// Arguments of `sundog explain`.
 #[derive(Args)]
@@ -75,159 +73,74 @@ impl ExplainArgs {
     const fn has_profile(&self) -> bool {
         self.profile || self.folded
     }
-
-    /// The JSON-RPC URLs of the nodes to ask.
-    fn rpc_urls(&self) -> anyhow::Result<Vec<String>> {
-        if let Some(url) = &self.url {
-            return Ok(servers::rpc_urls(url));
-        }
-        let cluster = Cluster::read(&Layout::new(&member::directory(self.dir.as_deref())).cluster())?;
-        Ok(cluster.own_awake().map(|node| node.rpc.clone()).collect())
-    }
 }
 
 /// Runs `sundog explain`.
 pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
+    let mut idls = read_idls(&args.idl)?;
+    let target = Target { dir: args.dir.clone(), url: args.url.clone(), json: args.json };
+
+    target.show(|nodes| {
+        let output = match &args.signature {
+            Some(Subject::Transaction(signature)) => explain_transaction(args, nodes, *signature, &mut idls)?,
+            Some(Subject::Bundle(id)) => explain_bundle(args, nodes, id)?,
+            None => failures::list(nodes, &mut idls)?,
+        };
+        output.print(args.json);
+        Ok(())
+    })
+}
+
+/// The workspace's IDLs, and those of `--idl`.
+fn read_idls(files: &[PathBuf]) -> anyhow::Result<WorkspaceIdls> {
     let mut idls = workspace::idls(&workspace::root());
     let mut warnings = workspace::idl_warnings(&workspace::root());
-    for file in &args.idl {
+    for file in files {
         let is_added = idls.add(workspace::read_json(&meant(file)).context("--idl")?);
-        anyhow::ensure!(is_added, "{} has no `address`; pass an IDL from target/idl", file.display());
+        ensure!(is_added, "{} has no `address`; pass an IDL from target/idl", file.display());
         warnings.extend(workspace::idl_warning(&meant(file)));
     }
     warnings.into_iter().for_each(tell);
-    let mut idls = WorkspaceIdls::new(idls);
-    let layout = Layout::new(&member::directory(args.dir.as_deref()));
-    let Nodes { servers: nodes, members } = Nodes::find(&layout, args.url.as_deref())?;
-    let mut path = Vec::new();
-    let (facts, lines) = match &args.signature {
-        Some(Subject::Transaction(signature)) => {
-            let answers = ask(&nodes, Question::Transaction(*signature), &mut idls);
-            let (story, traced) = story_with_trace(args, &nodes, signature, &answers)?;
-            if args.folded {
-                trace::warnings(&traced).into_iter().for_each(tell);
-                print(&traced.profile.map(|profile| profile.folded()).unwrap_or_default());
-                return Ok(());
-            }
-            path = Journey::new(&Vec::from_iter(answers.into_iter().map(|(_, answer)| answer)), &members).steps;
-
-            let report = bundle::find(&args.rpc_urls()?, &signature.to_string());
-            let (mut facts, lines) = bundle::beside(story.map(|story| (story.json(), story.lines())), report)?;
-            facts["path"] = json!(path);
-            if args.json {
-                facts["trace"] = json!(traced);
-            }
-            (facts, lines)
-        }
-        Some(Subject::Bundle(id)) => {
-            anyhow::ensure!(
-                !args.has_profile(),
-                "a bundle has no profile; pass the signature of one of its transactions"
-            );
-            let report = bundle::find(&args.rpc_urls()?, id).context(bundle::UNKNOWN)?;
-            (json!({ "bundle": report }), bundle::lines(&report))
-        }
-        None => list(&nodes, &mut idls),
-    };
-    if args.json {
-        say_json(&facts);
-    } else {
-        print(&lines);
-        if !path.is_empty() {
-            say(format_args!("\n{}", Printer::new().remaining(&path).join("\n")));
-        }
-    }
-    Ok(())
+    Ok(WorkspaceIdls::new(idls))
 }
 
-/// Logs, IDLs and symbols come from programs, and must not send commands to the terminal.
-fn print(lines: &[String]) {
-    lines.iter().for_each(|line| say(line.replace(char::is_control, "\u{fffd}")));
-}
-
-/// Traces the execution that the story is about. The inner error is that no node knows the transaction.
-fn story_with_trace(
+fn explain_transaction(
     args: &ExplainArgs,
-    nodes: &[(String, Remote)],
-    signature: &Signature,
-    answers: &[(String, Answer)],
-) -> anyhow::Result<(anyhow::Result<Story>, Report)> {
-    let story = Story::of(answers);
-    let slot = story.as_ref().ok().and_then(Story::slot);
-    let mut traced =
-        debugging::report(&|lookup| nodes.iter().flat_map(|(_, node)| node.explore(lookup)).collect(), signature, slot);
+    nodes: &Nodes,
+    signature: Signature,
+    idls: &mut WorkspaceIdls,
+) -> anyhow::Result<Output> {
+    let reports = story::ask(nodes, signature, idls)?;
+    let story = Story::of(&reports);
+    let bundle = bundle::find(nodes, &signature.to_string())?;
+
+    let mut traced = debugging::trace(nodes, &signature, story.as_ref().and_then(|story| story.slot));
     if !args.has_profile() {
         traced.profile = None;
     } else if let Some(why) = &traced.unavailable {
-        story?;
-        anyhow::bail!("cannot profile this transaction: {why}");
+        ensure!(story.is_some(), UNKNOWN);
+        bail!("cannot profile this transaction: {why}");
+    }
+    if args.folded {
+        trace::warnings(&traced).into_iter().for_each(tell);
+        let lines = traced.profile.map(|profile| profile.folded()).unwrap_or_default();
+        return Ok(Output { lines, ..Output::default() });
     }
 
-    let story = story.or_else(|unknown| traced.execution.as_ref().map(Story::of_run).ok_or(unknown));
-    Ok((story.map(|story| story.with_trace(&traced)), traced))
-}
+    // A node may retain an execution or a bundle for longer than the rest.
+    let story = story.or_else(|| traced.execution.as_ref().map(Story::of_run));
+    let own = story.map(|story| story.with_trace(&traced).output());
+    let mut output = bundle::beside(own, bundle).context(UNKNOWN)?;
 
-/// Every answer, with the name of the server that gave it.
-fn ask(nodes: &[(String, Remote)], question: Question, idls: &mut WorkspaceIdls) -> Vec<(String, Answer)> {
-    let mut answers = Vec::new();
-    for (name, remote) in nodes {
-        for mut answer in remote.ask(question) {
-            idls.apply(&mut answer);
-            answers.push((name.clone(), answer));
-        }
+    output.path = Journey::of(reports, &nodes.members).steps;
+    if args.json {
+        output.json["path"] = json!(output.path);
+        output.json["trace"] = json!(traced);
     }
-    answers
+    Ok(output)
 }
 
-fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
-
-fn list(nodes: &[(String, Remote)], idls: &mut WorkspaceIdls) -> (Value, Vec<String>) {
-    let mut failures = newest_failures(&ask(nodes, Question::Failures, idls));
-    // Nodes have no IDLs, so a program's own error gets its name here.
-    for failure in failures.iter_mut().filter(|failure| text(&failure["why"]).contains("custom program error")) {
-        let Ok(signature) = text(&failure["signature"]).parse() else { continue };
-        let story = Story::of(&ask(nodes, Question::Transaction(signature), idls));
-        if let Some(line) = story.ok().and_then(|story| story.error_line()) {
-            failure["why"] = line.into();
-        }
-    }
-    let line = |failure: &Value| {
-        format!("{:<8}  {}  {}", text(&failure["kind"]), text(&failure["signature"]), text(&failure["why"]))
-    };
-    let none =
-        failures.is_empty().then(|| "no transaction has failed, been dropped or been rejected lately".to_owned());
-    (json!(failures), failures.iter().map(line).chain(none).collect())
-}
-
-/// One report for each transaction, newest first. Failing in a block says the most, and an expiry the least.
-fn newest_failures(answers: &[(String, Answer)]) -> Vec<Value> {
-    let rank =
-        |report: &Value| (report["kind"] == "failed", !Failure::is_expiry(text(&report["why"])), report["at"].as_u64());
-    let mut best = BTreeMap::<&str, &Value>::new();
-    for report in answers.iter().filter_map(|(_, answer)| answer.facts.as_array()).flatten() {
-        let known = best.entry(text(&report["signature"])).or_insert(report);
-        if rank(report) > rank(known) {
-            *known = report;
-        }
-    }
-    let mut failures: Vec<Value> = best.into_values().cloned().collect();
-    failures.sort_by_key(|failure| std::cmp::Reverse(failure["at"].as_u64()));
-    failures.truncate(LISTED_MAX);
-    failures
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn one_nodes_expiry_does_not_hide_another_nodes_reason() {
-        let answers = [(1, "no funds"), (2, "Blockhash not found")].map(|(at, why)| {
-            let facts = json!([{"at": at, "signature": "s", "kind": "dropped", "why": why}]);
-            (String::new(), Answer { node: sundog_watch::Who::ALL, facts })
-        });
-        assert!(matches!(&newest_failures(&answers)[..], [only] if only["why"] == "no funds"));
-    }
+fn explain_bundle(args: &ExplainArgs, nodes: &Nodes, id: &str) -> anyhow::Result<Output> {
+    ensure!(!args.has_profile(), "a bundle has no profile; pass the signature of one of its transactions");
+    bundle::beside(None, bundle::find(nodes, id)?).context(bundle::UNKNOWN)
 }

@@ -1,110 +1,132 @@
 //! What became of one transaction, from the answers of all nodes.
 
-use super::{arguments, text, trace};
-use anyhow::bail;
-use serde::Deserialize as _;
-use serde_json::{Value, json};
+use super::{arguments, output::Output, trace};
+use serde::Serialize;
+use serde_json::json;
 use std::cmp::Reverse;
 use sundog_debug::report::{Kind, Report, Run};
-use sundog_watch::{
-    Answer,
-    explanation::{Balance, Call, Explanation},
-};
+use sundog_localnet::nodes::Nodes;
+use sundog_net::page::WorkspaceIdls;
+use sundog_queries::explanation::{Balance, Call, Explanation, InstructionDetails};
+use sundog_queries::transaction::{BlockReport, Fate, TransactionReport};
+use sundog_queries::{Reply, Unanswered, decodable, query};
+use sundog_types::{RpcSlot, Signature};
 
-const UNKNOWN: &str = "no running node knows this transaction; it was not sent here, or has been purged";
+/// Every node's report on a transaction, decoded with the workspace's IDLs.
+pub(super) fn ask(
+    nodes: &Nodes,
+    signature: Signature,
+    idls: &mut WorkspaceIdls,
+) -> Result<Vec<Reply<TransactionReport>>, Unanswered> {
+    let mut reports = query::transaction(signature).ask(nodes)?;
+    for report in &mut reports {
+        decodable::visit_transaction(&mut report.facts, &mut |part| idls.decode(part));
+    }
+    Ok(reports)
+}
+
+#[derive(Clone, Copy, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Status {
+    Succeeded,
+    Failed,
+    Dropped,
+    Pending,
+    Rejected,
+    Simulated,
+}
 
 /// What became of a transaction, according to the node that knows the most.
 pub(super) struct Story {
-    status: &'static str,
+    status: Status,
     headline: String,
-    slot: Value,
-    explanation: Value,
+    pub slot: Option<RpcSlot>,
+    explanation: Option<Explanation>,
     /// The accounts and arguments of each instruction of the explanation.
-    details: Value,
+    details: Vec<InstructionDetails>,
     /// The paragraphs about its trace.
     trace: Vec<String>,
 }
 
 impl Story {
-    pub(super) fn of(answers: &[(String, Answer)]) -> anyhow::Result<Self> {
-        let all = |key: &'static str| {
-            answers.iter().flat_map(move |(name, answer)| {
-                answer.facts[key].as_array().into_iter().flatten().map(move |each| (name, each))
-            })
-        };
-        let rank = |block: &Value| ["open", "confirmed", "finalized"].iter().position(|fate| block["fate"] == *fate);
+    fn new(status: Status, headline: impl Into<String>) -> Self {
+        Self {
+            status,
+            headline: headline.into(),
+            slot: None,
+            explanation: None,
+            details: Vec::new(),
+            trace: Vec::new(),
+        }
+    }
+
+    /// `None` if no node knows the transaction.
+    pub(super) fn of(reports: &[Reply<TransactionReport>]) -> Option<Self> {
         // A node that is cut off still takes a block for open after the others have abandoned it.
-        let is_abandoned =
-            |slot: &Value| all("blocks").any(|(_, block)| block["slot"] == *slot && block["fate"] == "abandoned");
-        let standing = all("blocks")
-            .map(|(_, block)| block)
-            .filter(|block| rank(block) > Some(0) || !is_abandoned(&block["slot"]));
-        let landed = standing.max_by_key(|block| (rank(block), block["slot"].as_u64()));
-        if landed.is_none() && answers.iter().any(|(_, answer)| answer.facts["is_purged"] == true) {
-            bail!(UNKNOWN);
+        let blocks = Vec::from_iter(reports.iter().flat_map(|report| &report.blocks));
+        let is_abandoned = |slot| blocks.iter().any(|block| block.slot == slot && block.fate == Fate::Abandoned);
+        let standing = blocks.iter().filter(|block| block.fate >= Fate::Confirmed || !is_abandoned(block.slot));
+        if let Some(block) = standing.max_by_key(|block| (block.fate, block.slot)) {
+            return Some(Self::of_block(block));
+        }
+        if reports.iter().any(|report| report.is_purged) {
+            return None;
         }
 
-        let rejected = answers.iter().find(|(_, answer)| answer.facts["rejection"].is_object());
-        let cause = all("steps").max_by_key(|(_, step)| (step["blame"].as_u64(), Reverse(step["at"].as_u64())));
-        let (status, headline, execution) = match (landed, rejected, cause) {
-            (Some(block), ..) => {
-                let status = if block["error"].is_null() { "succeeded" } else { "failed" };
-                let fate = if block["fate"] == "open" { "not confirmed yet" } else { text(&block["fate"]) };
-                (status, format!("{status} in slot {}, which is {fate}", block["slot"]), block)
+        // Among equally good reasons, the later ones come from retries.
+        let steps = reports.iter().flat_map(|report| report.steps.iter().map(|step| (&report.name, step)));
+        if let Some((name, cause)) = steps.max_by_key(|(_, step)| (step.blame, Reverse(step.at))) {
+            return Some(if cause.blame > 0 {
+                Self::new(Status::Dropped, format!("dropped: {name} {}", cause.words))
+            } else if blocks.is_empty() {
+                Self::new(Status::Pending, "not landed yet: it is on its way to a leader")
+            } else {
+                Self::new(Status::Pending, "not landed: its block was abandoned")
+            });
+        }
+
+        for report in reports {
+            if let Some(rejection) = report.rejection.clone() {
+                let headline =
+                    format!("rejected by the preflight of {}, so it was never sent and paid no fee", report.name);
+                let story = Self::new(Status::Rejected, headline);
+                return Some(Self { explanation: rejection.explanation, details: rejection.details, ..story });
             }
-            (None, _, Some((name, step))) if step["blame"] != 0 => {
-                ("dropped", format!("dropped: {name} {}", text(&step["words"])), &Value::Null)
-            }
-            (None, _, Some(_)) if all("blocks").next().is_some() => {
-                ("pending", "not landed: its block was abandoned".to_owned(), &Value::Null)
-            }
-            (None, _, Some(_)) => ("pending", "not landed yet: it is on its way to a leader".to_owned(), &Value::Null),
-            (None, Some((name, answer)), None) => (
-                "rejected",
-                format!("rejected by the preflight of {name}, so it was never sent and paid no fee"),
-                &answer.facts["rejection"],
-            ),
-            (None, None, None) if all("blocks").next().is_some() => {
-                ("dropped", "dropped: its block was abandoned".to_owned(), &Value::Null)
-            }
-            (None, None, None) => bail!(UNKNOWN),
+        }
+        (!blocks.is_empty()).then(|| Self::new(Status::Dropped, "dropped: its block was abandoned"))
+    }
+
+    fn of_block(block: &BlockReport) -> Self {
+        let (status, ending) = ending(block.error.as_deref());
+        let fate = match block.fate {
+            Fate::Finalized => "finalized",
+            Fate::Confirmed => "confirmed",
+            Fate::Open | Fate::Abandoned => "not confirmed yet",
         };
-        let slot = landed.map(|block| block["slot"].clone()).unwrap_or_default();
-        Ok(Self {
-            status,
-            headline,
-            slot,
-            explanation: execution["explanation"].clone(),
-            details: execution["details"].clone(),
-            trace: Vec::new(),
-        })
+        let story = Self::new(status, format!("{ending} in slot {}, which is {fate}", block.slot));
+        Self { slot: Some(block.slot), explanation: block.explanation.clone(), details: block.details.clone(), ..story }
     }
 
     /// The story of a transaction of which only a retained execution is left.
     pub(super) fn of_run(run: &Run) -> Self {
-        let ending = if run.error.is_some() { "failed" } else { "succeeded" };
-        let (status, headline, slot) = match run.kind {
-            Kind::Block => (ending, format!("{ending} in slot {}, which has been purged", run.slot), run.slot.into()),
-            _ => {
-                ("simulated", format!("{ending} in a simulation on slot {}, and is in no block", run.slot), Value::Null)
-            }
-        };
-        Self { status, headline, slot, explanation: Value::Null, details: Value::Null, trace: Vec::new() }
-    }
-
-    pub(super) fn slot(&self) -> Option<u64> {
-        self.slot.as_u64()
+        let (status, ending) = ending(run.error.as_deref());
+        let slot = RpcSlot::new(run.slot);
+        if run.kind == Kind::Block {
+            Self { slot: Some(slot), ..Self::new(status, format!("{ending} in slot {slot}, which has been purged")) }
+        } else {
+            Self::new(Status::Simulated, format!("{ending} in a simulation on slot {slot}, and is in no block"))
+        }
     }
 
     /// A missing trace is only worth a line if a deployed program ran and the transaction failed.
     pub(super) fn with_trace(mut self, report: &Report) -> Self {
-        let mut logs = self.explanation["logs"].as_array().into_iter().flatten().map(text);
+        let mut logs = self.explanation.iter().flat_map(|explanation| &explanation.logs);
         let has_run_program = logs.any(|line| line.ends_with(" compute units") || line.starts_with("Program log:"));
         if report.unavailable.is_none() || has_run_program && self.error_line().is_some() {
             self.trace = trace::lines(report);
         }
         if let Some(run) = &report.execution
-            && matches!(self.status, "pending" | "dropped")
+            && matches!(self.status, Status::Pending | Status::Dropped)
             && !self.trace.is_empty()
         {
             self.trace.insert(0, format!("traced as it ran in {}", run.label()));
@@ -113,31 +135,32 @@ impl Story {
     }
 
     fn is_simulated(&self) -> bool {
-        matches!(self.status, "rejected" | "simulated")
+        matches!(self.status, Status::Rejected | Status::Simulated)
     }
 
     pub(super) fn error_line(&self) -> Option<String> {
-        Explanation::deserialize(&self.explanation).ok()?.error_line()
+        self.explanation.as_ref()?.error_line()
     }
 
-    pub(super) fn json(&self) -> Value {
-        json!({
+    pub(super) fn output(&self) -> Output {
+        let json = json!({
             "status": self.status,
             "summary": self.headline,
             "slot": self.slot,
             "simulated": self.is_simulated(),
             "explanation": self.explanation,
-            "details": self.details,
-        })
+            "details": self.explanation.as_ref().map(|_| &self.details),
+        });
+        Output { json, lines: self.lines(), path: Vec::new() }
     }
 
-    pub(super) fn lines(&self) -> Vec<String> {
+    fn lines(&self) -> Vec<String> {
         let mut lines = vec![self.headline.clone()];
-        let Ok(explanation) = Explanation::deserialize(&self.explanation) else {
+        let Some(explanation) = &self.explanation else {
             return [lines, self.trace.clone()].concat();
         };
         lines.extend(explanation.error_line().map(|line| format!("error: {line}")));
-        let Explanation { instructions, logs, compute_units, fee, balances, .. } = &explanation;
+        let Explanation { instructions, logs, compute_units, fee, balances, .. } = explanation;
         let label = if self.is_simulated() { "simulated " } else { "" };
         // Preflight can refuse a transaction without running it, and then has no figures.
         if !self.is_simulated() || !balances.is_empty() {
@@ -156,7 +179,11 @@ impl Story {
     }
 }
 
-fn instruction_lines(instructions: &[Call], details: &Value) -> Vec<String> {
+const fn ending(error: Option<&str>) -> (Status, &'static str) {
+    if error.is_some() { (Status::Failed, "failed") } else { (Status::Succeeded, "succeeded") }
+}
+
+fn instruction_lines(instructions: &[Call], details: &[InstructionDetails]) -> Vec<String> {
     let culprit = instructions.iter().rposition(|call| call.failed);
     let mut lines = Vec::new();
     for (index, Call { path, depth, program, program_name, name, .. }) in instructions.iter().enumerate() {
@@ -164,7 +191,9 @@ fn instruction_lines(instructions: &[Call], details: &Value) -> Vec<String> {
         let mark = if Some(index) == culprit { "   <-- failed here" } else { "" };
         let indent = "  ".repeat(depth + 1);
         lines.push(format!("{indent}{path} {}{name}{mark}", program_name.as_ref().unwrap_or(program)));
-        lines.extend(arguments::lines(&details[index]).iter().map(|line| format!("{indent}    {line}")));
+        lines.extend(
+            details.get(index).into_iter().flat_map(arguments::lines).map(|line| format!("{indent}    {line}")),
+        );
     }
     lines
 }
@@ -186,10 +215,13 @@ fn balance_lines(balances: &[Balance]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::Value;
 
     fn story(facts: &[Value]) -> Vec<String> {
-        let answer = |(node, facts): (usize, &Value)| {
-            (format!("node-{node}"), Answer { node: sundog_watch::Who::ALL, facts: facts.clone() })
+        let answer = |(node, facts): (usize, &Value)| Reply {
+            node: sundog_watch::Who::ALL,
+            name: format!("node-{node}"),
+            facts: serde_json::from_value(facts.clone()).unwrap(),
         };
         Story::of(&facts.iter().enumerate().map(answer).collect::<Vec<_>>()).expect("it is known").lines()
     }
@@ -213,6 +245,12 @@ mod tests {
         assert_eq!(lines[1..4], ["simulated fee: 5000 lamports; simulated compute units: 0", "", "simulated balances"]);
         assert!(lines[4].ends_with("9 -> 4 lamports") && lines[5..] == ["  1 more unchanged"], "{lines:?}");
         assert_eq!(rejected(json!([])).len(), 1, "a simulation that never ran has no figures");
+    }
+
+    #[test]
+    fn an_instruction_is_listed_although_an_older_node_sends_no_details() {
+        let call = json!({"path": "1", "depth": 0, "program": "Vault", "failed": false, "head": []});
+        assert_eq!(instruction_lines(&[serde_json::from_value(call).unwrap()], &[]), ["  1 Vault"]);
     }
 
     #[test]

@@ -1,10 +1,13 @@
 //! `sundog gossip --graph`: asks each node of a localnet for its push peers, and draws the result.
 
 use super::{graph::Graph, svg};
+use crate::query::{member::dir_flag, nodes::warn_of};
 use anyhow::{Context as _, bail};
 use std::{path::Path, time::Duration};
+use sundog_localnet::nodes::{Nodes, why_silent};
 use sundog_localnet::{Cluster, ClusterNode, Layout};
 use sundog_net::client::Client;
+use sundog_queries::{Silence, Source as _, Unanswered};
 use sundog_shell::run::pushes::PushPage;
 use sundog_terminal::{say, say_json};
 
@@ -17,18 +20,16 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// If no localnet runs there, none of its nodes answers, or the file cannot be written.
 pub fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
     let cluster = Cluster::read(&Layout::new(dir).cluster())?;
+    let nodes = Nodes::of(&cluster)?;
     let mut pages = Vec::new();
     for (index, node) in cluster.nodes.iter().enumerate() {
-        // A paused node would not respond.
-        pages.push(if cluster.network.paused.contains(&index) { None } else { ask(node) });
+        let page = cluster.awake(index).filter(|node| node.client.is_none()).map(ask);
+        pages.push(page.and_then(|page| page.map_err(|why| nodes.miss(Silence { name: node.name.clone(), why })).ok()));
     }
     if pages.iter().all(Option::is_none) {
-        bail!(
-            "no node in {0} reports its push peers; see `sundog localnet status --dir {0}`, and restart the localnet \
-             with this version",
-            dir.display()
-        );
+        bail!("no node answered: {}; `sundog status{}` shows what to do", Unanswered(nodes.silent()), dir_flag(dir));
     }
+    warn_of(&nodes.silent());
 
     let graph = Graph::new(&cluster.nodes, &pages);
     sundog_storage::files::write_whole(file, svg::draw(&graph).as_bytes())
@@ -42,10 +43,10 @@ pub fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn ask(node: &ClusterNode) -> Option<PushPage> {
+fn ask(node: &ClusterNode) -> Result<PushPage, String> {
     let url = format!("{}/gossip", node.metrics.trim_end_matches("/metrics"));
-    let (status, text) = Client::patient(&url, TIMEOUT).page(&url).ok()?;
-    (status == 200).then(|| serde_json::from_str(&text).ok())?
+    let text = Client::patient(&url, TIMEOUT).get(&url).map_err(|error| why_silent(error.into()))?;
+    serde_json::from_str(&text).or(Err("does not report its push peers".to_owned()))
 }
 
 #[cfg(test)]

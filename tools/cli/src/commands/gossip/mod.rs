@@ -9,7 +9,7 @@ mod traffic;
 
 use crate::query::{
     member::{dir_flag, directory},
-    nodes::Nodes,
+    nodes::warn_of,
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -21,6 +21,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_bootstrap::spy::Spy;
+use sundog_localnet::nodes::Nodes;
 use sundog_localnet::{Cluster, Layout};
 use sundog_terminal::{json, say, screen::Screen};
 use sundog_types::Pubkey;
@@ -125,6 +126,7 @@ pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
     let seen = search.seen();
     if !args.watch && !seen.nodes.is_empty() {
         print(&seen, args.json);
+        warn_of(&seen.silent);
     }
     if let Some(trouble) = search.spy.trouble().filter(|_| !seen.nodes.is_empty()) {
         let _ = writeln!(io::stderr().lock(), "note: {trouble}");
@@ -240,7 +242,9 @@ impl Search<'_> {
 
     fn seen(&self) -> Seen {
         let mut seen = Seen::new(&self.spy, &self.entrypoints, &self.stakes, self.started.elapsed());
-        if let Ok(nodes) = Nodes::find(&Layout::new(&self.args.localnet()), None) {
+        if let Ok(cluster) = Cluster::read(&Layout::new(&self.args.localnet()).cluster())
+            && let Ok(nodes) = Nodes::of(&cluster)
+        {
             seen.add_localnet(&nodes);
         }
         seen

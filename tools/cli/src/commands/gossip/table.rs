@@ -1,11 +1,12 @@
 //! The nodes that a spy sees, as a page of text and as JSON.
 
 use super::{stakes::Stakes, traffic::Traffic};
-use crate::query::nodes::Nodes;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
 use sundog_bootstrap::spy::{Sighting, Spy};
+use sundog_localnet::nodes::Nodes;
 use sundog_node::VERSION;
+use sundog_queries::Silence;
 use sundog_terminal::{
     table::{Column, Table},
     text::counted,
@@ -33,6 +34,9 @@ pub struct Seen {
     /// The latest messages, if the cluster is the localnet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub traffic: Option<Traffic>,
+    /// The nodes whose messages are missing from it.
+    #[serde(skip)]
+    pub silent: Vec<Silence>,
 }
 
 /// The spy that looks.
@@ -86,6 +90,7 @@ impl Seen {
             seconds: tenths(after),
             nodes,
             traffic: None,
+            silent: Vec::new(),
         }
     }
 
@@ -96,7 +101,8 @@ impl Seen {
             row.name = member.map(|member| member.name.clone());
         }
         if self.nodes.iter().any(|row| row.name.is_some()) {
-            self.traffic = Traffic::ask(localnet, &self.spy.identity);
+            self.traffic = Traffic::ask(localnet, &self.spy.identity).ok();
+            self.silent = localnet.silent();
         }
     }
 }
@@ -289,7 +295,7 @@ mod tests {
         sort(&mut nodes);
         let me = Me { identity: "me".into(), gossip: SocketAddr::from(([127, 0, 0, 1], 9)) };
         let entrypoints = vec![SocketAddr::from(([127, 0, 0, 1], 8_000))];
-        Seen { entrypoints, shred_version: 7_351, spy: me, seconds: 4.2, nodes, traffic: None }
+        Seen { entrypoints, shred_version: 7_351, spy: me, seconds: 4.2, nodes, traffic: None, silent: Vec::new() }
     }
 
     fn three() -> Seen {

@@ -1,62 +1,64 @@
 //! The latest pushes, pulls and prunes between a localnet's nodes, as their receivers recorded them.
 
-use crate::{printer::printable, query::nodes::Nodes};
-use serde::{Deserialize, Serialize};
+use crate::printer::printable;
+use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _};
+use sundog_localnet::nodes::Nodes;
 use sundog_platform::clock::unix_ms;
-use sundog_watch::{
-    Who,
-    trace::{Names, grouped},
+use sundog_queries::{
+    Reply, Unanswered,
+    gossip::{GossipMessage, GossipReport, MessageKind},
+    query,
 };
+use sundog_watch::trace::{Names, grouped};
 
 /// Each kind of message with its heading, and how many of it a page lists at most.
-const SECTIONS: [(&str, &str, usize); 4] = [
-    ("push", "Pushes spread new values", 8),
-    ("pull_request", "Pull requests ask for what the pushes missed", 3),
-    ("pull_response", "Pull responses bring it", 3),
-    ("prune", "Prunes turn off redundant paths", 3),
+const SECTIONS: [(MessageKind, &str, usize); 4] = [
+    (MessageKind::Push, "Pushes spread new values", 8),
+    (MessageKind::PullRequest, "Pull requests ask for what the pushes missed", 3),
+    (MessageKind::PullResponse, "Pull responses bring it", 3),
+    (MessageKind::Prune, "Prunes turn off redundant paths", 3),
 ];
 const NO_PRUNES: &str = "A node keeps two paths from each origin, so prunes take at least four nodes.";
 
-/// One node's report, or those of all nodes together.
-#[derive(Default, Serialize, Deserialize)]
+/// The reports of all nodes together.
+#[derive(Default, Serialize)]
 pub struct Traffic {
     /// The messages of each kind that the running nodes have received since they started.
-    totals: BTreeMap<String, u64>,
+    totals: BTreeMap<MessageKind, u64>,
     /// Newest first.
     messages: Vec<Message>,
     #[serde(skip)]
     asked_at: u64,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 struct Message {
     /// When it arrived, in milliseconds since the Unix epoch.
     at: u64,
-    kind: String,
+    kind: MessageKind,
     from: String,
-    #[serde(default)]
     to: String,
     text: String,
 }
 
 impl Traffic {
-    /// Asks the running nodes. `spy` is this command's identity. `None` if no node responds.
-    pub fn ask(nodes: &Nodes, spy: &str) -> Option<Self> {
-        let reports = nodes.explore("gossip");
-        (!reports.is_empty()).then(|| Self { asked_at: unix_ms(), ..Self::merge(reports, nodes.names(), spy) })
+    /// Asks the running nodes. `spy` is this command's identity.
+    pub fn ask(nodes: &Nodes, spy: &str) -> Result<Self, Unanswered> {
+        let reports = query::gossip().ask(nodes)?;
+        Ok(Self { asked_at: unix_ms(), ..Self::merge(reports, nodes.names(), spy) })
     }
 
-    fn merge(reports: Vec<(Who, Self)>, names: Names<'_>, spy: &str) -> Self {
+    fn merge(reports: Vec<Reply<GossipReport>>, names: Names<'_>, spy: &str) -> Self {
         let mut all = Self::default();
-        for (node, report) in reports {
+        for Reply { node, facts: report, .. } in reports {
             for (kind, count) in report.totals {
                 let total = all.totals.entry(kind).or_default();
                 *total = total.saturating_add(count);
             }
-            for message in report.messages {
-                let [from, text] = [&message.from, &message.text].map(|text| with_names(text, names, spy));
-                all.messages.push(Message { from, to: names.of(node).to_owned(), text, ..message });
+            for GossipMessage { at, kind, from, text } in report.messages {
+                let [from, text] = [&from, &text].map(|text| with_names(text, names, spy));
+                all.messages.push(Message { at, kind, from, to: names.of(node).to_owned(), text });
             }
         }
         all.messages.sort_by_key(|message| Reverse(message.at));
@@ -68,7 +70,7 @@ impl Traffic {
         let rows = (lines.saturating_sub(1) / SECTIONS.len()).saturating_sub(1).max(1);
         let mut page = String::from("\n");
         for (kind, heading, most) in SECTIONS {
-            let total = self.totals.get(kind).copied().unwrap_or_default();
+            let total = self.totals.get(&kind).copied().unwrap_or_default();
             let _ = writeln!(page, "{heading}: {} so far", grouped(total));
 
             let newest = self.messages.iter().filter(|message| message.kind == kind).take(most.min(rows));
@@ -76,7 +78,7 @@ impl Traffic {
                 let age = self.asked_at.saturating_sub(*at) as f64 / 1_000.0;
                 let _ = writeln!(page, "{age:>6.1} s ago  {}", printable(&format!("{from} → {to}: {text}")));
             }
-            if kind == "prune" && total == 0 {
+            if kind == MessageKind::Prune && total == 0 {
                 let _ = writeln!(page, "   {NO_PRUNES}");
             }
         }
@@ -108,7 +110,7 @@ mod tests {
             let text = format!("{}'s vote for slot 7 (new)", members[1 - to].identity);
             let message = json!({"at": at, "kind": "push", "from": from, "text": text});
             let report = json!({"totals": {"push": 600}, "messages": [message]});
-            (members[to].id, serde_json::from_value(report).unwrap())
+            Reply { node: members[to].id, name: String::new(), facts: serde_json::from_value(report).unwrap() }
         };
         let reports = vec![report(0, 500, &members[1].identity), report(1, 1_900, "SpyKey")];
         Traffic { asked_at: 2_000, ..Traffic::merge(reports, Names::new(&members), "SpyKey") }

@@ -2,8 +2,7 @@
 
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
-use sundog_explorer::mechanisms::{self, turbine};
-use sundog_explorer::{failures::lasting_failures, numbers, trace::Trace};
+use sundog_explorer::{Records, mechanisms, numbers};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::recording::write_replay;
 use sundog_net::page::Lookup;
@@ -27,18 +26,15 @@ pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named:
     let ask = |question| {
         let answers = world.hosts.iter().enumerate().filter_map(|(number, host)| {
             let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
-            let facts = match question {
-                Question::Failures => serde_json::to_value(numbers::renumber_failures(
-                    lasting_failures(&marks.failures(number), &ledger),
-                    foremost?,
-                )),
-                Question::Shreds(slot) => Ok(turbine::of_block(&ledger, foremost?, slot)?),
-                Question::Transaction(signature) => {
-                    let trace = Trace::read(&signature, &marks.of(number, &signature), &ledger, host.view.as_ref()?);
-                    serde_json::to_value(trace.ok()?.with_rejection(&signature, &marks.failures(number)))
-                }
+            // Only a transaction's report depends on the node's own view. The others outlive a node that is down.
+            let view = if matches!(question, Question::Transaction(_)) { host.view.as_ref()? } else { foremost? };
+            let records = Records {
+                ledger: &ledger,
+                view,
+                failures: &marks.failures(number),
+                marks: &|signature| marks.of(number, signature),
             };
-            Some(Answer { node: Who::of(&host.identity.pubkey()), facts: facts.ok()? })
+            Some(Answer { node: Who::of(&host.identity.pubkey()), facts: records.answer(question).ok()?? })
         });
         answers.collect()
     };

@@ -3,22 +3,17 @@
 use crate::{
     commands::explain,
     printer::{OVERDUE, Printer, printable},
-    query::{
-        member,
-        nodes::{Nodes, Target},
-    },
+    query::{member, nodes::Target},
 };
 use anyhow::ensure;
 use clap::{Args, ValueEnum};
 use serde_json::json;
 use std::time::{Duration, Instant};
-use sundog_localnet::{Cluster, transfer};
+use sundog_localnet::{Cluster, nodes::Nodes, transfer};
+use sundog_queries::{Unanswered, query};
 use sundog_terminal::{progress::Spinner, say, say_json, style};
 use sundog_types::Signature;
-use sundog_watch::{
-    Question,
-    trace::{ForkOutcome, Journey, Mechanism, Status, Step, Tone},
-};
+use sundog_watch::trace::{ForkOutcome, Journey, Mechanism, Status, Step, Tone};
 
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How long a dropped transaction is followed: enough for a retry to reach the next leader.
@@ -67,8 +62,11 @@ impl TraceArgs {
 
 /// Runs `sundog trace`.
 pub fn run(args: &TraceArgs) -> anyhow::Result<()> {
+    args.target.show(|nodes| show(args, nodes))
+}
+
+fn show(args: &TraceArgs, nodes: &Nodes) -> anyhow::Result<()> {
     let TraceArgs { target, .. } = args;
-    let nodes = target.nodes()?;
     let signature = match args.signature {
         Some(signature) => signature,
         None => {
@@ -84,7 +82,7 @@ pub fn run(args: &TraceArgs) -> anyhow::Result<()> {
     };
 
     let mut printer = Printer::new();
-    let journey = follow(args, &nodes, signature, &mut printer);
+    let journey = follow(args, nodes, signature, &mut printer)?;
     ensure!(
         journey.status != Status::Unknown,
         "no running node knows this transaction; it was not sent here, or has been purged"
@@ -108,14 +106,15 @@ pub fn run(args: &TraceArgs) -> anyhow::Result<()> {
 }
 
 /// Polls the nodes and prints new steps, until the transaction has reached its goal or has stopped.
-fn follow(args: &TraceArgs, nodes: &Nodes, signature: Signature, printer: &mut Printer) -> Journey {
+fn follow(args: &TraceArgs, nodes: &Nodes, signature: Signature, printer: &mut Printer) -> Result<Journey, Unanswered> {
     let spinner = Spinner::start("asking the nodes");
     let start = Instant::now();
     let (goal, _) = args.goal();
     let mut last_change = (Status::Unknown, start);
     loop {
         let asked = Instant::now();
-        let journey = Journey::new(&nodes.ask(|node| node.ask(Question::Transaction(signature))), &nodes.members);
+        nodes.retry();
+        let journey = Journey::of(query::transaction(signature).ask(nodes)?, &nodes.members);
         if journey.status != last_change.0 {
             last_change = (journey.status, asked);
         }
@@ -131,7 +130,7 @@ fn follow(args: &TraceArgs, nodes: &Nodes, signature: Signature, printer: &mut P
             _ => Duration::MAX,
         };
         if asked - last_change.1 >= wait || start.elapsed().as_secs() >= args.timeout.into() {
-            return journey;
+            return Ok(journey);
         }
 
         if !args.target.json {

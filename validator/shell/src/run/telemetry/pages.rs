@@ -10,16 +10,16 @@ use axum::{
 };
 use std::sync::Arc;
 use sundog_explorer::mechanisms::shreds::{ShredsError, SlotShreds};
-use sundog_explorer::{failures::lasting_failures, mechanisms::turbine, numbers, trace::Trace};
+use sundog_explorer::{Records, numbers};
 use sundog_net::{
     capped::Capped,
     host,
     page::{self, Site},
 };
 use sundog_platform::{clock::unix_ms, lock};
-use sundog_storage::rooted::readable;
+use sundog_queries::{Gathered, Unanswered};
 use sundog_telemetry::{Answer, Batch, Member, Note, Numbering, Question, What, Who};
-use sundog_types::Slot;
+use sundog_types::{Signature, Slot};
 
 /// The most steps of one transaction that are looked at, the first.
 const STEPS_MAX: usize = 1_024;
@@ -117,26 +117,18 @@ impl Site for Sources {
     }
 
     fn ask(&self, question: Question) -> Vec<Answer> {
-        let Some(view) = self.view.load_full() else { return Vec::new() };
-        let failures = || lock(&self.notes).failures.clone();
-        let facts = match question {
-            Question::Failures => Some(serde_json::to_value(numbers::renumber_failures(
-                lasting_failures(&failures(), &self.ledger),
-                &view,
-            ))),
-            Question::Shreds(number) => turbine::of_block(&self.ledger, &view, number).map(Ok),
-            Question::Transaction(signature) => {
-                let marks: Vec<_> = lock(&self.notes)
-                    .marks
-                    .iter()
-                    .filter(|mark| mark.is_of(&signature))
-                    .take(STEPS_MAX)
-                    .cloned()
-                    .collect();
-                let trace = readable(Trace::read(&signature, &marks, &self.ledger, &view));
-                trace.map(|trace| serde_json::to_value(trace.with_rejection(&signature, &failures())))
-            }
+        self.try_ask(question).unwrap_or_default().answers
+    }
+
+    fn try_ask(&self, question: Question) -> Result<Gathered, Unanswered> {
+        let view = self.view.load_full().ok_or_else(|| Unanswered::by_this_node("is starting"))?;
+        let failures = lock(&self.notes).failures.clone();
+        let marks = |signature: &Signature| {
+            lock(&self.notes).marks.iter().filter(|mark| mark.is_of(signature)).take(STEPS_MAX).cloned().collect()
         };
-        facts.into_iter().flatten().map(|facts| Answer { node: Who::of(&view.gossip_now.me), facts }).collect()
+
+        let facts =
+            Records { ledger: &self.ledger, view: &view, failures: &failures, marks: &marks }.answer(question)?;
+        Ok(Gathered::from_iter(facts.map(|facts| Answer { node: Who::of(&view.gossip_now.me), facts })))
     }
 }

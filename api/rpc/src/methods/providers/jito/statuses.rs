@@ -2,7 +2,7 @@
 
 use super::engine;
 use crate::{
-    block_engine::{Progress, Receipt},
+    block_engine::{BundleReport, BundleStatus, Progress, Receipt},
     chain::{Chain, SignatureStatus},
     commitment::Commitment,
     error::RpcError,
@@ -66,15 +66,14 @@ pub(crate) fn get_bundle(chain: &dyn Chain, mut params: Params) -> Result<Value,
     let matches = |receipt: &Receipt| receipt.id == key || signature.is_some_and(|it| receipt.signatures.contains(&it));
     let Some((receipt, progress, _)) = engine(chain)?.find_bundle(&matches) else { return Ok(Value::Null) };
 
-    let outcome = outcome_of(chain, &receipt, progress);
-    let mut status = inflight_status(&receipt.id, Some(&outcome));
-    status["transactions"] = signatures(&receipt);
-    status["tip_lamports"] = receipt.was_viable.then_some(receipt.tip_lamports).into();
-    status["why"] = match outcome {
-        Outcome::Pending(why) | Outcome::Failed(why) => why.into(),
-        Outcome::Landed(_) => Value::Null,
+    let (status, landed_slot, why) = match outcome_of(chain, &receipt, progress) {
+        Outcome::Landed(slot) => (BundleStatus::Landed, Some(slot.get()), None),
+        Outcome::Pending(why) => (BundleStatus::Pending, None, Some(why)),
+        Outcome::Failed(why) => (BundleStatus::Failed, None, Some(why)),
     };
-    Ok(status)
+    let transactions = receipt.signatures.iter().map(ToString::to_string).collect();
+    let tip_lamports = receipt.was_viable.then_some(receipt.tip_lamports);
+    Ok(json!(BundleReport { bundle_id: receipt.id, status, landed_slot, transactions, tip_lamports, why }))
 }
 
 /// The chain overrules a leader's rejection, which may have come from a fork that lost.

@@ -1,6 +1,6 @@
 //! Why the transactions in a leader's queue are not in a block yet.
 
-use super::step::counted;
+use crate::text::{counted, grouped};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -39,13 +39,13 @@ impl fmt::Display for LeaderQueue {
         let why = match (self.reason, self.leads_in_slots) {
             (QueueReason::NotLeading, None) => "has no leader slot soon",
             (QueueReason::NotLeading, Some(0)) => "has not begun its next block",
-            (QueueReason::NotLeading, Some(slots)) => &format!("leads in {}", counted(slots, "slot")),
+            (QueueReason::NotLeading, Some(slots)) => &format!("leads in {}", counted(grouped(slots), "slot")),
             (QueueReason::Executing, _) => "is executing its queue in order of price",
             (QueueReason::NoTimeLeft, _) => "has too little of its slot left for the next transaction",
             (QueueReason::BlockFull, _) => "has reached a compute unit limit of its block",
             (QueueReason::FollowersBehind, _) => "is waiting for the other validators to replay earlier blocks",
             (QueueReason::VoteOnly, _) => "takes only votes until the cluster roots a block again",
         };
-        write!(f, "{why} ({} waiting)", counted(self.waiting as u64, "transaction"))
+        write!(f, "{why} ({} waiting)", counted(grouped(self.waiting as u64), "transaction"))
     }
 }

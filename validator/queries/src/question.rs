@@ -1,8 +1,5 @@
 //! The details that nodes are asked for only when somebody looks at them.
 
-use crate::Who;
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::{fmt, str::FromStr};
 use sundog_types::{Signature, Slot};
 
@@ -42,11 +39,4 @@ impl FromStr for Question {
             _ => Err("ask for diagnosis, failures, notes/NUMBER, shreds/SLOT or transaction/SIGNATURE"),
         }
     }
-}
-
-/// What a node that knows something answers.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Answer {
-    pub node: Who,
-    pub facts: Value,
 }

@@ -2,6 +2,8 @@
 //! at the end of those strings, and only this module knows how: `text (lost tower)` for a hold, and
 //! `text [fork_switch]` for an event.
 
+pub(crate) mod untyped;
+
 use crate::{
     Cause, Hold, State, What,
     event::{Code, Event},

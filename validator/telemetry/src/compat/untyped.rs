@@ -1,27 +1,13 @@
-//! Whether a block is valid, when its leader and the other nodes disagree.
+//! Released functions that edit an answer as untyped JSON.
 
-use crate::{Answer, Who};
-use serde::{Deserialize, Serialize};
-use serde_json::json;
+use crate::{
+    Answer, Who,
+    explanation::{Explanation, Idls},
+};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 use std::cmp::Reverse;
 use sundog_types::compact::CompactSort;
-
-/// Why a block can never be confirmed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Invalid {
-    pub why: String,
-    /// The index of the entry at fault, if the flaw lies in one entry.
-    pub entry: Option<u64>,
-}
-
-impl Invalid {
-    /// A reason, and the index of the entry at fault.
-    #[must_use]
-    pub fn new(why: String, entry: Option<usize>) -> Self {
-        Self { why, entry: entry.map(|index| index as u64) }
-    }
-}
 
 /// Puts the best-informed answer about a block's entries first, and lists in each the nodes that rejected the block.
 ///
@@ -40,6 +26,21 @@ pub fn rank_poh_answers(answers: &mut [Answer]) {
         let is_abandoned = facts["standing"] == "rolled-back";
         Reverse((is_confirmed, invalid.is_object(), invalid["entry"].is_u64(), facts["hashes"].as_u64(), is_abandoned))
     });
+}
+
+impl Idls {
+    /// Adds names to the explanations in a node's answer about a transaction.
+    pub fn annotate_answer(&self, Answer { facts, .. }: &mut Answer) {
+        let annotate = |holder: &mut Value| {
+            let Some(value) = holder.get_mut("explanation") else { return };
+            if let Ok(mut explanation) = Explanation::deserialize(&*value) {
+                self.annotate(&mut explanation);
+                *value = serde_json::to_value(explanation).expect("an explanation serializes");
+            }
+        };
+        facts.get_mut("blocks").and_then(Value::as_array_mut).into_iter().flatten().for_each(annotate);
+        facts.get_mut("rejection").into_iter().for_each(annotate);
+    }
 }
 
 #[cfg(test)]

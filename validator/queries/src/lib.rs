@@ -1,0 +1,47 @@
+//! Each query that the tools send to a node, with the type of its reply.
+//!
+//! This crate is internal, apart from what `sundog-telemetry` and `sundog-net` re-export.
+//!
+//! # Design
+//!
+//! ```text
+//!   a command --Query--> Source --path--> Question or Subject --> the explorer
+//!             <-Reply---        <--------------- JSON -----------
+//! ```
+//!
+//! [`query`] pairs each path with its reply, and each other public module has the replies on one subject. The explorer
+//! fills in the same structs that the commands read, so renaming a field breaks the build until both agree.
+//!
+//! # Invariants
+//! - A node that does not respond, or whose reply does not parse, is a [`Silence`]. If all are silent, the query fails.
+//! - A field that an earlier release did not send is optional or has a default.
+//! - Times are in milliseconds since the Unix epoch, unless a field says otherwise.
+//!
+//! # What this crate does not know
+//! Sockets, ledgers, and how a reply is displayed.
+
+mod compat;
+pub mod decodable;
+pub mod entries;
+pub mod executions;
+pub mod explanation;
+pub mod failures;
+pub mod gossip;
+pub mod gulfstream;
+mod numbering;
+pub mod pages;
+pub mod poh;
+pub mod query;
+mod question;
+pub mod queue;
+mod replies;
+pub mod shreds;
+pub mod subject;
+pub mod text;
+pub mod transaction;
+pub mod votes;
+
+pub use numbering::Numbering;
+pub use query::{Facts, Query};
+pub use question::Question;
+pub use replies::{Answer, Gathered, Reply, Silence, Source, Unanswered, Who};

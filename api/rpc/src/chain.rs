@@ -175,6 +175,10 @@ pub trait Chain: Send + Sync {
     fn heights(&self) -> Heights;
     /// The node's votes that still bind.
     fn tower(&self) -> TowerFacts;
+    /// The same with RPC's slot numbers, also in its text.
+    fn numbered_tower(&self) -> TowerFacts {
+        self.tower()
+    }
     /// The blocks above the root, with the stake behind each.
     fn forks(&self) -> ForksFacts;
     /// Whether all signatures of a transaction hold.

@@ -31,6 +31,21 @@ pub struct TowerFacts {
     pub abstained: Option<Abstention>,
 }
 
+impl TowerFacts {
+    /// Every field that holds a slot.
+    pub fn slots_mut(&mut self) -> Vec<&mut u64> {
+        let mut slots = Vec::from_iter(self.root.iter_mut().chain(&mut self.landed));
+        for vote in &mut self.votes {
+            slots.extend([&mut vote.slot, &mut vote.expires]);
+        }
+        if let Some(decision) = &mut self.decision {
+            slots.extend([&mut decision.heaviest, &mut decision.builds_on]);
+        }
+        slots.extend(self.abstained.as_mut().map(|abstained| &mut abstained.slot));
+        slots
+    }
+}
+
 /// A node's last decision about voting and building.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

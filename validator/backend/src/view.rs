@@ -33,7 +33,7 @@ pub(crate) fn fork_at(view: &View, level: Commitment) -> &[Slot] {
     }
 }
 
-/// How apps number the blocks after time travel. It comes from the winning fork, because a losing one may lack a jump.
+/// How apps number the blocks after time travel.
 pub fn timeline(view: &View) -> Arc<Timeline> {
-    bank_at(view, winning_level(view)).cheats().timeline().cloned().unwrap_or_default()
+    view.timeline()
 }

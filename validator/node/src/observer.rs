@@ -3,6 +3,7 @@
 use super::{Effect, Event, View, Witness};
 use solana_transaction_error::TransactionError;
 use std::sync::Arc;
+use sundog_cheats::Timeline;
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
 use sundog_telemetry::{
@@ -13,7 +14,7 @@ use sundog_types::{
     bounded::{BoundedMap, Evict},
     compact::{CompactCollect, CompactSort},
     executed::ExecutedTransaction,
-    health::Health,
+    health::{Health, Leaderless},
     vote::is_simple_vote,
 };
 
@@ -90,6 +91,9 @@ impl Observer {
     }
 
     fn published(&mut self, view: &Arc<View>) {
+        if view.confirmed.cheats().timeline().is_some() {
+            self.witness.timeline = view.timeline();
+        }
         let slots = [view.clock_slot, view.processed.slot(), view.confirmed.slot(), view.finalized.slot()];
         let [clock, tip, confirmed, finalized] = slots.map(Slot::get);
         // The slot of a whole block is over, even if this node's clock is a moment behind its leader's.
@@ -142,7 +146,7 @@ impl Observer {
                 let block = (block.slot, self.hashes.get(&block.slot).copied().unwrap_or_default()).into();
                 self.witness.note(What::Vote(Vote { voter: Who::of(voter), block, root, tower: Vec::new() }));
             }
-            _ => describe(event).into_iter().for_each(|what| self.witness.note(what)),
+            _ => describe(event, &self.witness.timeline).into_iter().for_each(|what| self.witness.note(what)),
         }
     }
 
@@ -188,38 +192,45 @@ fn trouble(view: &View) -> Option<&'static str> {
     })
 }
 
-/// The code and the text of an event that is not routine.
-fn describe(event: &Event) -> Option<What> {
+/// The code and the text of an event that is not routine. The text has RPC's slot numbers.
+fn describe(event: &Event, timeline: &Timeline) -> Option<What> {
+    let number = |slot: &Slot| timeline.rpc_slot(*slot);
     Some(match event {
-        Event::Lost { slot, .. } => {
-            Code::BlockDumped.event(format!("dumped its block for slot {slot}: the cluster chose a different version"))
-        }
-        Event::Dead { slot, why } => Code::DeadSlot.event(format!("marked slot {slot} dead: {why}")),
+        Event::Lost { slot, .. } => Code::BlockDumped
+            .event(format!("dumped its block for slot {}: the cluster chose a different version", number(slot))),
+        Event::Dead { slot, why } => Code::DeadSlot.event(format!("marked slot {} dead: {why}", number(slot))),
         Event::Duplicate { slot, why } => {
-            Code::DuplicateDetected.event(format!("detected a duplicate block in slot {slot}: {why}"))
+            Code::DuplicateDetected.event(format!("detected a duplicate block in slot {}: {why}", number(slot)))
         }
         // Once for a window.
         Event::Ballot { vote: alpenglow::Vote::Skip(slot), mine: true, .. } if slot.next().get().is_multiple_of(4) => {
-            Code::SkipVote.event(format!("voted to skip the rest of the leader window up to slot {slot}"))
+            Code::SkipVote.event(format!("voted to skip the rest of the leader window up to slot {}", number(slot)))
         }
-        Event::CaughtUp { slot } => Code::CaughtUp.event(format!("caught up at slot {slot}")),
-        Event::Stranded { lowest, .. } => {
-            Code::Hold(Cause::Stranded).event(format!("cannot catch up: no peer has blocks before slot {lowest}"))
-        }
+        Event::CaughtUp { slot } => Code::CaughtUp.event(format!("caught up at slot {}", number(slot))),
+        Event::Stranded { lowest, .. } => Code::Hold(Cause::Stranded)
+            .event(format!("cannot catch up: no peer has blocks before slot {}", number(lowest))),
         // Once for a turn of four.
-        Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => Code::LeaderSlotSkipped
-            .event(format!("skipped its leader slot {slot}: its block {last} has not propagated")),
+        Event::Unpropagated { slot, last } if slot.get().is_multiple_of(4) => Code::LeaderSlotSkipped.event(format!(
+            "skipped its leader slot {slot}: its block {last} has not propagated",
+            slot = number(slot),
+            last = number(last)
+        )),
         Event::Diverged(found) => Code::Hold(Cause::BankHashMismatch)
-            .event(format!("stopped voting: bank hash mismatch at slot {}", found.slot)),
-        Event::Abandoned { slot, root, .. } => {
-            Code::ConfirmedSlotAbandoned.event(format!("rooted {root}, which abandons the confirmed slot {slot}"))
-        }
+            .event(format!("stopped voting: bank hash mismatch at slot {}", number(&found.slot))),
+        Event::Abandoned { slot, root, .. } => Code::ConfirmedSlotAbandoned.event(format!(
+            "rooted {root}, which abandons the confirmed slot {slot}",
+            slot = number(slot),
+            root = number(root)
+        )),
         Event::GoesOn(who) => Code::ClusterRestarted.event(format!(
             "resumed from slot {}: {} % of the stake is online",
-            who.slot,
+            number(&who.slot),
             who.percent()
         )),
-        Event::Leaderless(leaderless) => Code::Hold(Cause::NoLeaderSchedule).event(format!("reports: {leaderless}")),
+        Event::Leaderless(Leaderless { from, root }) => {
+            let leaderless = Leaderless { from: timeline.number(*from), root: timeline.number(*root) };
+            Code::Hold(Cause::NoLeaderSchedule).event(format!("reports: {leaderless}"))
+        }
         Event::Gossip(trouble) => Code::GossipWarning.event(format!("reports: {trouble}")),
         _ => return None,
     })

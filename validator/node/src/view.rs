@@ -13,6 +13,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
+use sundog_cheats::Timeline;
 use sundog_gossip::Gossip;
 use sundog_gulfstream::{SUBMISSIONS_MAX, VALID_BLOCKS, price};
 use sundog_ledger::FrozenBlock;
@@ -194,11 +195,27 @@ impl View {
     /// The node's tower.
     #[must_use]
     pub fn tower(&self) -> TowerFacts {
+        self.tower_numbered(&Timeline::default())
+    }
+
+    /// How apps number the blocks after time travel. It comes from the winning fork, because a losing one may lack a jump.
+    #[must_use]
+    pub fn timeline(&self) -> Arc<Timeline> {
+        let bank = if self.builds_on_confirmed() { &self.processed } else { &self.confirmed };
+        bank.cheats().timeline().cloned().unwrap_or_default()
+    }
+
+    /// [`Self::tower`] with a timeline's numbers, in its fields and in its text.
+    #[must_use]
+    pub fn tower_numbered(&self, timeline: &Timeline) -> TowerFacts {
         let VoteView { identity, account, report, .. } = &*self.vote_view;
-        let votes = match report {
-            Report::Tower(report) => report.votes(*account),
-            Report::Alpenglow(report) => report.votes(self.processed.slot(), self.root),
+        let mut votes = match report {
+            Report::Tower(report) => report.votes(*account, timeline),
+            Report::Alpenglow(report) => report.votes(self.processed.slot(), self.root, timeline),
         };
+        for slot in votes.slots_mut() {
+            *slot = timeline.rpc_slot(Slot::new(*slot)).get();
+        }
         TowerFacts { identity: identity.to_string(), vote_account: account.map(|account| account.to_string()), ..votes }
     }
 

@@ -59,8 +59,15 @@ fn vote_account_info(vote: &VoteAccountFacts, commission_bps: Option<u16>) -> Rp
 
 /// `sundog_getTower`
 pub(super) fn get_tower(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
-    params.arity(0, 0)?;
-    to_json(chain.tower())
+    #[derive(Default, serde::Deserialize)]
+    #[serde(default, rename_all = "camelCase", deny_unknown_fields)]
+    struct Config {
+        rpc_slots: bool,
+    }
+
+    params.arity(0, 1)?;
+    let config: Config = params.config(0)?;
+    to_json(if config.rpc_slots { chain.numbered_tower() } else { chain.tower() })
 }
 
 /// `sundog_getForks`

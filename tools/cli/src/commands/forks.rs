@@ -1,6 +1,6 @@
 //! `sundog forks`.
 
-use crate::query::votes::{Names, View, stopped};
+use crate::query::votes::{Names, View, running, stopped};
 use clap::Args;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _};
 use sundog_rpc::votes::{ForkBlock, ForksFacts};
@@ -47,7 +47,7 @@ pub struct ForksArgs {
 pub fn run(args: &ForksArgs) -> anyhow::Result<()> {
     let cluster = args.view.member.cluster();
     let names = Names(cluster.as_ref());
-    let facts = || args.view.facts("sundog_getForks", stopped::forks);
+    let facts = || args.view.facts(running::forks, stopped::forks);
     if args.dot {
         say(dot(&facts()?, &names).trim_end());
         return Ok(());

@@ -26,7 +26,7 @@ pub struct ReplayArgs {
     /// Replay only this node: 2 or node-2.
     #[arg(long, value_parser = notation::node)]
     node: Option<usize>,
-    /// Call the function `replay_breakpoint` when the node's clock reaches this slot.
+    /// Call the function `replay_breakpoint` when the node's clock reaches this slot, as the logs number it.
     #[arg(long, value_name = "SLOT")]
     break_at: Option<u64>,
     /// Print JSON.

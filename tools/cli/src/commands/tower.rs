@@ -1,6 +1,6 @@
 //! `sundog tower`.
 
-use crate::query::votes::{Names, View, stopped};
+use crate::query::votes::{Names, View, running, stopped};
 use clap::Args;
 use std::{
     fmt::Write as _,
@@ -40,8 +40,7 @@ pub struct TowerArgs {
 pub fn run(args: &TowerArgs) -> anyhow::Result<()> {
     let cluster = args.view.member.cluster();
     let names = Names(cluster.as_ref());
-    args.view
-        .show(|| args.view.facts("sundog_getTower", stopped::tower), |facts, room| page(facts, &names, now(), room))
+    args.view.show(|| args.view.facts(running::tower, stopped::tower), |facts, room| page(facts, &names, now(), room))
 }
 
 /// Seconds since the Unix epoch.

@@ -5,4 +5,5 @@ pub(crate) mod blocks;
 pub mod member;
 pub(crate) mod nodes;
 pub(crate) mod servers;
+pub(crate) mod slots;
 pub(crate) mod votes;

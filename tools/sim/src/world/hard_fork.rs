@@ -24,7 +24,9 @@ pub(super) fn prepare(
         surveys.push(survey);
     }
 
-    let fork = HardFork::plan(&surveys, consensus, requested_slot)?;
+    let newest = hosts.iter().filter_map(|host| host.view.as_ref()).max_by_key(|view| view.confirmed.slot());
+    let timeline = newest.map(|view| view.timeline()).unwrap_or_default();
+    let fork = HardFork::plan_numbered(&surveys, consensus, requested_slot, &|slot| timeline.rpc_slot(slot))?;
     let fork_slot = Slot::new(fork.slot);
 
     for (index, host) in hosts.iter_mut().enumerate() {

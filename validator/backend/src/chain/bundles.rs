@@ -6,6 +6,7 @@ use super::NodeChain;
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::{Duration, Instant};
+use sundog_cheats::Timeline;
 use sundog_gulfstream::bundles::{Message, PENDING_MAX, STATUSES_MAX, Status, Statuses};
 use sundog_handles::lanes::Lane;
 use sundog_net::traffic::Refused;
@@ -89,7 +90,8 @@ impl BlockEngine for NodeChain {
     fn find_bundle(&self, matches: &dyn Fn(&Receipt) -> bool) -> Option<(Receipt, Progress, Duration)> {
         let receipts = lock(&self.bundles);
         let (ticket, (receipt, arrived)) = receipts.0.iter().rfind(|(_, (receipt, _))| matches(receipt))?;
-        Some((receipt.clone(), progress(receipt, self.view().bundles().get(ticket)), arrived.elapsed()))
+        let view = self.view();
+        Some((receipt.clone(), progress(receipt, view.bundles().get(ticket), &view.timeline()), arrived.elapsed()))
     }
 
     fn await_bundle(&self, id: &str) {
@@ -104,21 +106,26 @@ impl NodeChain {
         let view = self.view();
         let mut newest = Vec::new();
         for (ticket, (receipt, arrived)) in lock(&self.bundles).0.iter().rev().take(count) {
-            newest.push((receipt.clone(), progress(receipt, view.bundles().get(ticket)), arrived.elapsed()));
+            newest.push((
+                receipt.clone(),
+                progress(receipt, view.bundles().get(ticket), &view.timeline()),
+                arrived.elapsed(),
+            ));
         }
         newest
     }
 }
 
 /// Puts the node's status of a bundle into words. There is no status while the bundle is in the node's input queue.
-fn progress(receipt: &Receipt, status: Option<&Status>) -> Progress {
+fn progress(receipt: &Receipt, status: Option<&Status>, timeline: &Timeline) -> Progress {
     match status {
         Some(Status::Confirmed) => Progress::Confirmed,
         Some(Status::NoLeader) => {
             Progress::Pending("it is waiting for a Sundog leader; other clients take no bundles".to_owned())
         }
         Some(Status::Offered { leader, last_slot }) => Progress::Pending(format!(
-            "it is waiting for the Sundog leader {leader}, which can include it until slot {last_slot}"
+            "it is waiting for the Sundog leader {leader}, which can include it until slot {}",
+            timeline.rpc_slot(*last_slot)
         )),
         Some(Status::Rejected { rejection, .. }) => Progress::Failed(match rejection.winner {
             Some(winner) if receipt.was_viable => format!(

@@ -158,6 +158,11 @@ impl Chain for NodeChain {
         blocks.into_iter().filter_map(|(slot, prices)| Some((self.number(slot)?, prices))).collect()
     }
 
+    fn numbered_tower(&self) -> TowerFacts {
+        let view = self.view();
+        view.tower_numbered(&view.timeline())
+    }
+
     fn tower(&self) -> TowerFacts {
         self.view().tower()
     }

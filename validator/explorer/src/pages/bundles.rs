@@ -1,6 +1,6 @@
 //! Adds the bundles that this node accepted to its answers. The transactions of a failed bundle are in no block.
 
-use crate::{numbers, trace::steps::BLAME_CERTAIN};
+use crate::trace::steps::BLAME_CERTAIN;
 use std::time::Duration;
 use sundog_backend::NodeChain;
 use sundog_platform::clock::unix_ms;
@@ -69,11 +69,11 @@ fn outcome(chain: &NodeChain, receipt: &Receipt, progress: Progress) -> Progress
     let slot = statuses.iter().flatten().next().map(|first| first.slot);
     let has_landed =
         statuses.iter().all(|each| each.as_ref().is_some_and(|each| each.status.is_ok() && Some(each.slot) == slot));
-    let renumbered = |why: &str| numbers::numbering(&chain.view()).message(why.trim_end_matches('.'));
+    let clause = |why: &str| why.trim_end_matches('.').to_owned();
 
     match (progress, statuses.iter().position(Option::is_some)) {
-        (Progress::Pending(why), _) => Progress::Pending(renumbered(&why)),
-        (Progress::Failed(why), _) if !has_landed => Progress::Failed(renumbered(&why)),
+        (Progress::Pending(why), _) => Progress::Pending(clause(&why)),
+        (Progress::Failed(why), _) if !has_landed => Progress::Failed(clause(&why)),
         (_, Some(alone)) if !has_landed => {
             Progress::Failed(format!("transaction {} landed outside the bundle", alone + 1))
         }

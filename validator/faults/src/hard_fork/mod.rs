@@ -10,7 +10,7 @@ mod tests;
 use crate::{Refusal, refuse};
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_types::{
-    ConsensusKind,
+    ConsensusKind, RpcSlot, Slot,
     compact::{CompactCollect, CompactSort},
 };
 
@@ -79,7 +79,20 @@ impl HardFork {
     /// # Errors
     /// If the cluster cannot restart from that block. The message names the nodes to start, or the possible slots.
     pub fn plan(nodes: &[StoppedNode], consensus: ConsensusKind, requested: Option<u64>) -> Result<Self, Refusal> {
-        let cluster = Cluster::new(nodes, consensus)?;
+        Self::plan_numbered(nodes, consensus, requested, &|slot| RpcSlot::new(slot.get()))
+    }
+
+    /// The same for a chain that may have traveled in time. A refusal has RPC's numbers, and so may `requested`.
+    ///
+    /// # Errors
+    /// As [`Self::plan`].
+    pub fn plan_numbered(
+        nodes: &[StoppedNode],
+        consensus: ConsensusKind,
+        requested: Option<u64>,
+        numbering: &dyn Fn(Slot) -> RpcSlot,
+    ) -> Result<Self, Refusal> {
+        let cluster = Cluster::new(nodes, consensus, numbering)?;
         let confirmed = cluster.confirmed();
         let block = match requested {
             Some(slot) => cluster.requested(slot)?,
@@ -95,6 +108,7 @@ impl HardFork {
             cluster.check_default(block, lost.keys().next_back())?;
         }
         if !holders.iter().any(|holder| nodes[*holder].was_running) {
+            let slot = cluster.number(slot);
             refuse!("no running node has the block of slot {slot}; first {}", start_command(&holders[..1]));
         }
         let awaited = cluster.awaited(&holders);
@@ -126,6 +140,7 @@ impl Block {
 struct Cluster<'a> {
     nodes: &'a [StoppedNode],
     consensus: ConsensusKind,
+    numbering: &'a dyn Fn(Slot) -> RpcSlot,
     stakes: Vec<u64>,
     /// The highest root. No node can go back behind its root.
     root: Block,
@@ -134,7 +149,11 @@ struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    fn new(nodes: &'a [StoppedNode], consensus: ConsensusKind) -> Result<Self, Refusal> {
+    fn new(
+        nodes: &'a [StoppedNode],
+        consensus: ConsensusKind,
+        numbering: &'a dyn Fn(Slot) -> RpcSlot,
+    ) -> Result<Self, Refusal> {
         let Some(root) = nodes.iter().filter_map(|node| node.block(node.root?)).max() else {
             refuse!("no node has a ledger to restart from; start over with --reset");
         };
@@ -153,7 +172,11 @@ impl<'a> Cluster<'a> {
                 }
             }
         }
-        Ok(Self { nodes, consensus, stakes, root, blocks })
+        Ok(Self { nodes, consensus, numbering, stakes, root, blocks })
+    }
+
+    fn number(&self, slot: u64) -> RpcSlot {
+        (self.numbering)(Slot::new(slot))
     }
 
     fn stake(&self, nodes: impl IntoIterator<Item = usize>) -> u128 {
@@ -216,16 +239,20 @@ impl<'a> Cluster<'a> {
     fn requested(&self, slot: u64) -> Result<Block, Refusal> {
         let newest_first = self.blocks.iter().rev().chain([&self.root]).copied();
         let possible: Vec<Block> = newest_first.filter(|block| self.can_restart_at(*block)).collect();
-        if let Some(block) = possible.iter().find(|block| block.slot == slot) {
+        // A number that RPC gives to none of these blocks may be a ledger slot from a log.
+        let by_rpc = possible.iter().find(|block| self.number(block.slot).get() == slot);
+        if let Some(block) = by_rpc.or_else(|| possible.iter().find(|block| block.slot == slot)) {
             return Ok(*block);
         }
-        let root = self.root.slot;
-        let why = if slot < root {
+
+        let root = self.number(self.root.slot);
+        let why = if slot < root.get() {
             format!("slot {root} is rooted")
         } else {
             "too little stake has a block there".to_owned()
         };
-        let slots = Vec::from_iter(possible.iter().take(NAMED_MAX).map(|block| block.slot.to_string())).join(", ");
+        let slots =
+            Vec::from_iter(possible.iter().take(NAMED_MAX).map(|block| self.number(block.slot).to_string())).join(", ");
         if slots.is_empty() {
             refuse!("the nodes cannot roll back to slot {slot}, because {why}; {}", self.catch_up(self.root));
         }
@@ -234,7 +261,7 @@ impl<'a> Cluster<'a> {
 
     /// Refuses to choose a block that would lose another confirmed one, or from which the cluster could not continue.
     fn check_default(&self, block: Block, lost: Option<&u64>) -> Result<(), Refusal> {
-        let slot = block.slot;
+        let slot = self.number(block.slot);
         if !self.can_restart_at(block) {
             let otherwise = if block == self.root { "" } else { ", or pass an earlier slot to roll it back" };
             refuse!(
@@ -242,7 +269,7 @@ impl<'a> Cluster<'a> {
                 self.catch_up(block)
             );
         }
-        if let Some(other) = lost {
+        if let Some(other) = lost.map(|other| self.number(*other)) {
             refuse!(
                 "slots {other} and {slot} are on different forks, and either may have been confirmed; pass the one to \
                  keep to --hard-fork"

@@ -28,6 +28,7 @@ use obstacle::Obstacle;
 use ports::{Input, Out};
 use report::Report;
 use std::time::Duration;
+use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
 use sundog_telemetry::Cause;
 use sundog_types::{Now, Slot, StakeThreshold, compact::CompactSort, health::Leaderless};
@@ -132,12 +133,15 @@ impl Consensus {
     }
 
     /// Everything that keeps this node from voting or leading, one for each cause.
-    pub(crate) fn obstacles(&self, chain: &ChainView<'_>) -> Vec<Obstacle> {
+    ///
+    /// The `timeline` numbers the slots in their text. The log keeps the ledger's slots, and passes the default.
+    pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
         let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
         // This comes first, because the protocols see only its symptoms.
         let mut obstacles = Vec::from_iter(eligibility::obstacle(chain.config, &newest.bank));
-        obstacles.extend(either!(self, protocol => protocol.obstacles(chain)));
+        obstacles.extend(either!(self, protocol => protocol.obstacles(chain, timeline)));
         if let Some(Leaderless { from, root }) = chain.cluster.leaderless {
+            let [from, root] = [from, root].map(|slot| timeline.rpc_slot(slot));
             let why = format!("has no leader schedule from slot {from} on: its root is stuck at {root}");
             obstacles.push(Obstacle::observed(Cause::NoLeaderSchedule, why));
         }

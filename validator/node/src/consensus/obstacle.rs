@@ -1,13 +1,15 @@
 //! Why this node does not vote or lead, for the log and the cluster's diagnosis (docs/reference/diagnosis.md).
 
+use crate::Attendance;
+use sundog_cheats::Timeline;
 use sundog_telemetry::{Cause, Hold};
-use sundog_types::Slot;
+use sundog_types::RpcSlot;
 
 /// What an obstacle keeps the node from doing.
 #[derive(Clone, Copy)]
 pub(crate) enum Duty {
     Vote,
-    VoteFor(Slot),
+    VoteFor(RpcSlot),
     Lead,
     GetLeaderSlots,
 }
@@ -55,4 +57,9 @@ impl Obstacle {
         };
         Hold { cause: self.cause, text }
     }
+}
+
+/// Which stake a restarted node is waiting for.
+pub(super) fn waiting_for(attendance: &Attendance, timeline: &Timeline) -> String {
+    Attendance { slot: timeline.number(attendance.slot), ..attendance.clone() }.to_string()
 }

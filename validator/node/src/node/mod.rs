@@ -79,6 +79,7 @@ use crate::{
     view::{Counters, Publisher},
 };
 use std::{collections::VecDeque, sync::Arc, time::Duration};
+use sundog_cheats::Timeline;
 use sundog_gossip::Gossip;
 use sundog_gulfstream::Gulfstream;
 use sundog_ledger::Ledger;
@@ -382,7 +383,7 @@ impl Node {
         if self.ledger_replay.handle_timeout(self.now, self.replayer.forks()) {
             self.consensus(consensus::Input::LedgerReplayed);
         }
-        self.publisher.log_new(&self.consensus.obstacles(chain_view!(self)));
+        self.publisher.log_new(&self.consensus.obstacles(chain_view!(self), &Timeline::default()));
     }
 
     fn set_time(&mut self, now: Now) {

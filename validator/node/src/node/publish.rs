@@ -7,6 +7,7 @@ use crate::{
     view::{BlockTimes, View},
 };
 use std::sync::Arc;
+use sundog_cheats::Timeline;
 use sundog_types::{Slot, StakeThreshold};
 
 impl Node {
@@ -36,7 +37,10 @@ impl Node {
         let at = |slot: Slot| Arc::clone(forks.get(slot).map_or(root, |frozen| &frozen.bank));
         let processed = at(self.consensus.processed(chain));
         let confirmed = at(self.roots.confirmed);
-        let mut holds = Vec::from_iter(self.consensus.obstacles(chain).iter().map(Obstacle::hold));
+        // A fork that is losing may lack a time travel.
+        let untraveled = Timeline::default();
+        let timeline = confirmed.cheats().timeline().map_or(&untraveled, Arc::as_ref);
+        let mut holds = Vec::from_iter(self.consensus.obstacles(chain, timeline).iter().map(Obstacle::hold));
         holds.extend(self.publisher.skips.hold());
         holds.extend(self.producer.batcher.queue.hold(self.consensus.slot_time(), &self.gulfstream));
 

@@ -7,8 +7,9 @@ use super::ports::{ExecutedBatch, ProducerView};
 use crate::fee_payer::fee_payer_problem;
 use solana_transaction_error::TransactionError;
 use sundog_gulfstream::bundles::{Auction, Candidate};
+use sundog_runtime::Bank;
 use sundog_runtime::bank::bundle::{self, Failure, TIP_LAMPORTS_MIN};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, RpcSlot};
 
 /// A bundle that succeeded, and waits for its entry.
 pub(super) struct Winner {
@@ -48,6 +49,7 @@ pub(super) fn settle(
         return Some(Winner { candidate, written: success.written });
     }
     if paid < TIP_LAMPORTS_MIN {
+        let slot = rpc_slot(&batch.bank);
         let reason = format!("it tipped {paid} lamports in slot {slot}, and the minimum is {TIP_LAMPORTS_MIN}");
         auction.reject(&candidate, reason, &[]);
     } else {
@@ -68,6 +70,11 @@ fn report(candidate: &Candidate, batch: &ExecutedBatch, failure: &Failure, aucti
     let first = candidate.transactions.first().filter(|_| failure.index == 0);
     let detailed = first.and_then(|first| fee_payer_problem(bank, first.transaction(), &failure.error));
     let error = detailed.unwrap_or_else(|| failure.error.to_string());
-    let reason = format!("transaction {} failed in slot {}: {error}", failure.index + 1, bank.slot());
+    let reason = format!("transaction {} failed in slot {}: {error}", failure.index + 1, rpc_slot(bank));
     auction.reject(candidate, reason, &failure.accounts);
+}
+
+/// A rejection's reason goes to the app that sent the bundle.
+fn rpc_slot(bank: &Bank) -> RpcSlot {
+    bank.cheats().timeline().cloned().unwrap_or_default().rpc_slot(bank.slot())
 }

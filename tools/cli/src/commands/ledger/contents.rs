@@ -1,12 +1,13 @@
 //! `sundog ledger list`, `block` and `accounts`.
 
 use super::stopped::{self, Stopped};
+use crate::query::slots::SlotReader;
 use anyhow::Context as _;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use clap::Args;
 use serde_json::{Value, json};
 use solana_account::{AccountSharedData, ReadableAccount as _};
-use sundog_ledger::SlotMeta;
+use sundog_ledger::{Ledger, SlotMeta};
 use sundog_terminal::{say, say_json};
 use sundog_types::{Pubkey, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
@@ -61,8 +62,11 @@ fn block_facts(slot: Slot, meta: &SlotMeta) -> Value {
 
 /// Lists may be long, so each line is printed as it is read, also as JSON.
 pub fn list(args: &ListArgs) -> anyhow::Result<()> {
-    let (ledger, mut from) = (args.stopped.open()?, Slot::new(args.from.unwrap_or(0)));
-    let to = Slot::new(args.to.unwrap_or(u64::MAX));
+    let store = args.stopped.store()?;
+    let reader = SlotReader::of_store(&store)?;
+    let ledger = Ledger::new(store);
+    let mut from = reader.read(args.from.unwrap_or(0));
+    let to = reader.read(args.to.unwrap_or(u64::MAX));
     anyhow::ensure!(from <= to, "--to is before --from; swap them");
     if !args.stopped.json {
         say("      slot     parent  state     transactions  bank hash");
@@ -87,9 +91,10 @@ pub fn list(args: &ListArgs) -> anyhow::Result<()> {
 }
 
 pub fn block(args: &BlockArgs) -> anyhow::Result<()> {
-    let slot = Slot::new(args.slot);
+    let store = args.stopped.store()?;
+    let slot = SlotReader::of_store(&store)?.read(args.slot);
     let missing = || format!("the ledger has no complete block in slot {slot}; `sundog ledger list` shows its blocks");
-    let (block, details) = args.stopped.open()?.whole_block(slot)?.with_context(missing)?;
+    let (block, details) = Ledger::new(store).whole_block(slot)?.with_context(missing)?;
     if args.stopped.json {
         let mut facts = block_facts(slot, &block.meta);
         facts["entries"] = details.entries.len().into();

@@ -1,6 +1,7 @@
 //! `sundog ledger diff`: which accounts two nodes have differently after a slot.
 
 use crate::query::member::{awake, directory};
+use crate::query::slots::SlotReader;
 use anyhow::{Context as _, bail};
 use clap::Args;
 use serde::Serialize;
@@ -18,7 +19,7 @@ use sundog_terminal::{
     screen::Screen,
     table::{Column, Table},
 };
-use sundog_types::Hash;
+use sundog_types::{Hash, Slot};
 
 /// Accounts that a node is asked for at once.
 const ASKED_MAX: usize = 100;
@@ -75,7 +76,11 @@ pub fn run(args: &DiffArgs) -> anyhow::Result<()> {
     if one.name == other.name {
         bail!("both are {}; specify two different nodes", one.name);
     }
-    let report = match (of(one, args.slot)?, of(other, args.slot)?) {
+
+    // A node that has diverged may have missed a time travel.
+    let [first, second] = [one, other].map(|node| SlotReader::of_node(&Client::new(&node.rpc)));
+    let slot = std::cmp::max_by_key(first?, second?, |reader| reader.numbering.rpc_slot(reader.tip)).read(args.slot);
+    let report = match (of(one, slot)?, of(other, slot)?) {
         (Some(one), Some(other)) => between(&one, &other),
         (Some(known), None) => beside(&known, &now(other, &known)?),
         (None, Some(known)) => beside(&known, &now(one, &known)?).turned(),
@@ -97,7 +102,7 @@ pub fn run(args: &DiffArgs) -> anyhow::Result<()> {
 }
 
 /// What a node wrote in a slot. `None` for a client that does not tell.
-fn of(node: &ClusterNode, slot: u64) -> anyhow::Result<Option<Written>> {
+fn of(node: &ClusterNode, slot: Slot) -> anyhow::Result<Option<Written>> {
     if node.client.is_some() {
         return Ok(None);
     }

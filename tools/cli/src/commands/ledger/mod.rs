@@ -11,17 +11,18 @@ pub(crate) mod restart;
 mod stopped;
 mod verify;
 
-use crate::query::member::Member;
+use crate::query::{member::Member, slots::SlotReader};
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 use sundog_explorer::mechanisms::shreds::SlotShreds;
 use sundog_ledger::Ledger;
-use sundog_localnet::Cluster;
-use sundog_net::client::Client;
+use sundog_localnet::{Cluster, nodes::Server};
+use sundog_net::{client::Client, page::Remote};
+use sundog_queries::query;
 use sundog_storage::store::FjallStore;
 use sundog_terminal::{say, say_json, screen::Screen};
-use sundog_types::Slot;
+use sundog_types::{Slot, store::Store};
 
 /// Characters in a line unless another number is given.
 const WIDTH: usize = 100;
@@ -93,7 +94,7 @@ pub fn run(args: &LedgerArgs) -> anyhow::Result<()> {
         Verb::Renew(args) => return renew::run(args),
     };
     let mut shreds = match &args.member.ledger {
-        Some(path) => from_directory(path, Slot::new(args.slot))?,
+        Some(path) => from_directory(path, args.slot)?,
         None => from_node(&args.member.url(|node| &node.metrics)?, args.slot)?,
     };
     if let Some(cluster) = args.member.cluster() {
@@ -108,29 +109,38 @@ pub fn run(args: &LedgerArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn from_node(url: &str, slot: u64) -> anyhow::Result<SlotShreds> {
+fn from_node(url: &str, number: u64) -> anyhow::Result<SlotShreds> {
     let base = url.trim_end_matches('/').trim_end_matches("/metrics");
+    // An older node does not know this query. Any other failure shows again in the next request.
+    let server = Server { name: String::new(), id: None, dashboard: Remote::new(base), rpc: None };
+    let clock = query::gulfstream().ask(&server).unwrap_or_default().pop();
+    let reader = clock.map(|clock| SlotReader { tip: clock.current_slot(), numbering: clock.facts.numbering });
+    let slot = reader.unwrap_or_default().read(number);
+
     let page = format!("{base}/shreds/{slot}");
     let (status, text) = Client::new(base).page(&page)?;
     match status {
         200 => serde_json::from_str(&text).with_context(|| {
             format!("{page} returned an unexpected response; --metrics-url must be a node's metrics endpoint")
         }),
-        404 if text.starts_with("slot ") => bail!("{}", text.trim_end()),
+        // A node gives its reason in one line of plain text.
+        404 if text.lines().count() == 1 && !text.starts_with(['<', '{']) => bail!("{}", text.trim_end()),
         _ => {
             bail!("{page} returned {status}; --metrics-url must be a Sundog node's metrics endpoint, http://HOST:PORT")
         }
     }
 }
 
-fn from_directory(path: &Path, slot: Slot) -> anyhow::Result<SlotShreds> {
+fn from_directory(path: &Path, number: u64) -> anyhow::Result<SlotShreds> {
     // Opening would create a missing directory.
     if !FjallStore::is_at(path) {
         bail!("{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger", path.display());
     }
     let store =
         FjallStore::open(path).context("to query a running node, use --node or --metrics-url instead of --ledger")?;
-    Ok(SlotShreds::read(&Ledger::new(Arc::new(store)), slot)?)
+    let store: Arc<dyn Store> = Arc::new(store);
+    let slot = SlotReader::of_store(&store)?.read(number);
+    Ok(SlotShreds::read(&Ledger::new(store), slot)?)
 }
 
 /// Fills in the names of the nodes that the cluster knows.

@@ -3,6 +3,7 @@
 mod wallet;
 
 use crate::query::asked::Asked;
+use crate::query::slots::SlotReader;
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand, ValueEnum};
 use serde_json::{Value, json};
@@ -242,7 +243,9 @@ fn transfers(transaction: &VersionedTransaction) -> Vec<(Pubkey, Pubkey, u64)> {
 
 fn by_write_set(wallet: &mut Wallet, address: &Pubkey, mut slot: Option<u64>) -> anyhow::Result<Report> {
     const TOO_OLD: &str = "no recent write set includes the account; send it a transaction, or pass --by all-accounts";
-    if slot.is_none() {
+    if let Some(number) = &mut slot {
+        *number = SlotReader::of_node(&wallet.client)?.read(*number).get();
+    } else {
         let newest = json!([address.to_string(), { "limit": 1, "commitment": "confirmed" }]);
         slot = wallet.client.request::<Value>("getSignaturesForAddress", &newest)?[0]["slot"].as_u64();
     }

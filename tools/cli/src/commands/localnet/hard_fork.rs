@@ -35,16 +35,18 @@ pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::R
     let spinner = progress::Spinner::start("waiting for a new root");
     while !roots().all(|root| root > before) {
         if started.elapsed() > ROOT_WAIT {
+            let numbering = clients.iter().find_map(|client| client.numbering().ok()).unwrap_or_default();
             bail!(
-                "the nodes are running, but not all rooted a block above slot {before} within {} s; see `sundog \
+                "the nodes are running, but not all rooted a block above slot {} within {} s; see `sundog \
                  localnet status` and `sundog localnet logs 0`",
+                numbering.rpc_slot(before),
                 ROOT_WAIT.as_secs()
             );
         }
         std::thread::sleep(ASK_EVERY);
     }
     drop(spinner);
-    let root = roots().min().unwrap_or_default();
+    let root = clients[0].numbering()?.rpc_slot(roots().min().unwrap_or_default());
     say(format_args!(
         "all nodes are rooting blocks again: slot {root}, {:.1} s after the restart",
         started.elapsed().as_secs_f64()

@@ -18,10 +18,9 @@ pub fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::
 /// The same, with what they know about these transactions.
 pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named: &[Signature]) -> anyhow::Result<()> {
     let marks = world.take_marks();
-    let mut batch = world.end_film(broken);
+    let batch = world.end_film(broken);
     let foremost = world.hosts.iter().filter_map(|host| host.view.as_ref()).max_by_key(|view| view.confirmed.slot());
     let numbering = foremost.map(|view| numbers::numbering(view)).unwrap_or_default();
-    numbers::renumber_messages(&mut batch.notes, &numbering);
 
     let ask = |question| {
         let answers = world.hosts.iter().enumerate().filter_map(|(number, host)| {

@@ -2,13 +2,13 @@
 //!
 //! A running node keeps its ledger directory locked and is asked by JSON-RPC; that of a stopped node is read directly.
 
-mod renumber;
+mod compat;
+pub mod running;
 pub mod stopped;
 
 use crate::query::member::Member;
 use anyhow::{Context as _, anyhow};
 use clap::Args;
-use renumber::Renumber;
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
     io::{self, Write as _},
@@ -18,7 +18,7 @@ use std::{
 };
 use sundog_localnet::Cluster;
 use sundog_net::{
-    client::{CallError, Client},
+    client::{CallError, Client, RequestError},
     page::fetch_numbering,
 };
 use sundog_terminal::{
@@ -43,13 +43,28 @@ pub struct View {
 }
 
 impl View {
-    /// Asks the node by this method, or reads the ledger directory of a stopped one.
-    pub fn facts<T: DeserializeOwned + Renumber>(
+    /// Asks the running node, or reads the ledger directory of a stopped one.
+    pub fn facts<T>(
         &self,
-        method: &str,
+        running: fn(&Client) -> Result<T, RequestError>,
         stopped: fn(&Path) -> anyhow::Result<T>,
     ) -> anyhow::Result<T> {
-        self.member.ledger.as_deref().map_or_else(|| ask(&self.member, method), stopped)
+        const REMEDY: &str = "--url must be a Sundog node's JSON-RPC URL";
+        if let Some(ledger) = &self.member.ledger {
+            return stopped(ledger);
+        }
+
+        running(&Client::new(&self.member.url(|node| &node.rpc)?)).map_err(|error| match error {
+            RequestError::Unreachable(CallError::Unreachable { url, message })
+            | RequestError::Invalid { url, cause: message, .. } => anyhow!(
+                "no JSON-RPC at {url} ({message}); {REMEDY}, http://127.0.0.1:8899 by default; for a stopped node, \
+                 pass --ledger DIR"
+            ),
+            RequestError::Refused { method, error } => {
+                anyhow!("the server does not support {method} ({}); {REMEDY}", error.reason())
+            }
+            error => anyhow!("{error}; {REMEDY}"),
+        })
     }
 
     /// Prints the facts once, or whenever they change.
@@ -69,26 +84,6 @@ impl View {
         }
         Ok(())
     }
-}
-
-/// Asks the running node.
-fn ask<T: DeserializeOwned + Renumber>(member: &Member, method: &str) -> anyhow::Result<T> {
-    let client = Client::new(&member.url(|node| &node.rpc)?);
-    let answer = client.call(method, &serde_json::json!([])).map_err(|error| match error {
-        CallError::Unreachable { url, message } => anyhow!(
-            "no JSON-RPC at {url} ({message}); --url must be a Sundog node's JSON-RPC URL, http://127.0.0.1:8899 \
-                 by default; for a stopped node, pass --ledger DIR"
-        ),
-        CallError::Refused { method, message } => {
-            anyhow!("the server does not support {method} ({message}); --url must be a Sundog node's JSON-RPC URL")
-        }
-    })?;
-
-    let mut facts: T = serde_json::from_value(answer).with_context(|| {
-        format!("{method} returned an unexpected response; --url must be a Sundog node's JSON-RPC URL")
-    })?;
-    facts.renumber(&fetch_numbering(&client));
-    Ok(facts)
 }
 
 /// Names of identities and vote accounts, if a localnet knows them; other addresses are shortened.

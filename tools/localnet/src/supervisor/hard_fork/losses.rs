@@ -7,6 +7,7 @@ use std::{
     sync::Arc,
 };
 use sundog_ledger::Ledger;
+use sundog_queries::Numbering;
 use sundog_storage::store::FjallStore;
 use sundog_types::{Signature, Slot, vote::is_simple_vote};
 
@@ -15,6 +16,7 @@ const LISTED_MAX: usize = 10;
 
 #[derive(Default)]
 pub struct Losses {
+    /// As RPC numbered them.
     slots: Vec<u64>,
     /// Votes are not counted.
     transactions: usize,
@@ -23,8 +25,8 @@ pub struct Losses {
 
 impl Losses {
     /// Reads the blocks of these slots, each from the ledger of a stopped node that holds it.
-    pub fn read(layout: &Layout, lost: &BTreeMap<u64, Option<usize>>) -> anyhow::Result<Self> {
-        let mut losses = Self { slots: lost.keys().copied().collect(), ..Self::default() };
+    pub fn read(layout: &Layout, lost: &BTreeMap<u64, Option<usize>>, numbering: &Numbering) -> anyhow::Result<Self> {
+        let mut losses = Self { slots: lost.keys().map(|slot| numbering.number(*slot)).collect(), ..Self::default() };
         let mut ledgers = BTreeMap::new();
         for (slot, holder) in lost {
             let Some(holder) = *holder else { continue };

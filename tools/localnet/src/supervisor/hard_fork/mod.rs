@@ -7,7 +7,8 @@ use anyhow::Context as _;
 use losses::Losses;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_faults::hard_fork::{HardFork, start_command};
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Commitment};
+use sundog_queries::Numbering;
 use sundog_storage::files;
 use sundog_types::{HardForks, Hash, Slot};
 
@@ -16,10 +17,10 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Begins the last line of a response if too little stake is running for the cluster to continue.
 pub const WAITING: &str = "the hard fork is in place, but";
 
-/// The slot that a node reports as confirmed, from its metrics. RPC numbers slots differently after time travel.
-fn confirmed_slot(metrics_url: &str) -> Option<u64> {
-    let page = Client::patient(metrics_url, REPORT_TIMEOUT).get(metrics_url).ok()?;
-    page.lines().find_map(|line| line.strip_prefix("sundog_slot{level=\"confirmed\"} ")?.parse().ok())
+/// A node's confirmed slot, and how it numbers slots. The ledger of a node that does not respond is still read.
+fn report(rpc: &str) -> Option<(Slot, Numbering)> {
+    let client = Client::patient(rpc, REPORT_TIMEOUT);
+    Some((client.ledger_slot(Commitment::Confirmed).ok()?, client.numbering().ok()?))
 }
 
 /// Stops all nodes, and starts them again from one block on another shred version.
@@ -30,7 +31,7 @@ pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Opti
     let registry = &mut localnet.registry;
     let mut running = BTreeMap::new();
     for node in registry.nodes().filter(|node| registry.is_running(*node)) {
-        running.insert(node, registry.cluster.awake(node).and_then(|awake| confirmed_slot(&awake.metrics)));
+        running.insert(node, registry.cluster.awake(node).and_then(|awake| report(&awake.rpc)));
     }
     localnet.processes.stop_all(registry);
 
@@ -61,12 +62,12 @@ pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Opti
     Ok(message)
 }
 
-/// Chooses the block and records the hard fork. `running` has the nodes that start again, with the slots that they
-/// reported as confirmed. Also returns the bank hash, and what to tell the user.
+/// Chooses the block and records the hard fork. `running` has the nodes that start again, with their
+/// reports. Also returns the bank hash, and what to tell the user.
 fn prepare(
     registry: &mut Registry,
     ledgers: &dyn Ledgers,
-    running: &BTreeMap<usize, Option<u64>>,
+    running: &BTreeMap<usize, Option<(Slot, Numbering)>>,
     requested: Option<u64>,
 ) -> anyhow::Result<(HardFork, Hash, String)> {
     let ledger = |node| registry.layout.of_node(node, "ledger");
@@ -78,17 +79,21 @@ fn prepare(
     for number in 0..members.len() {
         let mut node = ledgers.stopped_node(&ledger(number), &members, number)?;
         node.was_running = running.contains_key(&number);
-        node.confirmed = running.get(&number).copied().flatten();
+        node.confirmed = running.get(&number).and_then(Option::as_ref).map(|(slot, _)| slot.get());
         nodes.push(node);
     }
 
-    let fork = HardFork::plan(&nodes, registry.plan.features.consensus(), requested)?;
+    // A node that is behind may have missed a time travel.
+    let (_, numbering) = running.values().flatten().max_by_key(|(slot, _)| *slot).cloned().unwrap_or_default();
+    let fork = HardFork::plan_numbered(&nodes, registry.plan.features.consensus(), requested, &|slot| {
+        numbering.rpc_slot(slot)
+    })?;
     let slot = Slot::new(fork.slot);
     let mut forks = HardForks::new(&Vec::from_iter(registry.plan.hard_forks.iter().copied().map(Slot::new)));
     forks.add(slot);
     let hash = ledgers.bank_hash(&ledger(fork.holders[0]), &forks, slot)?;
     let version = forks.shred_version(&files::read_genesis(&registry.layout.genesis())?.hash());
-    let losses = Losses::read(&registry.layout, &fork.lost)?;
+    let losses = Losses::read(&registry.layout, &fork.lost, &numbering)?;
     for (number, node) in nodes.iter().enumerate() {
         if node.root.is_some() && !fork.holders.contains(&number) {
             ledgers.discard_unrooted(&ledger(number))?;
@@ -98,5 +103,6 @@ fn prepare(
     let mut plan = registry.plan.clone();
     plan.hard_forks.push(fork.slot);
     registry.write_plan(plan)?;
+    let slot = numbering.rpc_slot(slot);
     Ok((fork, hash, format!("restarted at slot {slot}: bank hash {hash}, shred version {version}\n{losses}")))
 }

@@ -4,9 +4,10 @@ use super::{Alpenglow, transport::nearest_ranks};
 use crate::consensus::{
     chain_view::ChainView,
     cluster_votes::Lag,
-    obstacle::{Duty, Obstacle},
+    obstacle::{Duty, Obstacle, waiting_for},
 };
 use std::time::Duration;
+use sundog_cheats::Timeline;
 use sundog_telemetry::Cause;
 use sundog_types::{ConsensusKind, Pubkey};
 
@@ -14,11 +15,11 @@ use sundog_types::{ConsensusKind, Pubkey};
 const SILENCE: Duration = Duration::from_secs(5);
 
 impl Alpenglow {
-    pub(crate) fn obstacles(&self, chain: &ChainView<'_>) -> Vec<Obstacle> {
-        let mut obstacles = Vec::from_iter(self.invalid_block().into_iter().chain(self.silent_stake(chain)));
+    pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
+        let mut obstacles = Vec::from_iter(self.invalid_block(timeline).into_iter().chain(self.silent_stake(chain)));
         let mut add = |cause, why: String| obstacles.push(Obstacle::to(Duty::Vote, cause, why));
         if let Some(wait) = &chain.cluster.wait {
-            add(Cause::Starting, wait.attendance.to_string());
+            add(Cause::Starting, waiting_for(&wait.attendance, timeline));
         } else if chain.is_replaying_ledger {
             add(Cause::Starting, "it is replaying its ledger".to_owned());
         } else if let Lag::Behind(slots) = self.lag(chain) {
@@ -29,7 +30,10 @@ impl Alpenglow {
         if let Some(through) = self.startup.abstains_through.filter(|through| self.votor.current() <= *through) {
             add(
                 Cause::LostTower,
-                format!("its vote history is missing or stale, and it may have voted up to slot {through}"),
+                format!(
+                    "its vote history is missing or stale, and it may have voted up to slot {}",
+                    timeline.rpc_slot(through)
+                ),
             );
         }
         if let Some(why) = self.vote_account_problem(chain) {
@@ -52,13 +56,19 @@ impl Alpenglow {
         })
     }
 
-    fn invalid_block(&self) -> Option<Obstacle> {
+    fn invalid_block(&self, timeline: &Timeline) -> Option<Obstacle> {
         let slot = self.blocks.invalid?;
         Some(if self.blocks.mismatch == Some(slot) {
-            let what = format!("disagrees with the cluster on the bank hash of the certified slot {slot}");
+            let what = format!(
+                "disagrees with the cluster on the bank hash of the certified slot {}",
+                timeline.rpc_slot(slot)
+            );
             Obstacle::observed(Cause::BankHashMismatch, what)
         } else {
-            Obstacle::observed(Cause::InvalidBlock, format!("cannot replay the certified slot {slot}"))
+            Obstacle::observed(
+                Cause::InvalidBlock,
+                format!("cannot replay the certified slot {}", timeline.rpc_slot(slot)),
+            )
         })
     }
 

@@ -1,6 +1,7 @@
 //! Alpenglow's state as RPC clients see it.
 
 use crate::replay::slots::Slots;
+use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
 use sundog_types::{
     Hash, Slot,
@@ -35,9 +36,11 @@ impl AlpenglowReport {
     }
 
     /// There is no tower, so this has only the root and the last vote.
-    pub(crate) fn votes(&self, tip: Slot, root: Slot) -> TowerFacts {
+    pub(crate) fn votes(&self, tip: Slot, root: Slot, timeline: &Timeline) -> TowerFacts {
         let tip = tip.get();
-        let cast = self.last_vote.map(|vote| format!("its last vote is {} in slot {}", vote.name(), vote.slot()));
+        let cast = self
+            .last_vote
+            .map(|vote| format!("its last vote is {} in slot {}", vote.name(), timeline.rpc_slot(vote.slot())));
         let decision = LastDecision {
             heaviest: tip,
             verdict: "alpenglow".to_owned(),

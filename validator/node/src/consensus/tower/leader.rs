@@ -16,6 +16,7 @@ use crate::{
     stalls::Passed,
 };
 use std::time::Duration;
+use sundog_cheats::Timeline;
 use sundog_types::Slot;
 
 impl TowerBft {
@@ -61,7 +62,8 @@ impl TowerBft {
         let is_early = self.timeline.resumed_from.take() == Some(self.tip(chain));
         if Some(slot) > chain.producer.last_begun() {
             let obstacle = chain.producer.obstacle(slot, chain.turbine).map(str::to_owned);
-            match obstacle.or_else(|| Some(self.leader_obstacle(slot, chain)?.hold().to_string())) {
+            match obstacle.or_else(|| Some(self.leader_obstacle(slot, chain, &Timeline::default())?.hold().to_string()))
+            {
                 Some(why) => tracing::info!(%slot, "skipped our leader slot: this node {why}"),
                 None => {
                     if is_early {

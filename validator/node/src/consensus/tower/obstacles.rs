@@ -5,11 +5,12 @@ use crate::{
     consensus::{
         chain_view::ChainView,
         cluster_votes::Lag,
-        obstacle::{Duty, Obstacle},
+        obstacle::{Duty, Obstacle, waiting_for},
     },
     replay::slots::Block,
 };
 use std::time::Duration;
+use sundog_cheats::Timeline;
 use sundog_telemetry::Cause;
 use sundog_tower::Verdict;
 use sundog_types::Slot;
@@ -21,13 +22,13 @@ const STALLED_SLOTS: u64 = 16;
 
 impl TowerBft {
     /// Why this node would not begin a block in `slot`.
-    pub(super) fn leader_obstacle(&self, slot: Slot, chain: &ChainView<'_>) -> Option<Obstacle> {
+    pub(super) fn leader_obstacle(&self, slot: Slot, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Obstacle> {
         let obstacle = |cause, why: &str| Some(Obstacle::to(Duty::Lead, cause, why));
         // A block made before the others' votes arrived does not entitle a node that never votes to lead for good.
         let never_voted = self.first_vote.cast.is_none() && chain.config.policies.liveness.must_vote_to_keep_leading;
         let is_untried = chain.producer.last_begun().is_none() || never_voted;
         if let Some(wait) = &chain.cluster.wait {
-            obstacle(Cause::Starting, &wait.attendance.to_string())
+            obstacle(Cause::Starting, &waiting_for(&wait.attendance, timeline))
         } else if chain.is_replaying_ledger {
             obstacle(Cause::Starting, "it is replaying its ledger")
         } else if !chain.cluster.saw_supermajority && chain.now.since(chain.config.started) < LEAD_AFTER {
@@ -47,15 +48,19 @@ impl TowerBft {
         }
     }
 
-    pub(crate) fn obstacles(&self, chain: &ChainView<'_>) -> Vec<Obstacle> {
+    pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
         let clock = self.clock_slot(chain.now, chain);
-        let mut obstacles = Vec::from_iter(self.tower.decision().and_then(|decision| abstention(decision, clock)));
+        let mut obstacles =
+            Vec::from_iter(self.tower.decision().and_then(|decision| abstention(decision, clock, timeline)));
         if !obstacles.is_empty() || self.elapsed_slot(chain) > chain.confirmed.saturating_add(STALLED_SLOTS) {
-            obstacles.extend(self.bad_block(chain));
+            obstacles.extend(self.bad_block(chain, timeline));
             obstacles.extend(self.absent_stake(chain));
         }
         if let Some(slot) = self.tower.diverged() {
-            let what = format!("disagrees with over a third of the stake on the bank hash of slot {slot}");
+            let what = format!(
+                "disagrees with over a third of the stake on the bank hash of slot {}",
+                timeline.rpc_slot(slot)
+            );
             obstacles.push(Obstacle::observed(Cause::BankHashMismatch, what));
         }
         let is_staked = chain.forks.root_bank().current_epoch_stakes().of_node(&chain.config.identity) > 0;
@@ -63,7 +68,7 @@ impl TowerBft {
             obstacles.push(Obstacle::to(Duty::Vote, Cause::VoteAccount, why));
         }
         if is_staked {
-            obstacles.extend(self.leader_obstacle(clock, chain));
+            obstacles.extend(self.leader_obstacle(clock, chain, timeline));
         }
         obstacles
     }
@@ -80,13 +85,19 @@ impl TowerBft {
 
     /// The first unconfirmed block that is duplicate, or else dead. Blocks on the other version of a duplicate are dead
     /// here, which is only a symptom.
-    fn bad_block(&self, chain: &ChainView<'_>) -> Option<Obstacle> {
+    fn bad_block(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Obstacle> {
         if let Some(slot) = self.duplicates.first_duplicate(chain.confirmed) {
-            let what = format!("has seen duplicate blocks for slot {slot}, and neither is duplicate-confirmed");
+            let what = format!(
+                "has seen duplicate blocks for slot {}, and neither is duplicate-confirmed",
+                timeline.rpc_slot(slot)
+            );
             return Some(Obstacle::observed(Cause::DuplicateBlock, what));
         }
         let (slot, _) = chain.forks.above(chain.confirmed).find(|(_, block)| matches!(block, Block::Dead))?;
-        Some(Obstacle::observed(Cause::InvalidBlock, format!("cannot replay slot {slot} or any block built on it")))
+        Some(Obstacle::observed(
+            Cause::InvalidBlock,
+            format!("cannot replay slot {} or any block built on it", timeline.rpc_slot(slot)),
+        ))
     }
 
     /// Stake that is not in gossip and has not voted since our start, if the rest is no supermajority.

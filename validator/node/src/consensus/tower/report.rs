@@ -7,6 +7,7 @@ use crate::{
     replay::slots::Slots,
 };
 use std::sync::Arc;
+use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
 use sundog_telemetry::Cause;
 use sundog_tower::{Abstain, Consensus, Decision, ForkChoice, Tower, Verdict};
@@ -45,16 +46,16 @@ impl TowerReport {
         }
     }
 
-    pub(crate) fn votes(&self, account: Option<Pubkey>) -> TowerFacts {
+    pub(crate) fn votes(&self, account: Option<Pubkey>, timeline: &Timeline) -> TowerFacts {
         let mut accounts = self.heaviest.iter().flat_map(|bank| bank.vote_accounts());
         let ours = accounts.find(|known| Some(known.pubkey) == account);
         TowerFacts {
             landed: ours.and_then(|ours| ours.lockouts.last().map(|(slot, _)| *slot)),
-            decision: self.decision.as_ref().map(last_decision),
+            decision: self.decision.as_ref().map(|decision| last_decision(decision, timeline)),
             abstained: self.abstained.map(|(slot, why)| Abstention {
                 slot: slot.get(),
                 reason: why.name().to_owned(),
-                why: reason(&why),
+                why: reason(&why, timeline),
             }),
             ..votes_of(&self.tower)
         }
@@ -123,17 +124,17 @@ pub fn votes_of(tower: &Tower) -> TowerFacts {
     }
 }
 
-fn last_decision(decision: &Decision) -> LastDecision {
+fn last_decision(decision: &Decision, timeline: &Timeline) -> LastDecision {
     let (verdict, why) = match &decision.vote {
         Verdict::Nothing => {
             ("nothing", "there is no block above the root to vote for, or no stake to vote with".into())
         }
         Verdict::Saving => ("saving", "the previous vote is being written to disk".into()),
-        Verdict::Vote(slot) => ("vote", format!("voted for {slot}")),
+        Verdict::Vote(slot) => ("vote", format!("voted for {}", timeline.rpc_slot(*slot))),
         Verdict::Abstain(Abstain::NotNewer { last }) => {
-            ("not_newer", format!("voted for {last}, waiting for a newer block"))
+            ("not_newer", format!("voted for {}, waiting for a newer block", timeline.rpc_slot(*last)))
         }
-        Verdict::Abstain(why) => (why.name(), reason(why)),
+        Verdict::Abstain(why) => (why.name(), reason(why, timeline)),
     };
     LastDecision {
         heaviest: decision.best.0.get(),
@@ -145,7 +146,7 @@ fn last_decision(decision: &Decision) -> LastDecision {
 }
 
 /// Why the tower refused to vote for the heaviest block, as of the slot `clock`.
-pub(super) fn abstention(decision: &Decision, clock: Slot) -> Option<Obstacle> {
+pub(super) fn abstention(decision: &Decision, clock: Slot, timeline: &Timeline) -> Option<Obstacle> {
     let Verdict::Abstain(why) = decision.vote else { return None };
     let best = decision.best.0;
     let cause = match why {
@@ -163,22 +164,28 @@ pub(super) fn abstention(decision: &Decision, clock: Slot) -> Option<Obstacle> {
         Abstain::Forgotten { .. } => Cause::LostTower,
         Abstain::Diverged { .. } => Cause::BankHashMismatch,
     };
-    Some(Obstacle::to(Duty::VoteFor(best), cause, reason(&why)))
+    Some(Obstacle::to(Duty::VoteFor(timeline.rpc_slot(best)), cause, reason(&why, timeline)))
 }
 
 /// Why a block was not voted for, for people.
-fn reason(why: &Abstain) -> String {
+fn reason(why: &Abstain, timeline: &Timeline) -> String {
+    let number = |slot| timeline.rpc_slot(slot);
     let share = |stake: u64, total: u64| 100.0 * stake as f64 / total.max(1) as f64;
     match *why {
-        Abstain::NotNewer { last } => format!("it is not newer than the last vote, {last}"),
+        Abstain::NotNewer { last } => format!("it is not newer than the last vote, {}", number(last)),
         Abstain::LockedOut { by, until } => {
-            format!("the vote for {by} is locked out until {until}, and this block does not descend from {by}")
+            format!(
+                "the vote for {by} is locked out until {until}, and this block does not descend from {by}",
+                by = number(by),
+                until = number(until)
+            )
         }
         Abstain::Threshold { slot, stake, total } => {
             format!(
-                "it fails the vote threshold: only {:.1} % of the stake is still locked out on {slot} on this fork, \
+                "it fails the vote threshold: only {:.1} % of the stake is still locked out on {} on this fork, \
                  and two thirds are needed",
-                share(stake, total)
+                share(stake, total),
+                number(slot)
             )
         }
         Abstain::Switch { stake, total } => format!(
@@ -187,10 +194,11 @@ fn reason(why: &Abstain) -> String {
             share(stake, total)
         ),
         Abstain::Rollback { duplicate } => {
-            format!("it would roll back past the duplicate block {duplicate}, which the last vote builds on")
+            format!("it would roll back past the duplicate block {}, which the last vote builds on", number(duplicate))
         }
         Abstain::Propagation { own, stake, total } => format!(
-            "it builds on our block {own}, which has propagated to only {:.1} % of the stake; a third is needed",
+            "it builds on our block {}, which has propagated to only {:.1} % of the stake; a third is needed",
+            number(own),
             share(stake, total)
         ),
         Abstain::Listening => {
@@ -198,11 +206,15 @@ fn reason(why: &Abstain) -> String {
         }
         Abstain::Reexecuting => "blocks from before the restart are still being replayed".to_owned(),
         Abstain::Forgotten { last } => format!(
-            "our vote for {last} is not in the tower: the tower file is missing or stale (see the log for what to do)"
+            "our vote for {} is not in the tower: the tower file is missing or stale (see the log for what to do)",
+            number(last)
         ),
-        Abstain::Waiting { until } => format!("votes from an earlier run may be locked out until {until}"),
+        Abstain::Waiting { until } => format!("votes from an earlier run may be locked out until {}", number(until)),
         Abstain::Diverged { slot } => {
-            format!("more than a third of the stake has a different bank hash for {slot} (see the log for both)")
+            format!(
+                "more than a third of the stake has a different bank hash for {} (see the log for both)",
+                number(slot)
+            )
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Notes what a voter does, and says in words when it leaves a fork or holds its vote back.
 
 use super::report::abstention;
+use std::sync::Arc;
+use sundog_cheats::Timeline;
 use sundog_telemetry::{Meter, Note, State, Totals, Vote, What, Who, event::Code};
 use sundog_tower::{Abstain, Decision, ForkChoice, Verdict};
 use sundog_types::{Hash, Slot, vote::VoteOnWire};
@@ -13,6 +15,8 @@ pub struct Witness {
     pub at: u64,
     /// For the owner to take.
     pub notes: Vec<Note>,
+    /// Numbers the slots in the notes' text.
+    pub(crate) timeline: Arc<Timeline>,
     voted: Option<(Slot, Hash)>,
     /// The kind of reason that was last told for not voting, since the last vote.
     abstains: Option<&'static str>,
@@ -35,10 +39,9 @@ impl Witness {
     /// The node made a block.
     pub fn made(&mut self, slot: Slot, parent: Slot) {
         if slot > parent.next() {
-            self.note(
-                Code::SlotsSkipped
-                    .event(format!("built slot {slot} on {parent}, skipping {}", slot.get() - parent.get() - 1)),
-            );
+            let skipped = slot.get() - parent.get() - 1;
+            let [slot, parent] = [slot, parent].map(|slot| self.timeline.rpc_slot(slot));
+            self.note(Code::SlotsSkipped.event(format!("built slot {slot} on {parent}, skipping {skipped}")));
         }
     }
 
@@ -63,20 +66,22 @@ impl Witness {
             && let Some(((first, _), status)) = down_from(block).take_while(|(key, _)| !old_fork.contains(key)).last()
         {
             let percent = u128::from(status.stake_subtree) * 100 / u128::from(total_stake.max(1));
+            let [left, first] = [left, first].map(|slot| self.timeline.rpc_slot(slot));
             self.note(
                 Code::ForkSwitch.event(format!(
                     "switched away from the fork of slot {left}: {percent} % voted for {first} or above"
                 )),
             );
         } else if abstained {
-            self.note(Code::VotingResumed.event(format!("resumed voting at slot {}", block.0)));
+            self.note(Code::VotingResumed.event(format!("resumed voting at slot {}", self.timeline.rpc_slot(block.0))));
         }
     }
 
     /// The node has reached these slots, and last decided this.
     pub fn reached(&mut self, mut state: State, totals: Totals, decision: Option<&Decision>) {
         if let Some(decision @ Decision { vote: Verdict::Abstain(why), .. }) = decision
-            && let Some(hold) = abstention(decision, Slot::new(state.clock)).map(|obstacle| obstacle.hold())
+            && let Some(hold) =
+                abstention(decision, Slot::new(state.clock), &self.timeline).map(|obstacle| obstacle.hold())
         {
             state.why.get_or_insert_with(|| hold.to_string());
             if self.abstains.replace(why.name()) != Some(why.name()) {

@@ -105,11 +105,7 @@ impl Site for Sources {
                 notes.journal.push(Note { at: unix_ms(), node: me.id, what: What::Usage(usage) });
             }
         }
-        let mut batch = notes.journal.since(next);
-        drop(notes);
-
-        numbers::renumber_messages(&mut batch.notes, &self.numbering());
-        batch
+        notes.journal.since(next)
     }
 
     fn numbering(&self) -> Numbering {

@@ -156,6 +156,16 @@ impl Source for Nodes {
     }
 }
 
+/// The error of a command that needs any one node.
+pub fn none_awake(cluster: &Cluster) -> String {
+    let silent = Unanswered(Nodes::of(cluster).unwrap_or_default().silent());
+    let remedy = match cluster.network.paused.first() {
+        Some(node) => format!("`sundog localnet resume {node}` resumes one"),
+        None => "`sundog localnet restart 0` starts one".to_owned(),
+    };
+    format!("no node is running ({silent}); {remedy}")
+}
+
 /// A failed call, in words that follow the node's name.
 pub fn why_silent(error: RequestError) -> String {
     match error {

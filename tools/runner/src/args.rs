@@ -1,6 +1,6 @@
 //! The arguments of `sundog test`.
 
-use crate::Shard;
+use crate::{Shard, line::Line};
 use clap::{ArgMatches, Args, Command, FromArgMatches, error::ErrorKind};
 use std::{ops::Range, path::PathBuf};
 use sundog_gateway::fault::Fault;
@@ -120,9 +120,9 @@ impl TestArgs {
     }
 
     /// The line of an explanation that repeats a run, with the program named as the user called it.
-    pub(crate) fn repeat_line(&self, selection: &str) -> String {
+    pub(crate) fn repeat_line(&self, selection: &str) -> Line {
         let program = Invocation::of_this_process().reworded("`sundog test`");
-        format!("repeat   {}", self.command_line(selection).replacen("sundog test", program.trim_matches('`'), 1))
+        Line::Repeat(self.command_line(selection).replacen("sundog test", program.trim_matches('`'), 1))
     }
 
     /// A shell command that runs the same tests on the same cluster, with `selection` choosing the faults.

@@ -1,35 +1,42 @@
 //! Says what a fault meant: what the app asked, what it was told, what was true, and the usual fix.
 
-use crate::warnings::short;
+use crate::{line::Line, warnings::short};
 use sundog_gateway::{
     Fact,
     fault::{BLOCK_ENGINE, Fault, Kind},
     journal::{Event, Record},
 };
+use sundog_net::client::SLOT_SKIPPED;
 
 /// The most faults that are explained.
 const EXPLAINED_MAX: usize = 3;
 
-/// Labeled lines about the last faults of a run.
+/// [`fault_lines`] as they are printed.
 pub(crate) fn explain(record: &Record) -> Vec<String> {
+    fault_lines(record).into_iter().map(String::from).collect()
+}
+
+/// Labeled lines about the last faults of a run.
+pub(crate) fn fault_lines(record: &Record) -> Vec<Line> {
     let faulted: Vec<_> = record.events.iter().filter_map(|event| Some((event, event.fault.as_ref()?))).collect();
     let left_out = faulted.len().saturating_sub(EXPLAINED_MAX);
-    let mut lines = Vec::from_iter((left_out > 0).then(|| format!("({left_out} earlier faults are not shown)")));
+    let mut lines =
+        Vec::from_iter((left_out > 0).then(|| format!("({left_out} earlier faults are not shown)")).map(Line::Other));
     for (event, fault) in &faulted[left_out..] {
         let subject = event.subject.as_deref().map(|subject| format!(" ({})", short(subject))).unwrap_or_default();
         let member = fault.member.map(|member| format!(", member {member}: {}", event.method)).unwrap_or_default();
-        lines.push(format!("asked    {}{member}{subject}", fault.trigger.describe()));
-        lines.push(format!("told     {}", told(event, fault)));
-        lines.push(format!("true     {}", truth(record, event, fault)));
-        lines.push(format!("fix      {}", fix(event, fault.kind)));
+        lines.push(Line::Other(format!("asked    {}{member}{subject}", fault.trigger.describe())));
+        lines.push(Line::Other(format!("told     {}", told(event, fault))));
+        lines.push(Line::Other(format!("true     {}", truth(record, event, fault))));
+        lines.push(Line::Fix(fix(event, fault.kind).to_owned()));
     }
-    lines.extend(unplanned_skip(record));
+    lines.extend(unplanned_skip(record).map(Line::Other));
     lines
 }
 
 /// A busy machine skips slots without any fault, and the app may have ended because of that.
 fn unplanned_skip(record: &Record) -> Option<String> {
-    let last = record.events.last().filter(|event| event.response.starts_with("error -32007"))?;
+    let last = record.events.last().filter(|event| event.error_code == Some(SLOT_SKIPPED))?;
     let is_planned = record.faults().iter().any(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork));
     (!is_planned).then(|| {
         format!(
@@ -109,7 +116,6 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
 /// The usual fix, in terms of what the event's method offers.
 pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
     let is_on_member = event.fault.as_ref().is_some_and(|fault| fault.member.is_some());
-    let is_funded = event.detail.as_ref().is_some_and(|deed| deed.starts_with("funded"));
     match kind {
         Kind::RateLimit if is_on_member => "check each reply of a batch for an error, and repeat the calls that failed",
         Kind::RateLimit if BLOCK_ENGINE.contains(&event.method.as_str()) => {
@@ -141,7 +147,7 @@ pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
             "pass maxSupportedTransactionVersion when you fetch transactions or blocks, and check `err` and amounts"
         }
         Kind::FailOnChain => "a confirmed transaction may have failed; read the `err` of its status or notification",
-        Kind::FrontRun if is_funded => {
+        Kind::FrontRun if event.was_prefunded => {
             "check the status's `err`; then use a new address, or transfer, allocate and assign in place of create"
         }
         Kind::FrontRun => "check the status's `err`, and create token accounts with CreateIdempotent",
@@ -199,7 +205,7 @@ mod tests {
     #[test]
     fn a_skipped_slot_that_no_fault_caused_is_named() {
         let mut record = record(&[sent("signature", true)], &[]);
-        record.events[0].response = "error -32007: Slot 128 was skipped".into();
+        record.events[0].error_code = Some(-32_007);
         assert!(explain(&record)[0].contains("skipped by itself"));
         record.events[0].fault = "skip-16@sendTransaction:1".parse().ok();
         assert_eq!(unplanned_skip(&record), None);

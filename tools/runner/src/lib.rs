@@ -28,6 +28,7 @@ mod attach;
 mod clusters;
 mod coverage;
 mod explain;
+mod line;
 mod logbook;
 mod pace;
 mod reduce;

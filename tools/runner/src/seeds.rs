@@ -72,7 +72,7 @@ impl Seeds<'_, '_> {
         let mut lines = warning_lines(&trial);
         if trial.failure.is_some() {
             lines.extend(explain(&trial.record));
-            lines.push(self.args.repeat_line(&inject_flag(std::slice::from_ref(fault))));
+            lines.push(self.args.repeat_line(&inject_flag(std::slice::from_ref(fault))).to_string());
         }
         print_details(&trial, &lines);
         self.logbook.keep(Run::of(fault.kind.name(), &trial, lines))
@@ -134,7 +134,7 @@ impl Seeds<'_, '_> {
         let is_injectable = self.suite.is_none() && (1..=REPEATED_FAULTS_MAX).contains(&reduction.faults.len());
         let selection =
             if is_injectable { inject_flag(&reduction.faults) } else { self.args.seeds_flags(&(seed..seed + 1)) };
-        lines.push(self.args.repeat_line(&selection));
+        lines.push(self.args.repeat_line(&selection).to_string());
         print_details(&reduction.trial, &lines);
 
         self.logbook.report.runs.pop();

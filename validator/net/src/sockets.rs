@@ -201,11 +201,19 @@ impl Service {
     }
 }
 
+/// A failure to bind that another port may cure.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct PortTaken(String);
+
 fn report_together(mut errors: Vec<anyhow::Error>) -> anyhow::Result<()> {
     // A wrong address gives every port the same error.
     errors.dedup_by_key(|error| error.to_string());
     if errors.len() > 1 {
         let lines: Vec<String> = errors.iter().map(|error| format!("{error:#}")).collect();
+        if errors.iter().any(anyhow::Error::is::<PortTaken>) {
+            bail!(PortTaken(lines.join("\n")));
+        }
         bail!(lines.join("\n"));
     }
     errors.pop().map_or(Ok(()), Err)
@@ -214,15 +222,13 @@ fn report_together(mut errors: Vec<anyhow::Error>) -> anyhow::Result<()> {
 /// What the system's refusal to bind means, and what to do.
 fn refused(error: std::io::Error, at: SocketAddr, key: &str) -> anyhow::Error {
     let (ip, port) = (at.ip(), at.port());
-    let message = match error.kind() {
-        std::io::ErrorKind::AddrNotAvailable => {
-            format!("{ip} is not an address of this machine; set --bind-address to a local address")
-        }
-        _ => {
-            format!("port {port} is in use or not permitted; stop the program using it, or choose a different --{key}")
-        }
-    };
-    anyhow::Error::new(error).context(message)
+    if error.kind() == std::io::ErrorKind::AddrNotAvailable {
+        let message = format!("{ip} is not an address of this machine; set --bind-address to a local address");
+        return anyhow::Error::new(error).context(message);
+    }
+    let message =
+        format!("port {port} is in use or not permitted; stop the program using it, or choose a different --{key}");
+    anyhow::Error::new(error).context(PortTaken(message))
 }
 
 /// Gives a socket the largest buffers that the system allows, and returns the size of its receive buffer.

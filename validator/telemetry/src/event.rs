@@ -25,6 +25,8 @@ pub enum Code {
     CaughtUp,
     ClusterRestarted,
     GossipWarning,
+    /// The localnet's machine is no longer overloaded.
+    OverloadEnded,
     /// Something keeps the node from voting or leading.
     #[serde(untagged)]
     Hold(Cause),

@@ -29,13 +29,6 @@ fn as_text<S: Serializer>(signature: &Signature, serializer: S) -> Result<S::Ok,
 }
 
 impl Failure {
-    /// Whether a reason only says that a transaction's blockhash is too old. Any transaction that is retried for long
-    /// enough ends that way, so an earlier reason says more.
-    #[must_use]
-    pub fn is_expiry(why: &str) -> bool {
-        ["Blockhash not found", "its blockhash expired"].iter().any(|words| why.starts_with(words))
-    }
-
     /// The failure of a transaction whose simulation has an error.
     #[must_use]
     pub fn rejected(at: u64, simulated: ExecutedTransaction) -> Self {

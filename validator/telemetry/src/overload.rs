@@ -1,7 +1,11 @@
 //! Events that say when a localnet's machine is overloaded, which the diagnosis reads back.
 
-const OVERLOADED: &str = "the machine is overloaded: ";
-const RELIEVED: &str = "the machine is no longer overloaded";
+use crate::{
+    Cause,
+    compat::{self, OVERLOADED, RELIEVED},
+    event::{Code, Event},
+};
+
 /// An overload begins at this many runnable threads for each CPU, and ends below the second figure. The gap keeps a load
 /// near the limit from flooding the event list.
 const BEGINS_AT: f64 = 3.0;
@@ -16,6 +20,12 @@ pub struct OverloadWatch {
 }
 
 impl OverloadWatch {
+    /// The code of the last event.
+    #[must_use]
+    pub const fn code(&self) -> Code {
+        if self.reported_at.is_some() { Code::Hold(Cause::OverloadedMachine) } else { Code::OverloadEnded }
+    }
+
     /// Takes the load average at a time in milliseconds, and returns the event to note, if any.
     pub fn update(&mut self, at: u64, load: f64, cpus: usize) -> Option<String> {
         let per_cpu = load / cpus.max(1) as f64;
@@ -38,16 +48,26 @@ impl OverloadWatch {
 
 /// Updates the description of the current overload, if this event is about one.
 pub(crate) fn follow(overload: &mut Option<String>, event: &str) {
-    if let Some(text) = event.strip_prefix(OVERLOADED) {
-        *overload = Some(text.to_owned());
-    } else if event == RELIEVED {
-        *overload = None;
+    let Event { code, text } = Event::from(event);
+    match code.or_else(|| compat::overload_code(&text)) {
+        Some(Code::Hold(Cause::OverloadedMachine)) => *overload = Some(text.trim_start_matches(OVERLOADED).to_owned()),
+        Some(Code::OverloadEnded) => *overload = None,
+        _ => {}
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_overload_is_followed_by_its_code_whatever_its_wording() {
+        let mut overload = None;
+        follow(&mut overload, "it is busy [overloaded_machine]");
+        assert_eq!(overload.as_deref(), Some("it is busy"));
+        follow(&mut overload, "it is calm [overload_ended]");
+        assert_eq!(overload, None);
+    }
 
     #[test]
     fn an_overload_is_reported_when_it_begins_now_and_then_and_when_it_ends() {

@@ -22,7 +22,7 @@ const TAB_CODES = {
     'starting', 'behind', 'no_progress',
   ],
   network: [],
-  numbers: ['slots_skipped', 'caught_up', 'overloaded_machine'],
+  numbers: ['slots_skipped', 'caught_up', 'overloaded_machine', 'overload_ended'],
 };
 
 /** @param {Context['past']} past @param {number} at @returns {string} */

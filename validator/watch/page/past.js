@@ -103,7 +103,7 @@ class Past {
   #event(at, node, text) {
     const [, words = text, code] = text.match(/^(.*) \[([a-z_]+)\]$/s) ?? [];
     if (node) this.events.add({ ...nodeEvent(at, `${node.name} ${words}`), code });
-    else this.events.add({ at, words, code: words.startsWith('the machine is ') ? 'overloaded_machine' : undefined });
+    else this.events.add({ at, words, code });
   }
 
   /** Whether a vote entered the node's tower but was never sent. */

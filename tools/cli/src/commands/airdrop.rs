@@ -8,6 +8,7 @@ use std::{path::PathBuf, time::Duration};
 use sundog_localnet::{
     Cluster, Layout,
     genesis::{LAMPORTS_PER_SOL, accounts},
+    nodes::none_awake,
     ports::RPC_PORT,
 };
 use sundog_net::client::{Client, Commitment};
@@ -85,7 +86,7 @@ impl AirdropArgs {
             None => {
                 let cluster = Cluster::read(&layout.cluster())?;
                 let node = cluster.own_awake().next();
-                Ok(node.context("no node is running; `sundog localnet restart 0` starts one")?.rpc.clone())
+                Ok(node.with_context(|| none_awake(&cluster))?.rpc.clone())
             }
         }
     }

@@ -214,11 +214,12 @@ impl<'a> Injection<'a> {
 
     async fn front_run(&mut self) -> Option<Response> {
         let (call, race) = (self.call.clone(), self.shared.stranger.race.lock().await);
-        let (deed, params) = self.shared.blocking(move |shared| landing::front_run(shared, &call)).await??;
+        let done = self.shared.blocking(move |shared| landing::front_run(shared, &call)).await??;
         drop(race);
 
-        self.relay.exchange.detail = Some(deed);
-        let request = json!({"jsonrpc": "2.0", "id": self.call.id, "method": SEND, "params": params});
+        self.relay.exchange.detail = Some(done.deed);
+        self.relay.exchange.was_prefunded = done.has_funded;
+        let request = json!({"jsonrpc": "2.0", "id": self.call.id, "method": SEND, "params": done.params});
         Some(self.relay.forward_as(self.shared.pool.primary, request.to_string().into()).await)
     }
 }

@@ -88,6 +88,12 @@ pub struct Event {
     pub is_unanswered: bool,
     /// Whether the app got a JSON-RPC error.
     pub is_refused: bool,
+    /// That error's code.
+    pub error_code: Option<i64>,
+    /// Whether a lagging node served it, and still responded as a current one did.
+    pub lag_hid_nothing: bool,
+    /// Whether a front-runner funded an address that its transaction creates.
+    pub was_prefunded: bool,
 }
 
 impl Event {
@@ -199,6 +205,7 @@ pub(crate) struct Exchange {
     pub member_nodes: Vec<Option<usize>>,
     pub fault: Option<Fault>,
     pub detail: Option<String>,
+    pub was_prefunded: bool,
     pub origin: Option<Arc<Origin>>,
     pub position: Option<Trigger>,
 }
@@ -217,6 +224,7 @@ impl Exchange {
             member_nodes: Vec::new(),
             fault: None,
             detail: None,
+            was_prefunded: false,
             origin: None,
             position: None,
         }

@@ -147,6 +147,8 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
         event.node = exchange.member_nodes.get(index).copied().unwrap_or(exchange.node);
         event.response = summarize(&exchange.outcome, &reply);
         if index == faulted {
+            event.lag_hid_nothing = exchange.fresh.as_ref().is_some_and(|fresh| says_the_same(&fresh.json(), &reply));
+            event.was_prefunded = exchange.was_prefunded;
             let fresh = exchange.fresh.take().map(|fresh| summarize(&fresh, &fresh.json()));
             (event.fault, event.detail) = (exchange.fault.take(), fresh.or(exchange.detail.take()));
         }
@@ -154,6 +156,7 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
         event.member = is_batch.then_some(index as u32 + 1);
         event.is_unanswered = !matches!(exchange.outcome, Outcome::Body(_) | Outcome::BadRequest(_) | Outcome::TooLong);
         event.is_refused = reply["error"].is_object();
+        event.error_code = reply["error"]["code"].as_i64();
 
         if let Some(blockhash) = reply["result"]["value"]["blockhash"].as_str() {
             blockhashes.note_fetch(blockhash, exchange.began);
@@ -249,6 +252,13 @@ fn summarize(outcome: &Outcome, reply: &Value) -> String {
     }
 }
 
+/// Whether two replies agree, apart from the slot in their context.
+fn says_the_same(one: &Value, other: &Value) -> bool {
+    let [one, other] = [one, other]
+        .map(|reply| ["/result/value", "/result", "/error"].into_iter().find_map(|path| reply.pointer(path)));
+    one == other
+}
+
 fn summarize_reply(reply: &Value) -> String {
     match reply["error"]["message"].as_str() {
         Some(message) => shorten(&format!("error {}: {message}", reply["error"]["code"])),
@@ -285,6 +295,14 @@ mod tests {
             Traffic::FromNode { socket, at, text }
         };
         reader.read(traffic).into_iter().flat_map(|event| event.facts).collect()
+    }
+
+    #[test]
+    fn replies_that_differ_only_in_their_context_say_the_same() {
+        let reply =
+            |slot: u64, value: Option<u64>| serde_json::json!({"result": {"context": {"slot": slot}, "value": value}});
+        assert!(says_the_same(&reply(40, Some(5)), &reply(9, Some(5))));
+        assert!(!says_the_same(&reply(40, Some(5)), &reply(9, None)));
     }
 
     #[test]

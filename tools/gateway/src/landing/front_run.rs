@@ -39,9 +39,17 @@ pub(crate) fn creates_account(message: &VersionedMessage) -> bool {
     !creations(message).is_empty()
 }
 
-/// Runs a send's preflight, and then has the stranger create or fund an account that it creates. Returns what the
-/// stranger did, in words, and the parameters that send the transaction without another preflight.
-pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<(String, Value)> {
+pub(crate) struct FrontRun {
+    /// What the stranger did, in words.
+    pub deed: String,
+    /// Whether it funded an address, as opposed to creating a token account.
+    pub has_funded: bool,
+    /// The parameters that send the app's transaction without another preflight.
+    pub params: Value,
+}
+
+/// Runs a send's preflight, and then has the stranger create or fund an account that it creates.
+pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<FrontRun> {
     let Shared { pool, clock, market, stranger, .. } = shared;
     let message = Some(call.decode()?.message).filter(creates_account)?;
     let (params, keys) = (preflight(pool, call)?, account_keys(pool, &message)?);
@@ -65,7 +73,11 @@ pub(crate) fn front_run(shared: &Shared, call: &Call) -> Option<(String, Value)>
         // The node refuses this if the app's transaction also creates the mint.
         if let Some(signature) = stranger.send(pool, market, vec![instruction], Manner::Checked) {
             confirm(pool, clock, &signature);
-            return Some((format!("{deed} {account}"), params));
+            return Some(FrontRun {
+                deed: format!("{deed} {account}"),
+                has_funded: creation == Creation::System,
+                params,
+            });
         }
     }
     None

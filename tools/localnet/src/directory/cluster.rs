@@ -4,7 +4,7 @@ use super::{gateway::GatewayInfo, overview::Overview};
 use crate::{Layout, supervisor::control};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
-use std::{io::ErrorKind, path::Path};
+use std::{collections::BTreeSet, io::ErrorKind, path::Path};
 use sundog_faults::Network;
 use sundog_net::bound::Bound;
 
@@ -73,10 +73,24 @@ pub(crate) struct ClusterFile<'a> {
     pub chain: &'a Overview,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<&'a GatewayInfo>,
+    /// The nodes that exited without being asked to.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub failed: &'a BTreeSet<usize>,
+}
+
+#[derive(Deserialize)]
+struct Failures {
+    #[serde(default)]
+    failed: BTreeSet<usize>,
 }
 
 impl Cluster {
     pub fn read(path: &Path) -> anyhow::Result<Self> {
+        Ok(Self::read_with_failed(path)?.0)
+    }
+
+    /// Also returns the nodes that exited without being asked to.
+    pub(crate) fn read_with_failed(path: &Path) -> anyhow::Result<(Self, BTreeSet<usize>)> {
         let text = match std::fs::read(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 let layout = Layout::new(path.parent().unwrap_or(Path::new("")));
@@ -87,7 +101,9 @@ impl Cluster {
             }
             text => text.with_context(|| format!("cannot read {}; check --dir and its permissions", path.display()))?,
         };
-        serde_json::from_slice(&text).with_context(|| format!("{} is incomplete; restart the localnet", path.display()))
+        let incomplete = || format!("{} is incomplete; restart the localnet", path.display());
+        let Failures { failed } = serde_json::from_slice(&text).with_context(incomplete)?;
+        Ok((serde_json::from_slice(&text).with_context(incomplete)?, failed))
     }
 
     /// The node with this number, if it runs and is not paused.

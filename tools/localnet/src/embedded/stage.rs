@@ -7,7 +7,7 @@ use crate::{
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 use sundog_faults::{Refusal, Verb, notation::listed, refuse};
@@ -28,6 +28,8 @@ const STATUSES_MAX: usize = 256;
 pub struct LocalStage {
     localnet: OwnLocalnet,
     pub cluster: Cluster,
+    /// The nodes that exited without being asked to.
+    failed: BTreeSet<usize>,
     /// By node: its RPC, and its notes.
     nodes: Vec<(Client, Remote)>,
     faucet: Keypair,
@@ -58,8 +60,16 @@ impl LocalStage {
         ];
         let cluster = localnet.start(&flags.split(' ').chain(more.into_iter().flatten()).collect::<Vec<_>>())?;
         let (faucet, (nodes, calls)) = (files::read_keypair(&localnet.layout.faucet())?, Default::default());
-        let mut stage =
-            Self { localnet, cluster, nodes, faucet, started: Instant::now(), calls, interrupt: interrupt.clone() };
+        let mut stage = Self {
+            localnet,
+            cluster,
+            failed: BTreeSet::new(),
+            nodes,
+            faucet,
+            started: Instant::now(),
+            calls,
+            interrupt: interrupt.clone(),
+        };
         stage.read_cluster()?;
         Ok(stage)
     }
@@ -76,7 +86,7 @@ impl LocalStage {
 
     fn read_cluster(&mut self) -> anyhow::Result<()> {
         anyhow::ensure!(!self.interrupt.is_asked(), "the run was interrupted");
-        self.cluster = Cluster::read(&self.localnet.layout.cluster())?;
+        (self.cluster, self.failed) = Cluster::read_with_failed(&self.localnet.layout.cluster())?;
         let new = self.cluster.nodes.iter().skip(self.nodes.len());
         self.nodes.extend(new.map(|node| (Client::new(&node.rpc), Remote::new(&node.metrics))));
         Ok(())
@@ -136,7 +146,7 @@ impl Stage for LocalStage {
         match self.cluster.nodes.get(node).map(|node| &node.ended) {
             _ if self.cluster.awake(node).is_some() => Life::Runs,
             Some(None) => Life::Paused,
-            Some(Some(why)) if !why.ends_with("on request") => Life::Failed(why.clone()),
+            Some(Some(why)) if self.failed.contains(&node) => Life::Failed(why.clone()),
             _ => Life::Down,
         }
     }

@@ -13,6 +13,7 @@ pub(crate) use registration::Registration;
 use crate::{
     Cluster, Layout,
     genesis::{self, LAMPORTS_PER_SOL},
+    nodes::none_awake,
     supervisor::control::{self, Request},
 };
 use anyhow::{Context as _, ensure};
@@ -89,5 +90,5 @@ pub fn pending(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Vec<String>
 /// The running node with the most stake, which is the likeliest to be on the confirmed fork.
 fn client(cluster: &Cluster) -> anyhow::Result<Client> {
     let node = (0..cluster.nodes.len()).rev().filter_map(|node| cluster.awake(node)).max_by_key(|node| node.stake);
-    Ok(Client::patient(&node.context("no node is running; `sundog localnet restart 0` starts one")?.rpc, RPC_TIMEOUT))
+    Ok(Client::patient(&node.with_context(|| none_awake(cluster))?.rpc, RPC_TIMEOUT))
 }

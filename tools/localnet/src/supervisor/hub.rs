@@ -104,7 +104,8 @@ impl Hub {
         let mut watch = OverloadWatch::default();
         while let Some((load, cpus)) = load_average() {
             if let Some(event) = watch.update(unix_ms(), load, cpus) {
-                self.event(event);
+                let note = Note { at: unix_ms(), node: Who::ALL, what: watch.code().event(event) };
+                lock(&self.gathered).journal.push(note);
             }
             thread::sleep(LOAD_EVERY);
         }

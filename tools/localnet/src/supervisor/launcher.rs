@@ -29,6 +29,8 @@ const SYNC_CONNECTIONS: usize = 64;
 const REPLAYED_SLOTS_MAX: u64 = 2_000;
 /// The file in which a node lists the addresses that it has bound.
 const BOUND: &str = "addresses.json";
+/// A node creates this if a program took one of its ports after our check.
+pub(super) const PORT_TAKEN: &str = "port-taken";
 /// The file that a node creates when its peers have purged the blocks that it needs.
 pub(super) const STRANDED: &str = "stranded";
 /// The same for a node that has already tried to rejoin.
@@ -103,7 +105,7 @@ impl Launcher {
         // Nodes that start beside it need this address before it has bound the others.
         registry.cluster.nodes[node].gossip =
             reached((self.ip, self.ports.port(node, Service::Gossip)).into()).to_string();
-        for file in [BOUND, STRANDED, STILL_STRANDED, WAS_PAUSED] {
+        for file in [BOUND, PORT_TAKEN, STRANDED, STILL_STRANDED, WAS_PAUSED] {
             let _ = fs::remove_file(registry.layout.of_node(node, file));
         }
 
@@ -155,6 +157,7 @@ impl Launcher {
         command.args(self.record_mib.map(|mib| format!("--record-mib={mib}")));
         let stranded = if matches!(boot, Boot::Rejoin) { STILL_STRANDED } else { STRANDED };
         command.arg("--stranded-file").arg(layout.of_node(node, stranded));
+        command.arg("--port-taken-file").arg(layout.of_node(node, PORT_TAKEN));
         command.arg("--pause-file").arg(layout.of_node(node, WAS_PAUSED));
         command.args(self.hides_forks.then_some("--hide-forks"));
         command.args(match boot {

@@ -5,7 +5,7 @@ use super::{
     faults::Faults,
     identities,
     interrupt::Interrupt,
-    launcher::{self, Boot, Launcher},
+    launcher::{self, Boot, Launcher, PORT_TAKEN},
     power_cut,
     processes::Processes,
     registry::Registry,
@@ -20,8 +20,7 @@ use sundog_storage::{files, store::FjallStore};
 
 /// How long a node may take to bind its sockets: opening a large ledger takes seconds, and fetching one minutes.
 const BIND_WAIT: Duration = Duration::from_secs(300);
-/// What a node says if a program took one of its ports after our check, and how often the nodes then get other ports.
-const PORT_TAKEN: &str = "in use or not permitted";
+/// How often the nodes get other ports after another program has taken one.
 const RELAUNCHES_MAX: usize = 16;
 
 /// The localnet that this process runs.
@@ -72,7 +71,7 @@ impl Localnet {
         nodes.sort_by_cached_key(|node| !FjallStore::is_at(&self.registry.layout.of_node(*node, "ledger")));
         for _ in 0..RELAUNCHES_MAX {
             match self.launch_all(&nodes, boot) {
-                Err(exit) if exit.to_string().contains(PORT_TAKEN) && !exit.is::<Problem>() => {}
+                Err(exit) if !exit.is::<Problem>() && nodes.iter().any(|node| self.lost_port(*node)) => {}
                 done => return done,
             }
             // All of them start over, because their entrypoint's port may now belong to another cluster.
@@ -83,6 +82,10 @@ impl Localnet {
             }
         }
         bail!("other programs keep taking the nodes' ports; stop them, or start the localnet after them")
+    }
+
+    fn lost_port(&self, node: usize) -> bool {
+        self.registry.failed.contains(&node) && self.registry.layout.of_node(node, PORT_TAKEN).exists()
     }
 
     fn launch_all(&mut self, nodes: &[usize], boot: Boot) -> anyhow::Result<()> {

@@ -27,10 +27,7 @@ impl Localnet {
                     self.registry.cluster.nodes[node].rpc
                 )
             }
-            Verb::HardFork(slot) => {
-                self.registry.needs_own_nodes("it cannot roll back to the restart slot")?;
-                hard_fork::restart(self, ledgers, *slot)?
-            }
+            Verb::HardFork(slot) => hard_fork::restart(self, ledgers, *slot)?.to_string(),
         };
         self.faults.set_timer(&mut self.registry, verb, time)?;
 
@@ -141,7 +138,7 @@ impl Localnet {
         self.registry.cluster.network = new;
         for node in freed {
             // One that still runs may be ending at this moment.
-            if self.processes.failed().contains(&node) || self.registry.is_running(node) {
+            if self.registry.failed.contains(&node) || self.registry.is_running(node) {
                 self.restart(node, Boot::Normal)?;
             }
         }

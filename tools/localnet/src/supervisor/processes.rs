@@ -7,18 +7,13 @@ use super::{
 };
 use crate::events::node_down;
 use anyhow::{Context as _, bail};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Instant,
-};
+use std::{collections::BTreeMap, time::Instant};
 use sundog_platform::kernel::process::Signal;
 
 /// Each change is also recorded in the [`Registry`]. Every collection has at most one entry for a node.
 #[derive(Default)]
 pub struct Processes {
     running: BTreeMap<usize, NodeProcess>,
-    /// The nodes that exited without being asked to, and were not started again.
-    failed: BTreeSet<usize>,
     /// The failures that were not reported yet.
     news: BTreeMap<usize, String>,
 }
@@ -28,19 +23,15 @@ impl Processes {
     pub fn insert(&mut self, registry: &mut Registry, node: usize, process: NodeProcess) {
         registry.cluster.nodes[node].pid = Some(process.pid());
         registry.cluster.nodes[node].ended = None;
-        self.failed.remove(&node);
+        registry.failed.remove(&node);
         self.news.remove(&node);
         assert!(self.running.insert(node, process).is_none(), "node-{node} has two processes");
-    }
-
-    pub const fn failed(&self) -> &BTreeSet<usize> {
-        &self.failed
     }
 
     /// The nodes that should respond: those that run and are neither paused nor kept behind, and those that failed.
     pub fn awaited(&self, registry: &Registry) -> Vec<usize> {
         let keeps_up = |node| registry.cluster.awake(node).is_some() && registry.profile_lag(node).is_none();
-        registry.nodes().filter(|node| self.failed.contains(node) || keeps_up(*node)).collect()
+        registry.nodes().filter(|node| registry.failed.contains(node) || keeps_up(*node)).collect()
     }
 
     /// Writes a line to a node's standard input, if it is running.
@@ -56,7 +47,7 @@ impl Processes {
             return Ok(());
         };
         self.running.remove(&node);
-        self.failed.insert(node);
+        registry.failed.insert(node);
         registry.mark_ended(node, &why);
 
         let log = registry.layout.of_node(node, "validator.log");

@@ -16,7 +16,11 @@ use crate::{
 };
 use anyhow::bail;
 use solana_signer::Signer as _;
-use std::{collections::BTreeMap, net::SocketAddr, ops::Range};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::SocketAddr,
+    ops::Range,
+};
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::{files, unflushed};
 
@@ -27,6 +31,8 @@ pub struct Registry {
     pub settings: ChainSettings,
     pub overview: Overview,
     pub cluster: Cluster,
+    /// The nodes that exited without being asked to, and were not started again.
+    pub failed: BTreeSet<usize>,
     /// The gateway of `--conditions`.
     pub gateway: Option<GatewayInfo>,
     /// The active stake in SOL of each validator that was added, by the node that it was created with.
@@ -56,6 +62,7 @@ impl Registry {
             overview: Overview { resumed: !plan.untried, modes, slot_ms: plan.slot_ms, history: History::of(&plan) },
             plan,
             settings,
+            failed: BTreeSet::new(),
             cluster: Cluster {
                 genesis_hash: genesis.hash().to_string(),
                 faucet: "faucet.json".into(),
@@ -140,7 +147,12 @@ impl Registry {
 
     /// Writes `cluster.json`, which tells other programs about the localnet.
     pub fn write_cluster(&self) -> anyhow::Result<()> {
-        let file = ClusterFile { cluster: &self.cluster, chain: &self.overview, gateway: self.gateway.as_ref() };
+        let file = ClusterFile {
+            cluster: &self.cluster,
+            chain: &self.overview,
+            gateway: self.gateway.as_ref(),
+            failed: &self.failed,
+        };
         Ok(unflushed::write_json(&self.layout.cluster(), &file)?)
     }
 

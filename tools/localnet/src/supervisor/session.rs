@@ -7,6 +7,7 @@ use super::{
     disk_guard::DiskGuard,
     faucet,
     frontend::Frontend,
+    hard_fork,
     hub::Hub,
     interrupt::Interrupt,
     launcher::Boot,
@@ -137,7 +138,7 @@ impl<'a> Session<'a> {
         });
 
         // The events have gone with the view.
-        for node in self.localnet.processes.failed().iter().map(|node| &self.localnet.registry.cluster.nodes[*node]) {
+        for node in self.localnet.registry.failed.iter().map(|node| &self.localnet.registry.cluster.nodes[*node]) {
             tell(format_args!("{} exited unexpectedly: {}", node.name, node.ended.as_deref().unwrap_or_default()));
         }
         ran
@@ -215,7 +216,11 @@ impl<'a> Session<'a> {
 
     fn serve(&mut self, asked: PendingRequest) {
         let localnet = &mut *self.localnet;
+        let mut restart = None;
         let done = asked.request.order().and_then(|order| match (order, &asked.request) {
+            (_, Request::HardFork { slot }) => {
+                Ok(restart.insert(hard_fork::restart(localnet, self.ledgers, *slot)?).to_string())
+            }
             (None, Request::Save { name }) => rollback::save(localnet, name),
             (None, Request::Restore { name }) => rollback::restore(localnet, name),
             (None, Request::Divert { node, diversion }) => {
@@ -236,7 +241,7 @@ impl<'a> Session<'a> {
             self.reloads = None;
             self.terminal.say(message);
         }
-        asked.answer(done.as_deref());
+        asked.answer_with(done.as_deref(), restart);
     }
 
     fn follow_stakes(&mut self) {
@@ -271,7 +276,7 @@ impl<'a> Session<'a> {
         }
 
         news.iter().for_each(|line| self.terminal.warn(line));
-        if processes.failed().len() == registry.count() && registry.cluster.network.faults.is_empty() {
+        if registry.failed.len() == registry.count() && registry.cluster.network.faults.is_empty() {
             bail!("all nodes exited unexpectedly; fix the causes, then run `sundog localnet` again");
         }
         if !registry.nodes().any(|node| registry.is_running(node)) {
@@ -288,7 +293,7 @@ impl<'a> Session<'a> {
         if !self.watch.ready {
             bail!("the localnet was not ready in time; increase --seconds, or see `sundog localnet logs 0`");
         }
-        match self.localnet.processes.failed().first() {
+        match self.localnet.registry.failed.first() {
             None => Ok(()),
             Some(node) => bail!("node-{node} exited unexpectedly; see `sundog localnet logs {node}`"),
         }

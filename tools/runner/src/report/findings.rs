@@ -1,6 +1,7 @@
 //! Findings and notes, grouped by cause.
 
 use super::coverage::Site;
+use crate::line::Line;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
@@ -60,7 +61,7 @@ pub(crate) struct Finding {
     pub site: Site,
     pub test: String,
     /// Labeled lines about the first run that showed it, ending with the command that repeats it.
-    pub cause: Vec<String>,
+    pub cause: Vec<Line>,
     /// Every fault that leads to it.
     pub faults: BTreeSet<String>,
     /// Every line where a test entered the product on the way to it.
@@ -78,13 +79,13 @@ impl Finding {
 
     /// The note that is left of it if it does not repeat.
     pub fn unrepeated(mut self, why: &str) -> Self {
-        self.cause.retain(|line| !line.starts_with("result "));
-        self.cause.insert(0, format!("result   one run showed `{}`, but {why}", self.verdict.name()));
+        self.cause.retain(|line| !matches!(line, Line::Result(_)));
+        self.cause.insert(0, Line::Result(format!("one run showed `{}`, but {why}", self.verdict.name())));
         Self { verdict: Verdict::NotRepeated, is_note: true, is_shared: false, ..self }
     }
 
-    fn line(&self, label: &str) -> Option<&String> {
-        self.cause.iter().rfind(|line| line.starts_with(label))
+    fn fix(&self) -> Option<&Line> {
+        self.cause.iter().rfind(|line| matches!(line, Line::Fix(_)))
     }
 
     fn is_same(&self, other: &Self) -> bool {
@@ -93,7 +94,7 @@ impl Finding {
 
     /// A product often repeats one mistake on many lines, which then go wrong in the same way and need the same fix.
     fn is_alike(&self, other: &Self) -> bool {
-        self.rank() == other.rank() && (self.is_shared || self.line("fix ") == other.line("fix "))
+        self.rank() == other.rank() && (self.is_shared || self.fix() == other.fix())
     }
 }
 
@@ -154,7 +155,7 @@ impl Findings {
         for note in self.0.iter().filter(|finding| finding.is_note) {
             lines.push(format!("note: {} at {} ({})", note.verdict.name(), note.site.line, listed(&note.faults)));
             if matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
-                let shown = ["result ", "repeat "].into_iter().filter_map(|label| note.line(label));
+                let shown = note.cause.iter().filter(|line| matches!(line, Line::Result(_) | Line::Repeat(_)));
                 lines.extend(shown.map(|line| format!("  {line}")));
             }
         }

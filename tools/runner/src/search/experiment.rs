@@ -81,8 +81,7 @@ impl Experiment {
     /// The same with the longest lag, if this run was so slow that the lagging node already had the call's write.
     pub fn with_longer_lag(&self, record: &Record) -> Option<Self> {
         let read = record.events.iter().rfind(|event| event.fault.is_some())?;
-        let [stale, current] = [&read.response, read.detail.as_ref()?].map(|text| text.split(" at slot ").next());
-        if stale != current || !matches!(self.priority, Priority::OwnWrite | Priority::FalseEvidence) {
+        if !read.lag_hid_nothing || !matches!(self.priority, Priority::OwnWrite | Priority::FalseEvidence) {
             return None;
         }
 

@@ -7,7 +7,8 @@ use super::{
 };
 use crate::{
     args::inject_flag,
-    explain::explain,
+    explain::fault_lines,
+    line::Line,
     logbook::{Logbook, warning_lines},
     report::{
         Run,
@@ -35,22 +36,23 @@ impl Outcome {
         let judgment = judge(suite.calm, trial, &experiment.test).filter(|_| trial.is_complete());
         let is_denied = suite.args.deny_warnings && !trial.warnings.is_empty();
 
-        let mut cause = vec![format!("test     {}", experiment.test)];
-        cause.extend(judgment.iter().map(|judgment| format!("result   {}", judgment.detail)));
-        cause.extend(explain(&trial.record));
+        let mut cause = vec![Line::Other(format!("test     {}", experiment.test))];
+        cause.extend(judgment.iter().map(|judgment| Line::Result(judgment.detail.clone())));
+        cause.extend(fault_lines(&trial.record));
         if let Some(fix) = judgment.as_ref().and_then(|judgment| judgment.fix) {
-            cause.retain(|line| !line.starts_with("fix "));
-            cause.push(format!("fix      {fix}"));
+            cause.retain(|line| !matches!(line, Line::Fix(_)));
+            cause.push(Line::Fix(fix.to_owned()));
         }
         if is_denied {
-            cause.extend(warning_lines(trial));
+            cause.extend(warning_lines(trial).into_iter().map(Line::Other));
         }
         cause.push(suite.args.repeat_line(&format!("{flags} {}", inject_flag(&experiment.faults))));
 
         let label = experiment.label();
         let name = format!("{label} at {}", hit.as_ref().unwrap_or(&experiment.site));
-        let finding = judgment.map(|judgment| finding_of(&judgment, experiment, cause.clone(), suite.args.strict));
-        Self { hit, finding, is_denied, label, run: Run { failure: None, ..Run::of(&name, trial, cause) } }
+        let printed = cause.iter().map(Line::to_string).collect();
+        let finding = judgment.map(|judgment| finding_of(&judgment, experiment, cause, suite.args.strict));
+        Self { hit, finding, is_denied, label, run: Run { failure: None, ..Run::of(&name, trial, printed) } }
     }
 
     /// Its finding, unless that is only a note.
@@ -104,7 +106,7 @@ impl Outcome {
 pub(super) fn finding_of(
     judgment: &Judgment<'_>,
     experiment: &Experiment,
-    cause: Vec<String>,
+    cause: Vec<Line>,
     is_strict: bool,
 ) -> Finding {
     let site = Site::of(judgment.request);

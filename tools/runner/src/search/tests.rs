@@ -300,7 +300,12 @@ fn an_error_is_judged_by_its_fields_and_type_and_never_by_its_words() {
 fn lead(calm: &str, faulted: &str) -> Lead {
     let experiment = Experiment::default();
     let finding = judge(&run(calm), &run(faulted), "t0").map(|judgment| {
-        finding_of(&judgment, &experiment, Vec::from_iter(judgment.fix.map(|fix| format!("fix {fix}"))), false)
+        finding_of(
+            &judgment,
+            &experiment,
+            Vec::from_iter(judgment.fix.map(|fix| crate::line::Line::Fix(fix.to_owned()))),
+            false,
+        )
     });
     Lead { experiment, finding, duration: Duration::ZERO }
 }
@@ -424,10 +429,8 @@ fn an_experiment_moves_to_another_test_that_reaches_its_site_and_remembers_only_
 fn a_lag_that_hid_nothing_is_lengthened_once() {
     let experiment = library(0).1.take(|_| true).expect("a stale read");
     let mut record = run("read stale").record;
-    record.events[0].detail = Some("5 at slot 40".to_owned());
-    record.events[0].response = "null at slot 9".to_owned();
     assert!(experiment.with_longer_lag(&record).is_none());
 
-    record.events[0].response = "5 at slot 9".to_owned();
+    record.events[0].lag_hid_nothing = true;
     assert!(experiment.with_longer_lag(&record).expect("lengthened").with_longer_lag(&record).is_none());
 }

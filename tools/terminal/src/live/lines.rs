@@ -186,7 +186,7 @@ fn condition(glance: &Glance, place: usize, lag: Option<u64>) -> &str {
         _ if glance.network.down.contains(&place) => "down",
         _ if glance.network.paused.contains(&place) => "paused",
         (Some(State { trouble: Some(trouble), .. }), _) => trouble,
-        (Some(State { why: Some(why), .. }), _) if why.contains("does not vote") => "not voting",
+        (Some(state), _) if state.is_abstaining() => "not voting",
         (Some(State { why: Some(_), .. }), _) => "waiting",
         (None, Some(SILENT_SLOTS..)) => "silent",
         (None, None) => "unknown",

@@ -14,7 +14,7 @@ pub use results::{EpochInfo, Health, LatestBlockhash, SignatureStatus, VoteAccou
 pub use solana_rpc_client_types::response::RpcContactInfo;
 pub use sundog_rpc::{
     Commitment,
-    error::{INVALID_PARAMS, METHOD_NOT_FOUND, NO_SNAPSHOT, PREFLIGHT_FAILURE},
+    error::{INVALID_PARAMS, METHOD_NOT_FOUND, NO_SNAPSHOT, PREFLIGHT_FAILURE, SLOT_SKIPPED},
 };
 
 use crate::{proxy, resolver::DirectResolver};

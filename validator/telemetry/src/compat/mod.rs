@@ -5,10 +5,21 @@
 pub(crate) mod untyped;
 
 use crate::{
-    Cause, Hold, State, What,
+    Cause, Failure, Hold, State, What,
     event::{Code, Event},
 };
 use std::fmt;
+
+pub(crate) const OVERLOADED: &str = "the machine is overloaded: ";
+pub(crate) const RELIEVED: &str = "the machine is no longer overloaded";
+
+/// A released localnet reports its machine's load in these words, without a code.
+pub(crate) fn overload_code(text: &str) -> Option<Code> {
+    if text == RELIEVED {
+        return Some(Code::OverloadEnded);
+    }
+    text.starts_with(OVERLOADED).then_some(Code::Hold(Cause::OverloadedMachine))
+}
 
 impl Code {
     /// An event of this kind.
@@ -53,7 +64,22 @@ impl fmt::Display for Hold {
     }
 }
 
+impl Failure {
+    /// Whether a reason only says that a transaction's blockhash is too old. Any transaction that is retried for long
+    /// enough ends that way, so an earlier reason says more.
+    #[must_use]
+    pub fn is_expiry(why: &str) -> bool {
+        ["Blockhash not found", "its blockhash expired"].iter().any(|words| why.starts_with(words))
+    }
+}
+
 impl State {
+    /// Whether a hold keeps the node from voting, as opposed to leading. The released [`Hold`] has no field for that.
+    #[must_use]
+    pub fn is_abstaining(&self) -> bool {
+        self.holds().any(|hold| hold.text.starts_with("does not vote"))
+    }
+
     /// Why the node does not vote or lead. Older nodes name no cause.
     pub fn holds(&self) -> impl Iterator<Item = Hold> {
         self.why.iter().flat_map(|why| why.lines()).map(Hold::decode)

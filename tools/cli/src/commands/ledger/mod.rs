@@ -22,7 +22,7 @@ use sundog_net::{client::Client, page::Remote};
 use sundog_queries::query;
 use sundog_storage::store::FjallStore;
 use sundog_terminal::{say, say_json, screen::Screen};
-use sundog_types::{Slot, store::Store};
+use sundog_types::store::Store;
 
 /// Characters in a line unless another number is given.
 const WIDTH: usize = 100;

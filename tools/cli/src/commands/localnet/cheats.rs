@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
-use sundog_localnet::{Cluster, Layout, genesis::accounts::program};
+use sundog_localnet::{Cluster, Layout, genesis::accounts::program, nodes::none_awake};
 use sundog_net::client::Client;
 use sundog_runtime::genesis::check_program_for;
 use sundog_scenario::Cheating;
@@ -37,7 +37,7 @@ pub struct ExportArgs {
 
 fn client(layout: &Layout) -> anyhow::Result<Client> {
     let cluster = Cluster::read(&layout.cluster())?;
-    let node = cluster.own_awake().next().context("no node is running; `sundog localnet restart 0` starts one")?;
+    let node = cluster.own_awake().next().with_context(|| none_awake(&cluster))?;
     Ok(Client::patient(&node.rpc, TIMEOUT).as_app())
 }
 

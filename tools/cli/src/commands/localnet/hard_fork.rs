@@ -2,11 +2,7 @@
 
 use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
-use sundog_localnet::{
-    Cluster, Layout,
-    directory::gateway,
-    supervisor::{control, hard_fork::WAITING},
-};
+use sundog_localnet::{Cluster, Layout, directory::gateway, supervisor::control};
 use sundog_net::client::{Client, Commitment};
 use sundog_terminal::{invocation::Invocation, progress, say};
 
@@ -17,13 +13,12 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 
 /// Asks the running localnet to restart, and waits until it roots blocks again.
 pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::Result<()> {
-    let request = control::Request::HardFork { slot };
-    let response = progress::during("restarting the cluster", || control::ask(layout, &request))?;
-    if let Some((done, remedy)) = response.split_once(WAITING) {
-        say(done.trim_end());
-        bail!("{WAITING}{remedy}");
+    let restart = progress::during("restarting the cluster", || control::hard_fork(layout, slot))?;
+    say(called.reworded(&restart.summary));
+    if let Some(obstacle) = restart.obstacle() {
+        bail!(obstacle);
     }
-    say(called.reworded(&response));
+
     let cluster = Cluster::read(&layout.cluster())?;
     let running = cluster.nodes.iter().enumerate();
     let running = running.filter(|(number, node)| node.pid.is_some() && !gateway::owns_node(layout, *number));

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 use sundog_config::Settings;
+use sundog_net::sockets::PortTaken;
 use sundog_net::{
     admin::{AdminClient, RpcService},
     bound::Bound,
@@ -57,6 +58,9 @@ pub struct ValidatorArgs {
     /// Create this file instead of restarting if no peer has the next block any more.
     #[arg(long, hide = true, value_name = "FILE")]
     stranded_file: Option<PathBuf>,
+    /// Create this file before exiting because a port is taken.
+    #[arg(long, hide = true, value_name = "FILE")]
+    port_taken_file: Option<PathBuf>,
     /// Replace the ledger with a recent state first, from the peers at these gossip addresses.
     #[arg(long, hide = true, env = REJOIN_VARIABLE, value_delimiter = ',', value_name = "ADDRESS")]
     rejoin_via: Vec<SocketAddr>,
@@ -183,7 +187,12 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
 
     // Once another build has replaced the file, the system reports a path that does not exist.
     let program = std::env::current_exe();
-    if let Ending::Stranded(peers) = validator::run_with(&settings, &supervision, &options)? {
+    let ending = validator::run_with(&settings, &supervision, &options);
+    if let Some(file) = args.port_taken_file.filter(|_| ending.as_ref().is_err_and(anyhow::Error::is::<PortTaken>)) {
+        // Without the file, the supervisor reports the error instead of trying other ports.
+        let _ = std::fs::File::create(file);
+    }
+    if let Ending::Stranded(peers) = ending? {
         let error = program.map_or_else(|error| error, |program| restart_to_rejoin(program, &peers));
         return Err(error)
             .context("cannot restart to fetch a recent state; run `sundog ledger renew`, and start again");

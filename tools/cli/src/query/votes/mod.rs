@@ -7,9 +7,9 @@ pub mod running;
 pub mod stopped;
 
 use crate::query::member::Member;
-use anyhow::{Context as _, anyhow};
+use anyhow::anyhow;
 use clap::Args;
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
 use std::{
     io::{self, Write as _},
     path::Path,
@@ -17,10 +17,7 @@ use std::{
     time::Duration,
 };
 use sundog_localnet::Cluster;
-use sundog_net::{
-    client::{CallError, Client, RequestError},
-    page::fetch_numbering,
-};
+use sundog_net::client::{CallError, Client, RequestError};
 use sundog_terminal::{
     json, say, say_json,
     screen::{Room, Screen},

@@ -2,7 +2,9 @@
 
 mod losses;
 
-use super::{launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
+pub use super::control::compat::WAITING;
+
+use super::{control::Restart, launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
 use anyhow::Context as _;
 use losses::Losses;
 use std::{collections::BTreeMap, time::Duration};
@@ -14,8 +16,6 @@ use sundog_types::{HardForks, Hash, Slot};
 
 /// How long a node may take to report its confirmed slot.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Begins the last line of a response if too little stake is running for the cluster to continue.
-pub const WAITING: &str = "the hard fork is in place, but";
 
 /// A node's confirmed slot, and how it numbers slots. The ledger of a node that does not respond is still read.
 fn report(rpc: &str) -> Option<(Slot, Numbering)> {
@@ -27,8 +27,9 @@ fn report(rpc: &str) -> Option<(Slot, Numbering)> {
 ///
 /// # Errors
 /// If no slot is suitable, or a node does not start; then the nodes can be started again as they were.
-pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Option<u64>) -> anyhow::Result<String> {
+pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Option<u64>) -> anyhow::Result<Restart> {
     let registry = &mut localnet.registry;
+    registry.needs_own_nodes("it cannot roll back to the restart slot")?;
     let mut running = BTreeMap::new();
     for node in registry.nodes().filter(|node| registry.is_running(*node)) {
         running.insert(node, registry.cluster.awake(node).and_then(|awake| report(&awake.rpc)));
@@ -55,11 +56,7 @@ pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Opti
     for node in late {
         message += &format!("\nnode-{node} lacks that block and will catch up");
     }
-    if !fork.awaited.is_empty() {
-        let start = start_command(&fork.awaited);
-        message += &format!("\n{WAITING} too little stake is running for the cluster to continue; {start}");
-    }
-    Ok(message)
+    Ok(Restart { summary: message, remedy: (!fork.awaited.is_empty()).then(|| start_command(&fork.awaited)) })
 }
 
 /// Chooses the block and records the hard fork. `running` has the nodes that start again, with their

@@ -1,5 +1,7 @@
 //! How the other verbs reach the process that runs the cluster: one line of JSON in each direction, on loopback.
 
+pub(super) mod compat;
+
 use crate::{
     Layout,
     events::{Code, Problem},
@@ -8,6 +10,7 @@ use crate::{
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use std::{
+    fmt,
     io::{BufRead as _, BufReader, ErrorKind, Read as _, Write as _},
     net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
     sync::mpsc::{Receiver, SyncSender, sync_channel},
@@ -130,10 +133,34 @@ struct Response {
     outcome: Outcome,
     /// The code and remedy of a failure. An older localnet sends none.
     problem: Option<Problem>,
+    /// What came of a hard fork.
+    restart: Option<Restart>,
 }
 
-/// The answer to a stale `control.json` whose port another localnet has taken, as can happen after a reboot.
-const OTHER_LOCALNET: &str = "this localnet is no longer running; start it with `sundog localnet`";
+/// A hard fork that is in place.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Restart {
+    /// Where the cluster restarted, and what it rolled back.
+    pub summary: String,
+    /// What the user must do, if too little stake is running.
+    pub remedy: Option<String>,
+}
+
+impl Restart {
+    /// Why the cluster does not continue yet, if it does not.
+    pub fn obstacle(&self) -> Option<String> {
+        let remedy = self.remedy.as_ref()?;
+        Some(format!("{} too little stake is running for the cluster to continue; {remedy}", compat::WAITING))
+    }
+}
+
+impl fmt::Display for Restart {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.summary)?;
+        self.obstacle().map_or(Ok(()), |obstacle| write!(f, "\n{obstacle}"))
+    }
+}
 
 /// A request, and the connection to answer on.
 pub struct PendingRequest {
@@ -145,11 +172,15 @@ pub struct PendingRequest {
 impl PendingRequest {
     /// Sends the answer. It has left when this returns, so the process may end then.
     pub fn answer(self, result: Result<&str, &anyhow::Error>) {
+        self.answer_with(result, None);
+    }
+
+    pub(super) fn answer_with(self, result: Result<&str, &anyhow::Error>, restart: Option<Restart>) {
         let outcome = match result {
             Ok(message) => Outcome { ok: true, message: message.to_owned() },
             Err(error) => Outcome { ok: false, message: format!("{error:#}") },
         };
-        reply(&self.stream, &Response { outcome, problem: result.err().map(Problem::of) });
+        reply(&self.stream, &Response { outcome, problem: result.err().map(Problem::of), restart });
     }
 }
 
@@ -183,7 +214,8 @@ fn serve(stream: TcpStream, token: &str, pending: &SyncSender<PendingRequest>) {
     }
     match serde_json::from_str::<Envelope>(&line) {
         Ok(Envelope { request: Request::Hello, token: theirs }) if theirs != token => {
-            reply(&stream, &Outcome { ok: false, message: OTHER_LOCALNET.into() });
+            let problem = Problem::new(Code::NotRunning).text(compat::OTHER_LOCALNET);
+            PendingRequest { request: Request::Hello, stream }.answer(Err(&problem.into()));
         }
         Ok(Envelope { request: Request::Hello, .. }) => reply(&stream, &Outcome { ok: true, message: "hello".into() }),
         Ok(envelope) if envelope.token == token => {
@@ -205,7 +237,7 @@ fn reply(mut stream: &TcpStream, answer: &impl Serialize) {
 /// Whether a process answers that runs or starts a localnet in this directory.
 pub fn answers(layout: &Layout) -> bool {
     // Any other answer will do: an older version does not know this request.
-    let is_ours = |answer: Response| answer.outcome.message != OTHER_LOCALNET;
+    let is_ours = |answer: Response| answer.problem.is_none() && !compat::is_from_other_localnet(&answer);
     read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok_and(is_ours))
 }
 
@@ -252,6 +284,16 @@ pub fn recorded_page(layout: &Layout) -> anyhow::Result<Remote> {
 
 /// Asks the process that runs the cluster.
 pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
+    Ok(send(layout, request)?.outcome.message)
+}
+
+/// Asks it to restart the cluster with a hard fork.
+pub fn hard_fork(layout: &Layout, slot: Option<u64>) -> anyhow::Result<Restart> {
+    let response = send(layout, &Request::HardFork { slot })?;
+    Ok(response.restart.unwrap_or_else(|| compat::restart_in(&response.outcome.message)))
+}
+
+fn send(layout: &Layout, request: &Request) -> anyhow::Result<Response> {
     let is_slow = matches!(
         request,
         Request::Save { .. } | Request::Restore { .. } | Request::HardFork { .. } | Request::SetIdentity { .. }
@@ -272,7 +314,7 @@ pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
     };
     match answer.problem {
         Some(problem) => bail!(problem),
-        None if answer.outcome.ok => Ok(answer.outcome.message),
+        None if answer.outcome.ok => Ok(answer),
         None => bail!(answer.outcome.message),
     }
 }

@@ -157,7 +157,8 @@ impl Serve {
             Packet::Request(..) => self.ping_cache.status(now, &peer).proven,
         };
 
-        let staked = self.staked.contains(&peer.0);
+        // Anyone can get a ping under a staked identity, so a pong has no stake before its signature is checked.
+        let staked = matches!(packet, Packet::Request(..)) && self.staked.contains(&peer.0);
         let may_check = if is_verified {
             self.verified_quota.take(now, peer, staked, 1)
         } else {
@@ -366,6 +367,18 @@ mod tests {
             assert!(bytes.len() < pair.request(ask).len());
             assert_eq!(pair.ask(ask), Err(DropReason::Unproven), "not pinged again at once");
         }
+    }
+
+    #[test]
+    fn a_pong_that_claims_a_staked_identity_cannot_use_the_share_of_stake() {
+        let mut pair = Pair::new();
+        pair.server.staked.insert(pair.asker.identity());
+        let ping = decode_ping(&pair.ask(Ask::Orphan { slot: Slot::new(1) }).unwrap()[0].0).unwrap();
+        while pair.server.verified_quota.take(pair.now, (pair.me.identity(), pair.from), false, 1) {}
+
+        let mut forged = encode_pong(&Pong::answer(&ping.token, &pair.asker)).to_vec();
+        *forged.last_mut().unwrap() ^= 1;
+        assert_eq!(pair.server.answer(pair.now, pair.from, &forged), Err(DropReason::RequestBudget));
     }
 
     #[test]

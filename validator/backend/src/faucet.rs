@@ -137,7 +137,7 @@ fn blockhashes(bank: &Bank, node_index: usize, nodes: usize) -> Vec<Hash> {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
     use std::{collections::BTreeSet, sync::Arc};
     use sundog_ledger::MemoryStore;
@@ -154,7 +154,7 @@ mod tests {
     }
 
     /// An open bank on top of six blocks.
-    fn bank() -> Bank {
+    pub(crate) fn bank() -> Bank {
         let [identity, vote, stake] = [2, 3, 4].map(|byte| Pubkey::new_from_array([byte; 32]));
         let validator = GenesisValidator {
             identity,

@@ -45,12 +45,15 @@ impl Cheater for NodeChain {
         let commitment = self.served(commitment);
         let bank = Arc::clone(bank_at(&self.view(), commitment));
         let mut groups = self.imports.plan(&bank, addresses)?;
+        let streamed = crate::cheats::imports::streamed_in(&groups);
         let Some(last) = groups.pop() else { return Ok(()) };
 
         // The groups land in order, so once the last one has the commitment, they all do.
         for group in groups {
             self.cheats.land(group, Commitment::Confirmed)?;
         }
-        self.cheats.land(last, commitment).map(drop)
+        self.cheats.land(last, commitment)?;
+        self.imports.mark_fresh(&streamed);
+        Ok(())
     }
 }

@@ -122,6 +122,14 @@ impl Imports {
         Ok(grouped(cheats))
     }
 
+    /// Notes that the chain has the source's latest state of these streamed accounts.
+    pub(crate) fn mark_fresh(&self, addresses: &[Pubkey]) {
+        let mut streams = lock(&self.streams);
+        for address in addresses {
+            streams.refreshed.insert(*address, Instant::now());
+        }
+    }
+
     /// Fetches accounts with their program data and mints. Those go first, so that no account is visible without them.
     fn fetch_with_dependencies(&self, state: &dyn State, addresses: &[Pubkey]) -> Result<Vec<Import>, CheatError> {
         let mut seen = addresses.iter().copied().collect_set();
@@ -155,15 +163,19 @@ impl Imports {
         let mut imports = Vec::new();
         for batch in streamed.chunks(BATCH_MAX) {
             for (address, fetched) in batch.iter().zip(upstream.latest(batch).map_err(CheatError::Failed)?) {
-                lock(&self.streams).refreshed.insert(*address, Instant::now());
                 let local = state.account(address).map(Account::from);
                 match admit(state, *address, fetched)? {
                     Some(import) if local.as_ref() == Some(&import.account) => {}
-                    Some(import) => imports.push(Import { replaces: true, ..import }),
+                    // It stays due until its new state has landed, or a concurrent call would read the old one.
+                    Some(import) => {
+                        imports.push(Import { replaces: true, ..import });
+                        continue;
+                    }
                     // The source may be offline while the cache still has the account.
                     None if local.is_none() && !was_closed(state, address) => cacheable.push(*address),
                     None => {}
                 }
+                self.mark_fresh(&[*address]);
             }
         }
 
@@ -178,6 +190,17 @@ impl Imports {
     fn apply(&self, rule: Rule) -> Result<(), CheatError> {
         self.upstream.as_ref().map_or(Ok(()), |upstream| upstream.apply(rule).map_err(CheatError::Failed))
     }
+}
+
+/// The streamed accounts that a plan overwrites.
+pub(crate) fn streamed_in(plan: &[Vec<Cheat>]) -> Vec<Pubkey> {
+    let mut addresses = Vec::new();
+    for cheat in plan.iter().flatten() {
+        if let Cheat::SetAccount { address, .. } = cheat {
+            addresses.push(*address);
+        }
+    }
+    addresses
 }
 
 /// The account without which this one is useless: a program's data, or a token account's mint.
@@ -243,11 +266,47 @@ impl ForkSource for Imports {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sundog_net::fork::Forked;
 
     fn selection(number: usize, includes_owned: bool) -> Selection {
         let mut bytes = [0; 32];
         bytes[..8].copy_from_slice(&(number as u64).to_be_bytes());
         Selection::new(Pubkey::new_from_array(bytes), includes_owned)
+    }
+
+    /// A source on which every account has seven lamports.
+    struct Sevens;
+
+    impl Upstream for Sevens {
+        fn accounts(&self, addresses: &[Pubkey]) -> Result<Vec<Fetched>, String> {
+            let account =
+                Forked { lamports: 7, owner: Pubkey::default().to_string(), executable: false, data: String::new() };
+            Ok(vec![Fetched::new(0, Some(account)); addresses.len()])
+        }
+
+        fn latest(&self, addresses: &[Pubkey]) -> Result<Vec<Fetched>, String> {
+            self.accounts(addresses)
+        }
+
+        fn scan(&self, _: &Scan) -> Result<Vec<Pubkey>, String> {
+            Ok(Vec::new())
+        }
+
+        fn apply(&self, _: Rule) -> Result<(), String> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn a_streamed_account_stays_due_until_its_new_state_has_landed() {
+        let imports = Imports { upstream: Some(Box::new(Sevens)), streams: Mutex::new(Streams::new()) };
+        let address = Pubkey::new_from_array([8; 32]);
+        imports.stream(&[Selection::new(address, false)]).unwrap();
+        let plan = imports.plan(&crate::faucet::tests::bank(), &[address]).unwrap();
+        assert!(lock(&imports.streams).is_due(&address, None));
+
+        imports.mark_fresh(&streamed_in(&plan));
+        assert!(lock(&imports.streams).refreshed.get(&address).is_some());
     }
 
     #[test]

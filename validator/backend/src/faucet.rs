@@ -12,7 +12,7 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Mutex;
 use sundog_platform::lock;
 use sundog_rpc::chain::{AirdropRefusal, Submission};
-use sundog_runtime::Bank;
+use sundog_runtime::{Bank, LAMPORTS_PER_SIGNATURE};
 use sundog_types::{
     Hash, Pubkey, Signature,
     bounded::{BoundedMap, Evict},
@@ -59,10 +59,7 @@ impl Faucet {
 
         let view = node.view();
         let bank = &view.confirmed;
-        let held = bank.balance(&self.keypair.pubkey());
-        if held <= request.lamports {
-            return Err(AirdropRefusal::Refused(format!("The faucet holds only {held} lamports; reset the localnet")));
-        }
+        check_funds(bank, &self.keypair.pubkey(), request.lamports)?;
 
         let node_index = view.peers.iter().filter(|peer| peer.identity < view.identity()).count();
         let candidates = match blockhash {
@@ -136,6 +133,21 @@ fn blockhashes(bank: &Bank, node_index: usize, nodes: usize) -> Vec<Hash> {
     hashes
 }
 
+/// Refuses an airdrop that would fail on chain. After the fee, the faucet must be rent-exempt or empty.
+fn check_funds(bank: &Bank, faucet: &Pubkey, lamports: u64) -> Result<(), AirdropRefusal> {
+    let held = bank.balance(faucet);
+    let after_fee = held.saturating_sub(LAMPORTS_PER_SIGNATURE);
+    let spare = after_fee.checked_sub(bank.rent_minimum(0));
+    if spare.is_some_and(|spare| lamports <= spare || lamports == after_fee) {
+        return Ok(());
+    }
+    Err(AirdropRefusal::Refused(format!(
+        "The faucet holds only {held} lamports, and can spare {} after its fee and rent; ask for less, or reset the \
+         localnet",
+        spare.unwrap_or(0)
+    )))
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
@@ -179,6 +191,16 @@ pub(crate) mod tests {
 
     fn request(airdrops: &mut Airdrops, bank: &Bank, node_index: usize) -> VersionedTransaction {
         airdrops.sign(&faucet(), &Request { to: PAYEE, lamports: SOL }, bank, &blockhashes(bank, node_index, 3))
+    }
+
+    #[test]
+    fn the_faucet_keeps_back_its_fee_and_its_rent() {
+        let (bank, faucet) = (bank(), faucet().pubkey());
+        let after_fee = bank.balance(&faucet) - LAMPORTS_PER_SIGNATURE;
+        let spare = after_fee - bank.rent_minimum(0);
+        let pays =
+            [spare, spare + 1, after_fee, after_fee + 1].map(|amount| check_funds(&bank, &faucet, amount).is_ok());
+        assert_eq!(pays, [true, false, true, false]);
     }
 
     #[test]

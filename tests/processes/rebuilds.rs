@@ -88,6 +88,11 @@ fn a_rebuild_reaches_every_node_and_a_broken_one_changes_nothing() {
 
     call(&localnet, 0, "surfnet_resetNetwork", json!([])).unwrap();
     until("the build outlasts a reset", || returns(&localnet, &vault, 4) && idl_versions(&localnet) == ["4"; 3]);
+
+    write(root, PROGRAM, b"error: linking failed");
+    localnet.wait_for_line(&format!("warning: program vault ({vault}) stays as it was"));
+    call(&localnet, 0, "surfnet_resetNetwork", json!([])).unwrap();
+    localnet.wait_for_line(&format!("warning: the reset undid the last valid build of program {vault}"));
 }
 
 #[test]

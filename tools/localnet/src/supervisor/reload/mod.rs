@@ -113,7 +113,7 @@ impl Reloader {
             let mut settled = std::mem::replace(&mut previous, current);
             settled.retain(|path, stamp| previous.get(path) == Some(stamp));
             if self.was_reset() {
-                self.handled.clear();
+                self.forget_builds();
                 synced.clear();
             }
             if settled == synced && self.failed_attempts == 0 {
@@ -143,6 +143,17 @@ impl Reloader {
             }
         }
         false
+    }
+
+    /// Has every build loaded again after a reset. One whose file has since become invalid is lost.
+    fn forget_builds(&mut self) {
+        for (address, handled) in std::mem::take(&mut self.handled) {
+            if handled.is_refused && handled.reset_probe.is_some() {
+                self.print(Line::Warning(format!(
+                    "the reset undid the last valid build of program {address}; fix the build to load it again"
+                )));
+            }
+        }
     }
 
     fn stamps(&self) -> Stamps {
@@ -186,7 +197,10 @@ impl Reloader {
             handled.is_refused = result.is_err();
             self.announce(&format!("program {name} ({address})"), result)?;
             handled.program = Some(stamp);
-            handled.reset_probe = self.deployer.reset_probe(address, build).filter(|_| !handled.is_refused);
+            // After a refusal the last good build is still running, and a reset can still undo it.
+            if !handled.is_refused {
+                handled.reset_probe = self.deployer.reset_probe(address, build);
+            }
         }
 
         // The IDL of a refused build would misread the old program's accounts.

@@ -25,7 +25,8 @@ use tokio::{
     time::timeout,
 };
 
-const FILE: &str = "admin.json";
+/// The file in a ledger directory that holds the port and its token.
+pub const FILE: &str = "admin.json";
 /// The limit for that file and for each message. The largest part of either is a path.
 const BYTES_MAX: u64 = 16 << 10;
 /// Connections served at once. Further ones are closed.

@@ -50,8 +50,9 @@ impl Contents {
             for entry in fs::read_dir(from.join(&directory))? {
                 let entry = entry?;
                 let path = directory.join(entry.file_name());
-                // The Finder rewrites its files, which would break their checksums.
-                if files::is_mac_metadata(&path) {
+                // The Finder rewrites its files, which would break their checksums. The token would let whoever
+                // gets a copy of the save control the running node.
+                if files::is_mac_metadata(&path) || path == Path::new(sundog_net::admin::FILE) {
                     continue;
                 }
                 if entry.path().is_dir() {

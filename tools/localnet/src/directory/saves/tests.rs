@@ -261,3 +261,12 @@ fn a_signal_ends_a_save_and_leaves_the_directory_as_it_was() {
     assert!(error.contains("nothing was changed: the localnet is stopping"), "{error}");
     assert!(tree(&fixture.layout.dir) == before);
 }
+
+#[test]
+fn a_save_leaves_out_the_control_token() {
+    let fixture = Fixture::new();
+    fs::write(fixture.layout.of_node(0, "ledger").join("admin.json"), "a token").unwrap();
+    fixture.save(Disk::REAL).unwrap();
+    assert!(fixture.saved("node-0/0.jnl").exists() && !fixture.saved("node-0/admin.json").exists());
+    fixture.restore(Disk::REAL).unwrap();
+}

@@ -24,7 +24,7 @@ fn cluster(seed: u64, stakes: &[u64]) -> World {
     World::new(WorldConfig { seed, slot, stakes: stakes.to_vec(), ..WorldConfig::default() })
 }
 
-/// F17: more than a third of the stake is away. This is not tied to a single outage. On 30 April 2022 a flood of
+/// More than a third of the stake is away. This is not tied to a single outage. On 30 April 2022 a flood of
 /// transactions kept votes out, nothing was rooted for seven hours, and nodes that kept every fork since the last root
 /// ran out of memory. Here nothing is finalized either, which is right, because the missing nodes may stand on a fork
 /// of their own. The rest goes on making blocks with bounded memory, and when the stake is back, all open blocks are
@@ -90,7 +90,7 @@ fn when_the_leaders_of_three_windows_in_a_row_are_dead_the_chain_waits_for_them_
     }
 }
 
-/// F19: a node's clocks are off by two seconds, which is five slots of a public cluster and twenty of this one.
+/// A node's clocks are off by two seconds, which is five slots of a public cluster and twenty of this one.
 #[test]
 fn a_node_whose_clock_is_two_seconds_wrong_does_not_hold_the_others_up() {
     for (seed, ms) in [(321, 2_000), (322, -2_000)] {
@@ -107,7 +107,7 @@ fn a_node_whose_clock_is_two_seconds_wrong_does_not_hold_the_others_up() {
     }
 }
 
-/// F19 (reference issue 14140): a leader hashes a tenth faster than the others, and so finishes its slots earlier. It
+/// As in Agave's issue 14140, a leader hashes a tenth faster than the others, and so finishes its slots earlier. It
 /// gains no slots by that: its blocks have the same number of ticks, and its slots start at their scheduled times.
 #[test]
 fn a_leader_whose_proof_of_history_runs_a_tenth_fast_fills_its_slots_and_no_others() {

@@ -1,4 +1,4 @@
-//! F18: the tower file is missing, outdated, or belongs to another node. No outage is known to have started this way,
+//! The tower file is missing, outdated, or belongs to another node. No outage is known to have started this way,
 //! but it can happen: a validator is moved to another machine without the file, or its ledger directory is deleted, and
 //! it votes again as if it had never voted. Here the node refuses to vote, or to start, when the chain or gossip shows
 //! votes that its tower does not have. If it is told to vote all the same, it waits until all lockouts that it may have

@@ -1,4 +1,4 @@
-//! F16: networks that are partitioned and heal. This is not tied to a single outage; in December 2020 the cluster stood
+//! Networks that are partitioned and heal. This is not tied to a single outage; in December 2020 the cluster stood
 //! in three minority partitions that did not rejoin by themselves. Here, while a network is in two halves, in three
 //! thirds, or cut one way only, at most one part holds two thirds of the stake and goes on rooting; blocks of the
 //! others are abandoned or adopted. After it heals, all agree on a new root within 64 slots after the longest lockout

@@ -54,7 +54,7 @@ fn version(world: &World, host: usize) -> u16 {
     view.peers.iter().find(|peer| peer.identity == identity(world, host)).expect("itself").shred_version
 }
 
-/// F15. On 9 September 2026 Solana's testnet finalized nothing any more (slot 440004500), and was to go on from a slot
+/// On 9 September 2026 Solana's testnet finalized nothing any more (slot 440004500), and was to go on from a slot
 /// that its operators agreed on, with a hard fork. Nodes overflowed their stacks when they replayed that; why, was not
 /// known when this was written. Here five nodes with equal stakes stop. Three of them back at the slot wait and do
 /// nothing, a crash in between notwithstanding; with the fourth there are 80 percent, and they root on, on another

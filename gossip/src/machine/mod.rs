@@ -4,7 +4,6 @@
 
 pub mod held;
 mod ingest;
-#[doc(hidden)]
 pub mod message_log;
 mod rounds;
 
@@ -70,7 +69,6 @@ impl Gossip {
 
     /// Prepares a new node for votes that are sent straight to every validator. It advertises a socket for them, and
     /// looks for missing peers more often, because a validator that it does not know gets none of its votes.
-    #[doc(hidden)]
     pub const fn set_direct_votes(&mut self, are_direct: bool) {
         self.cluster.advertise_direct_votes(are_direct);
         self.entrypoints.set_eager_probes(are_direct);
@@ -78,7 +76,6 @@ impl Gossip {
 
     /// Prepares for a cluster that starts all at once while a test suite waits. Rounds run more often until every
     /// staked node is known. No peers are reported before that, so that no node misses the first block.
-    #[doc(hidden)]
     pub const fn set_fast_start(&mut self, is_fast: bool) {
         self.rounds.set_fast_start(is_fast);
     }
@@ -89,13 +86,11 @@ impl Gossip {
     }
 
     /// Turns [`Self::message_log`] on or off.
-    #[doc(hidden)]
     pub const fn set_message_log(&mut self, is_enabled: bool) {
         self.recorder.set_enabled(is_enabled);
     }
 
     /// The latest pushes, pulls and prunes that arrived.
-    #[doc(hidden)]
     #[must_use]
     pub const fn message_log(&self) -> &MessageLog {
         self.recorder.log()

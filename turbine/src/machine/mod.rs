@@ -58,7 +58,6 @@ impl Turbine {
 
     /// Lets the leaders of a small cluster skip the tree and send to every node, leaving out the padding of FEC sets.
     /// Receivers must rebuild that padding, so all nodes of a cluster need the same setting.
-    #[doc(hidden)]
     pub const fn set_direct_broadcast(&mut self, is_allowed: bool) {
         self.broadcast = BroadcastStage::new(is_allowed);
         self.window.set_restores_padding(is_allowed);
@@ -76,14 +75,12 @@ impl Turbine {
     }
 
     /// Takes what [`crate::filter::prehashed::prehash`] made of the next [`Input::Shred`]s. It changes no effect.
-    #[doc(hidden)]
     pub fn expect(&mut self, shreds: Vec<Shred<Parsed>>) {
         self.filter.expect(shreds);
     }
 
     /// Like [`Machine::poll_timeout`], without the ticks at which repair would only find that a block is still
     /// arriving.
-    #[doc(hidden)]
     #[must_use]
     pub fn poll_wakeup(&self) -> Option<Now> {
         self.repair.next_useful_tick(&self.cx, &self.window)

@@ -6,7 +6,6 @@ use sundog_net::sockets::{Ports, bind_exclusively};
 
 impl Settings {
     /// Fills in the defaults, except for the ports that may move when they are busy.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_fixed_defaults(self) -> Self {
         let defaults = Self::defaults();
@@ -27,7 +26,6 @@ impl Settings {
     }
 
     /// Fills in all defaults, with the ports that a node gets if none is busy.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_preferred_ports(self) -> Self {
         let other_tcp =

@@ -93,7 +93,6 @@ pub struct Spread {
 
 impl Plan {
     /// The world to measure.
-    #[doc(hidden)]
     pub fn world(&self) -> GossipWorldConfig {
         let usual = GossipWorldConfig::default();
         let network = Network { loss_ppm: self.loss_percent * 10_000, ..usual.network };
@@ -143,7 +142,6 @@ impl Plan {
     }
 
     /// The nodes that vote, spread evenly over the ranks of the staked nodes whose values are kept.
-    #[doc(hidden)]
     pub fn voters(&self, world: &GossipWorld) -> Vec<usize> {
         let mut staked = world.origins();
         staked.retain(|node| world.hosts[*node].stake > 0);

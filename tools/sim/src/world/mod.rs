@@ -219,7 +219,6 @@ impl World {
 
     /// Hands a bundle to a node as its RPC does, and returns its ticket. From now on, a block that holds only part of it
     /// stops the run with a panic.
-    #[doc(hidden)]
     pub fn submit_bundle(&mut self, host: usize, tip_lamports: u64, bundle: &[VersionedTransaction]) -> u64 {
         let ticket = self.checkers.bundles.watch(bundle.iter().map(|each| each.signatures[0]).collect()) as u64;
 

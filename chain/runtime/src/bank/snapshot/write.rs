@@ -52,7 +52,6 @@ pub struct Parts {
 /// # Panics
 /// If the bank is not frozen.
 #[must_use]
-#[doc(hidden)]
 pub fn parts(bank: &Bank, accounts: &AccountsPart) -> Parts {
     let package = SnapshotPackage {
         state: &bank.state,

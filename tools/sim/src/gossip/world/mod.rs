@@ -119,7 +119,6 @@ impl GossipWorld {
     }
 
     /// Starts a node with a new machine, replacing any it has.
-    #[doc(hidden)]
     pub fn start(&mut self, node: usize) {
         let (now, host) = (self.engine.now(), &mut self.hosts[node]);
         if host.superseded.is_some() {

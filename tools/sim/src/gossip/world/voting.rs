@@ -42,7 +42,6 @@ impl GossipWorld {
     }
 
     /// Makes a running node vote for a slot, and tracks how the vote spreads.
-    #[doc(hidden)]
     pub fn vote(&mut self, node: usize, slot: u64) {
         let host = &mut self.hosts[node];
         if !host.runs() {

@@ -4,6 +4,7 @@
 //! Each rule is tested twice: it finds nothing in the repository, and it finds a violation planted for it.
 
 mod advice;
+mod dashboard;
 mod imports;
 mod manual;
 mod rules;

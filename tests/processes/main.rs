@@ -45,6 +45,7 @@ mod resumed;
 mod rules;
 mod scenarios;
 mod scripts;
+mod silence;
 mod sim;
 mod spy;
 #[cfg(target_os = "linux")]
@@ -54,6 +55,7 @@ mod stranger;
 mod sync_refusals;
 mod test_validator;
 mod towers;
+mod traveled;
 mod verbs;
 mod waited;
 mod warped;

@@ -88,11 +88,21 @@ fn a_rebuild_reaches_every_node_and_a_broken_one_changes_nothing() {
 
     call(&localnet, 0, "surfnet_resetNetwork", json!([])).unwrap();
     until("the build outlasts a reset", || returns(&localnet, &vault, 4) && idl_versions(&localnet) == ["4"; 3]);
+}
 
-    write(root, PROGRAM, b"error: linking failed");
-    localnet.wait_for_line(&format!("warning: program vault ({vault}) stays as it was"));
+#[test]
+fn a_reset_is_noticed_after_an_invalid_build() {
+    let directory = tempfile::tempdir().unwrap();
+    let (root, named) = (directory.path(), address(2));
+    write(root, "named.so", sbpf_v3(1));
+    let mut localnet = watch(root, &["--instant", "--validators", "1", "--bpf-program", &named, "named.so"]);
+    write(root, "named.so", sbpf_v3(2));
+    localnet.wait_for_line("loaded program named");
+
+    write(root, "named.so", b"error: linking failed");
+    localnet.wait_for_line(&format!("warning: program named ({named}) stays as it was"));
     call(&localnet, 0, "surfnet_resetNetwork", json!([])).unwrap();
-    localnet.wait_for_line(&format!("warning: the reset undid the last valid build of program {vault}"));
+    localnet.wait_for_line(&format!("warning: the reset undid the last valid build of program {named}"));
 }
 
 #[test]

@@ -165,6 +165,12 @@ test('the button says why it cannot send a transfer', async () => {
   await showsOn(page, 'no Sundog node is running');
 });
 
+test('the page names the silent nodes, and does not take their silence for an empty list', async () => {
+  await button(page, 'Transactions').click();
+  await showsOn(page, 'Some details are missing: node-0 is paused; node-1 is paused; node-2 is paused.');
+  await page.getByRole('region', { name: 'Failures' }).getByText('No node answers.').waitFor();
+});
+
 test('a recording of ten nodes has all of them in its gossip graph, and its newest entries', async () => {
   const file = join(scratch, 'ten.html');
   await sundog('sim', '--nodes', 10, '--slots', 8, '--alpenglow', '--page', file);

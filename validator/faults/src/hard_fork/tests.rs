@@ -121,3 +121,16 @@ fn confirmed_blocks_that_cannot_all_be_kept_are_never_dropped_by_default() {
     let unwritten = StoppedNode { confirmed: Some(15), ..node(&CHAIN, 14) };
     assert_refused(&[unwritten, node(&CHAIN, 14), node(&CHAIN, 14)], None, &["slot 15 may have been confirmed"]);
 }
+
+#[test]
+fn after_time_travel_a_slot_is_read_as_rpcs_and_otherwise_as_the_ledgers() {
+    let nodes = [node(&CHAIN, 14), node(&CHAIN, 14), node(&CHAIN, 14)];
+    let plan = |offset: u64, requested| {
+        HardFork::plan_numbered(&nodes, ConsensusKind::Tower, Some(requested), &|slot| {
+            RpcSlot::new(slot.get() + offset)
+        })
+    };
+    assert_eq!([plan(5_000, 5_012), plan(5_000, 12), plan(1, 13)].map(|fork| fork.unwrap().slot), [12; 3]);
+    let refusal = plan(5_000, 5_009).unwrap_err().0;
+    assert!(refusal.contains("slot 5010 is rooted; the latest possible slots are 5014, 5013"), "{refusal}");
+}

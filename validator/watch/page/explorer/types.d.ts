@@ -1,4 +1,4 @@
-// The dashboard's state, and the nodes' answers (validator/explorer).
+// The dashboard's state, and the nodes' answers (validator/queries).
 
 export type { Content } from '../elements.js';
 
@@ -11,6 +11,7 @@ export type Place = Record<string, string | number | undefined>;
 
 export interface Member { id: number; name: string; short: string; colour: string; identity: string; share: number; place: number }
 export interface Answer<Facts> { node: number; facts: Facts }
+export interface Silence { name: string; why: string }
 export interface Result { ok: boolean; message: string }
 export interface ClusterEvent { at: number; words: string; pattern?: string; code?: string }
 export interface NotedBlock { at: number; key: [number, number]; parent: [number, number]; transactions: number; last: string | null }
@@ -36,6 +37,7 @@ export interface Context {
   };
   source: {
     isLive: boolean;
+    silent?: Silence[];
     token?: string | null;
     ask<Facts>(path: string, isChanging?: boolean): Answer<Facts>[] | undefined;
     act(order: object): Promise<Result>;
@@ -68,16 +70,29 @@ export interface Call { path: string; depth: number; program: string; program_na
 export interface Decoded { program: string; name?: string; problem?: string; arguments?: object; account_names?: (string | null)[]; fields?: unknown }
 export interface Details { accounts: { address: string; signer: boolean; writable: boolean }[]; data: string; decoded: Decoded | null }
 export interface Explanation {
-  error: { text: string; name: string | null; message: string | null } | null;
+  error: { text: string; code: number | null; name: string | null; message: string | null } | null;
   instructions: Call[];
-  balances: { before: string; after: string }[];
+  logs: string[];
+  compute_units: number | null;
+  fee: Integer;
+  balances: { address: string; before: string; after: string; token: { mint: string; before: string; after: string } | null }[];
 }
 
 export interface LostFork { base: number; lost: number[]; won: number[] }
-export interface Trace {
-  steps: { blame: number }[];
-  blocks: { slot: number; shred: number | null; standing: Standing; error: string | null; fork: LostFork | null }[];
-  rejection: object | null;
+export interface Mark { at: number; words: string; peer: number | null; blame: number }
+export interface TracedBlock {
+  slot: number; shred: number | null; fate: string; standing: Standing; error: string | null; fork: LostFork | null;
+  explanation: Explanation; details: Details[];
+}
+export interface Rejection { at: number; explanation: Explanation; details: Details[] }
+export interface Bundle { id: string; status: string; why: string | null }
+export interface Trace { steps: Mark[]; blocks: TracedBlock[]; rejection: Rejection | null; bundle: Bundle | null; is_purged: boolean }
+export interface Failure { at: number; kind: string; signature: string; slot: number | null; why: string }
+
+export interface Arrival { at_ms: number; kind: string; index: number; how: string; layer: number | null; from: string | null }
+export interface Shreds {
+  leader: string; first_unix_ms: number; complete_ms: number | null; arrivals: Arrival[]; counts: Record<string, number>;
+  left_out: number; two_versions: boolean; padding_shreds: number; direct: boolean;
 }
 
 export interface Row { signature: string; slot: number; index: number; standing: Standing; time: number; payer: string | null; explanation: Explanation }
@@ -154,7 +169,7 @@ export interface Forwards {
 }
 export interface Forwarding {
   forwards: Forwards[];
-  totals: Record<'submitted' | 'forwarded' | 'retried' | 'landed' | 'lost' | 'waiting', number>;
+  totals: { submitted: number; forwarded: number; retried: number; landed: number; lost: number; waiting: number };
 }
 
 // A traced transaction (validator/debug).

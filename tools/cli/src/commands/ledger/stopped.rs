@@ -3,7 +3,6 @@
 use anyhow::ensure;
 use clap::Args;
 use std::{path::PathBuf, sync::Arc};
-use sundog_ledger::Ledger;
 use sundog_runtime::{Bank, RestoreError, RootedAccounts};
 use sundog_storage::{
     ledger_files::renew::{self, has_files},
@@ -31,10 +30,6 @@ impl Stopped {
             self.ledger.display()
         );
         Ok(Arc::new(progress::during("opening the ledger", || FjallStore::open(&self.ledger))?))
-    }
-
-    pub fn open(&self) -> anyhow::Result<Ledger> {
-        self.store().map(Ledger::new)
     }
 }
 

@@ -267,7 +267,7 @@ mod tests {
             assert_eq!(place(why), number, "each kind once");
             assert!(PAGE.contains(&format!("`{}`", why.name())), "docs/reference/diagnosis.md lacks {}", why.name());
         }
-        let said = every_reason().map(|why| reason(&why));
+        let said = every_reason().map(|why| reason(&why, &Timeline::default()));
         assert_eq!(said[1], "the vote for 2 is locked out until 3, and this block does not descend from 2");
         assert!(
             said[2].contains("threshold: only 38.1 % of the stake is still locked out on 4 on this fork"),
@@ -276,6 +276,17 @@ mod tests {
         );
         assert!(said[3].contains("only 38.1 % of the stake is locked out on other forks"), "{}", said[3]);
         assert!(said[9].contains("our vote for 1 is not in the tower"), "{}", said[9]);
+    }
+
+    #[test]
+    fn after_time_travel_every_slot_in_a_reason_has_its_rpc_number() {
+        let jump = (None::<u64>, 0_u64, vec![(0_u64, 7_770_u64)]);
+        let traveled: Timeline = bincode::deserialize(&bincode::serialize(&jump).unwrap()).unwrap();
+        for why in every_reason() {
+            let said = reason(&why, &traveled);
+            assert!(!said.split([' ', ',']).any(|word| ["1", "2", "3", "4"].contains(&word)), "{said}");
+            assert_eq!(said.replace("777", ""), reason(&why, &Timeline::default()));
+        }
     }
 
     #[test]

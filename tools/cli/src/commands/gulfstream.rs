@@ -77,15 +77,20 @@ fn show(args: &GulfstreamArgs, nodes: &Nodes) -> anyhow::Result<()> {
 
 /// The output leaves out the ledger's slots, which only the dashboard needs.
 fn to_json(newest: &Report, reports: &[Report]) -> Value {
-    let window = |Window { first_slot, last_slot, leader, .. }: &Window| json!({"first_slot": first_slot, "last_slot": last_slot, "leader": leader});
-    let forward = |Forwards { slot, to, leader_slot, transactions, .. }: &Forwards| json!({"slot": slot, "to": to, "leader_slot": leader_slot, "transactions": transactions});
+    let mut schedule = Vec::new();
+    for Window { first_slot, last_slot, leader, .. } in &newest.schedule {
+        schedule.push(json!({"first_slot": first_slot, "last_slot": last_slot, "leader": leader}));
+    }
 
     let mut nodes = Vec::new();
     for report in reports {
-        let forwards = Vec::from_iter(report.forwards.iter().map(forward));
+        let mut forwards = Vec::new();
+        for Forwards { slot, to, leader_slot, transactions, .. } in &report.forwards {
+            forwards.push(json!({"slot": slot, "to": to, "leader_slot": leader_slot, "transactions": transactions}));
+        }
         nodes.push(json!({"name": report.name, "slot": report.slot, "forwards": forwards, "totals": report.totals}));
     }
-    json!({"slot": newest.slot, "schedule": Vec::from_iter(newest.schedule.iter().map(window)), "nodes": nodes})
+    json!({"slot": newest.slot, "schedule": schedule, "nodes": nodes})
 }
 
 fn senders(window: &Window, reports: &[Report]) -> String {

@@ -29,11 +29,11 @@ impl Asked {
 
     /// The URL at which the node serves something.
     pub fn url(&self, service: fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
-        if let Some(url) = self.url.as_deref().map(str::trim) {
+        if let Some(url) = &self.url {
             if self.dir.is_some() {
                 tell("--dir has no effect with --url");
             }
-            return Ok(if url.contains("://") { url.to_owned() } else { format!("http://{url}") });
+            return Ok(super::servers::with_scheme(url));
         }
         let dir = directory(self.dir.as_deref());
         let cluster = Cluster::read(&Layout::new(&dir).cluster())?;

@@ -50,7 +50,7 @@ impl Member {
             let cluster = self.cluster().ok_or_else(|| self.absent())?;
             return awake(&cluster, &self.dir(), &self.node).map(|node| service(node).clone());
         };
-        let url = if url.contains("://") { url.clone() } else { format!("http://{url}") };
+        let url = super::servers::with_scheme(url);
         if let Some(cluster) = self.cluster() {
             awake_at(&cluster, &self.dir(), &url)?;
         }

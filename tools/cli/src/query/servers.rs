@@ -11,10 +11,11 @@ use sundog_queries::{Silence, Source as _};
 
 /// The most nodes that are asked: as many as a localnet has.
 const NODES_MAX: usize = 32;
+const NO_DASHBOARD: &str = "this JSON-RPC server has no dashboard in reach; it must be a Sundog node on this machine, \
+                            or pass its metrics URL";
 
 /// The servers to ask. The URL is a dashboard's, or a node's for metrics or JSON-RPC.
 pub(crate) fn behind(url: &str) -> anyhow::Result<Nodes> {
-    const NO_DASHBOARD: &str = "this JSON-RPC server has no dashboard in reach; it must be a Sundog node on this machine, or pass its metrics URL";
     let url = with_scheme(url);
     let mut nodes = Nodes::default();
     let mut dashboard = Remote::new(&url);
@@ -45,7 +46,8 @@ pub(crate) fn behind(url: &str) -> anyhow::Result<Nodes> {
     Ok(nodes)
 }
 
-fn with_scheme(url: &str) -> String {
+/// A URL as the user typed it, which may be only a host and port.
+pub(super) fn with_scheme(url: &str) -> String {
     let url = url.trim();
     if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
 }

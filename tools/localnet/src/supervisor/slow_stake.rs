@@ -84,7 +84,8 @@ mod tests {
     #[test]
     fn more_than_nine_percent_of_the_stake_is_reported_once_in_each_direction() {
         let voter = Address::new_from_array([1; 32]);
-        let votes = serde_json::from_value(json!({"current": [{"votePubkey": voter.to_string(), "activatedStake": 2_000 * LAMPORTS_PER_SOL}], "delinquent": []})).unwrap();
+        let current = json!([{"votePubkey": voter.to_string(), "activatedStake": 2_000 * LAMPORTS_PER_SOL}]);
+        let votes = serde_json::from_value(json!({"current": current, "delinquent": []})).unwrap();
         let stake = |sol: u64, from, deactivation_epoch| Delegation {
             deactivation_epoch,
             ..Delegation::new(&voter, sol * LAMPORTS_PER_SOL, from)
@@ -102,7 +103,8 @@ mod tests {
 
     #[test]
     fn stake_without_a_vote_account_is_limited_by_the_rate_and_raises_it() {
-        let votes = serde_json::from_value(json!({"current": [{"votePubkey": "founder", "activatedStake": 1_000 * LAMPORTS_PER_SOL}], "delinquent": []})).unwrap();
+        let current = json!([{"votePubkey": "founder", "activatedStake": 1_000 * LAMPORTS_PER_SOL}]);
+        let votes = serde_json::from_value(json!({"current": current, "delinquent": []})).unwrap();
         let said = |delegations: &[Delegation]| SlowStake::default().notices(delegations, &votes, 1).concat();
         let loaded = Delegation::new(&Address::default(), 20_000 * LAMPORTS_PER_SOL, u64::MAX);
 

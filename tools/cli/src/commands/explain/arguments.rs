@@ -54,7 +54,8 @@ mod tests {
     #[test]
     fn arguments_and_named_accounts_are_listed_and_unknown_data_is_hexadecimal() {
         let lines = |details: &Value| lines(&serde_json::from_value(details.clone()).unwrap());
-        let accounts = json!([{"address": "A", "signer": true, "writable": true}, {"address": "B", "signer": false, "writable": false}]);
+        let accounts =
+            [("A", true), ("B", false)].map(|(key, flag)| json!({"address": key, "signer": flag, "writable": flag}));
         let decoded = json!({"arguments": {"amount": 5, "memo": "é".repeat(300)}, "account_names": ["source"]});
         let memo = format!("memo = {}...", "é".repeat(VALUE_CHARS_MAX));
         assert_eq!(

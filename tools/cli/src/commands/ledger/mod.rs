@@ -110,13 +110,13 @@ pub fn run(args: &LedgerArgs) -> anyhow::Result<()> {
 }
 
 fn from_node(url: &str, number: u64) -> anyhow::Result<SlotShreds> {
-    let base = url.trim_end_matches('/').trim_end_matches("/metrics");
     // An older node does not know this query. Any other failure shows again in the next request.
-    let server = Server { name: String::new(), id: None, dashboard: Remote::new(base), rpc: None };
+    let server = Server { name: String::new(), id: None, dashboard: Remote::new(url), rpc: None };
     let clock = query::gulfstream().ask(&server).unwrap_or_default().pop();
     let reader = clock.map(|clock| SlotReader { tip: clock.current_slot(), numbering: clock.facts.numbering });
     let slot = reader.unwrap_or_default().read(number);
 
+    let base = &server.dashboard.url;
     let page = format!("{base}/shreds/{slot}");
     let (status, text) = Client::new(base).page(&page)?;
     match status {
@@ -161,7 +161,7 @@ mod tests {
     fn a_directory_that_is_not_there_is_named_and_not_made() {
         let directory = tempfile::tempdir().expect("a directory");
         let absent = directory.path().join("ledger");
-        let error = from_directory(&absent, Slot::new(1)).expect_err("it is not there").to_string();
+        let error = from_directory(&absent, 1).expect_err("it is not there").to_string();
         assert!(error.contains("is not a ledger directory") && !absent.exists(), "{error}");
     }
 
@@ -170,11 +170,11 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let ledger = directory.path().join("ledger");
         drop(FjallStore::open(&ledger).expect("opened"));
-        let refused = from_directory(directory.path(), Slot::new(1)).expect_err("the node's directory").to_string();
+        let refused = from_directory(directory.path(), 1).expect_err("the node's directory").to_string();
         assert!(refused.contains("is not a ledger directory"), "{refused}");
         let held: Vec<_> = std::fs::read_dir(directory.path()).expect("a directory").flatten().collect();
         assert_eq!(held.len(), 1, "{held:?}");
-        let of_the_ledger = from_directory(&ledger, Slot::new(1)).expect_err("an empty ledger").to_string();
+        let of_the_ledger = from_directory(&ledger, 1).expect_err("an empty ledger").to_string();
         assert!(of_the_ledger.contains("slot 1"), "{of_the_ledger}");
     }
 
@@ -189,7 +189,7 @@ mod tests {
     fn a_directory_in_use_says_how_to_ask_the_node() {
         let directory = tempfile::tempdir().expect("a directory");
         let _node = FjallStore::open(directory.path()).expect("opened");
-        let error = format!("{:#}", from_directory(directory.path(), Slot::new(1)).expect_err("in use"));
+        let error = format!("{:#}", from_directory(directory.path(), 1).expect_err("in use"));
         assert!(error.contains("instead of --ledger") && error.contains("in use by another process"), "{error}");
     }
 }

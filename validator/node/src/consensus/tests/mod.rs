@@ -208,7 +208,7 @@ fn account_problem(rules: &GenesisRules, change: impl FnOnce(&mut GenesisConfig,
 
 fn account_problem_of(fixture: Fixture) -> String {
     let bench = Bench::new(fixture);
-    let obstacles = bench.consensus.obstacles(&bench.fixture.chain());
+    let obstacles = bench.consensus.obstacles(&bench.fixture.chain(), &sundog_cheats::Timeline::default());
     obstacles.iter().filter(|each| each.cause == Cause::VoteAccount).map(|each| each.hold().text).collect()
 }
 

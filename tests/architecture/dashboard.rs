@@ -101,6 +101,7 @@ fn the_untyped_views_read_only_declared_fields() {
     let types = tree::read(&format!("{PAGE}/explorer/types.d.ts"));
     let declared = BTreeSet::from_iter(types.split(is_separator));
     let script = ["transaction.js", "turbine.js"].map(|file| tree::read(&format!("{PAGE}/{file}"))).concat();
+    let script = String::from_iter(script.lines().filter(|line| !line.trim_start().starts_with('/')));
     let fields = BTreeSet::from_iter(
         script.split(is_separator).filter(|word| word.contains('_') && word.starts_with(char::is_lowercase)),
     );

@@ -4,6 +4,7 @@ use super::{
     cheats::{address, start},
     program::{Ended, run},
 };
+use solana_keypair::Keypair;
 use std::{fs, path::Path, thread};
 use sundog_types::Signature;
 
@@ -63,7 +64,7 @@ const OTHERS: &[(&str, &str)] = &[
         "add dashboard down kill logs lose pause power-cut restart restore resume save set-identity start stop",
     ),
     ("localnet ", "corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition"),
-    ("localnet ", "skew skip slow-disk spoil truncate withhold"),
+    ("localnet ", "pace skew skip slow-disk spoil truncate withhold"),
 ];
 
 fn unlisted(command: &clap::Command, parent: &str) -> Vec<String> {
@@ -97,7 +98,10 @@ fn check(lines: &[&str], directory: &Path, is_right: impl Fn(&Ended) -> bool + S
             "FILE" => path(scratch.path(), "output"),
             "PROGRAM" => path(Path::new(env!("CARGO_MANIFEST_DIR")), "../docs/examples/vault/vault.so"),
             "LEDGER" => path(directory, "node-0/ledger"),
-            "KEYPAIR" => path(directory, "faucet.json"),
+            "KEYPAIR" => {
+                fs::write(scratch.path().join("key.json"), format!("{:?}", Keypair::new().to_bytes())).unwrap();
+                path(scratch.path(), "key.json")
+            }
             word => word.to_owned(),
         };
         let mut arguments = Vec::from_iter(line.split(' ').map(argument));

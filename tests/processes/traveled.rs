@@ -1,10 +1,11 @@
 //! After time travel, commands show and accept the slot numbers of RPC.
 
 use super::{
-    cheats::{address, call, start},
+    cheats::{address, start, url},
     program::{integer, run, until},
 };
-use serde_json::{Value, json};
+use serde_json::Value;
+use sundog_net::client::{Client, Commitment};
 
 fn json_of(arguments: &[String]) -> Value {
     let ended = run(&[arguments, &["--json".to_owned()]].concat());
@@ -18,11 +19,11 @@ fn commands_take_the_slot_that_rpc_shows() {
     let mut localnet = start(directory.path(), &["--cheatcodes", "--stakes", "600,400"]);
     localnet.ask(&["time-travel", "--slot", "500000"]);
     let airdrop = localnet.ask_json(&["airdrop", "1", &address(9), "--json"]);
-    let status = call(&localnet, 0, "getSignatureStatuses", json!([[airdrop["signature"]]])).unwrap();
-    let number = integer(&status["value"][0]["slot"]);
-    let rpc_slot =
-        |node, level: &str| integer(&call(&localnet, node, "getSlot", json!([{"commitment": level}])).unwrap());
-    until("the airdrop is finalized", || (0..2).all(|node| rpc_slot(node, "finalized") > number));
+    let app = |node| Client::new(&url(&localnet, node)).as_app();
+    let statuses = app(0).signature_statuses(&[airdrop["signature"].as_str().unwrap()], true).unwrap();
+    let number = statuses[0].as_ref().unwrap().slot;
+    let rpc_slot = |node, commitment| app(node).rpc_slot(commitment).unwrap().get();
+    until("the airdrop is finalized", || (0..2).all(|node| rpc_slot(node, Commitment::Finalized) > number));
 
     let number = number.to_string();
     let ledger_slot = integer(&json_of(&localnet.beside(&["poh", &number]))["ledger_slot"]);
@@ -40,7 +41,7 @@ fn commands_take_the_slot_that_rpc_shows() {
 
     // Without the other node, the confirmed slot stays above the root.
     localnet.ask(&["stop", "1"]);
-    let confirmed = rpc_slot(0, "confirmed");
+    let confirmed = rpc_slot(0, Commitment::Confirmed);
     let restart = run(&localnet.arguments(&["restart", &format!("--hard-fork={confirmed}")]));
     assert!(restart.stdout.starts_with(&format!("restarted at slot {confirmed}:")), "{}", restart.stderr);
     assert!(!restart.status.success() && restart.stderr.contains("start node-1"), "{}", restart.stderr);

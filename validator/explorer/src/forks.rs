@@ -5,7 +5,7 @@ use sundog_backend::view::timeline;
 use sundog_cheats::Timeline;
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
-use sundog_queries::pages::{LostFork, Standing};
+use sundog_queries::forks::{LostFork, Standing};
 use sundog_rpc::Commitment;
 use sundog_types::{RpcSlot, Slot};
 

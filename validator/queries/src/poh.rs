@@ -1,6 +1,6 @@
 //! A block's Proof of History, and whose report counts when its leader and the other nodes disagree.
 
-use crate::{Who, entries::PohSlot, pages::Standing};
+use crate::{Who, entries::PohSlot, forks::Standing};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use sundog_types::{RpcSlot, Slot};

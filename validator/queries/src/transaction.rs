@@ -1,7 +1,7 @@
 //! One transaction's path through a node: its steps in Gulf Stream, and each block that holds it.
 
 use crate::explanation::{Explanation, InstructionDetails};
-use crate::pages::{LostFork, Standing};
+use crate::forks::{LostFork, Standing};
 use crate::{Who, entries::PohPosition, queue::LeaderQueue, shreds::Delivery, votes::BlockVotes};
 use serde::{Deserialize, Serialize};
 use sundog_types::{RpcSlot, Slot};

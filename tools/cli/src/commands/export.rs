@@ -3,7 +3,8 @@
 use crate::query::asked::Asked;
 use anyhow::ensure;
 use clap::Args;
-use sundog_export::{Destination, Export, Exported};
+use sundog_export::{Destination, Export, ExportError, Exported};
+use sundog_net::client::host_of;
 use sundog_platform::signals::Signals;
 use sundog_terminal::{invocation::meant, say, say_json};
 
@@ -49,7 +50,11 @@ pub fn run(ExportArgs { destination, unquoted, from_slot, to_slot, asked, json }
     let export = Export { node: asked.url(|node| &node.grpc)?, destination, from_slot, to_slot };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = runtime.block_on(async { Signals::listen() })?;
-    let done = runtime.block_on(export.run(Box::pin(signals.next())))?;
+    let node = host_of(&export.node).to_owned();
+    let done = match runtime.block_on(export.run(Box::pin(signals.next()))) {
+        Err(error @ ExportError::Unavailable { .. }) => anyhow::bail!("cannot export from {node}: {error}"),
+        done => done?,
+    };
     let Exported { blocks, transactions, account_writes, slot } = done;
     if json {
         say_json(&done);

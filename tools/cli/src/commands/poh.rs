@@ -5,7 +5,7 @@ use crate::{
     query::{blocks, nodes::Target},
 };
 use clap::Args;
-use sundog_queries::{pages::Standing, poh::PohBlock};
+use sundog_queries::{forks::Standing, poh::PohBlock};
 use sundog_terminal::{
     say_json,
     screen::Screen,

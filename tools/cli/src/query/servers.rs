@@ -70,9 +70,7 @@ fn neighbors(nodes: &[RpcContactInfo], identity: &str) -> Vec<u16> {
 }
 
 fn host_of(url: &str) -> &str {
-    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
-    let authority = authority.rsplit('@').next().unwrap_or_default();
+    let authority = sundog_net::client::host_of(url);
     authority.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(authority, |(host, _)| host)
 }
 

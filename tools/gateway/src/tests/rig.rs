@@ -34,6 +34,10 @@ pub(super) struct Chain {
     height: u64,
 }
 
+fn identity(node: usize) -> String {
+    sundog_types::Pubkey::new_from_array([node as u8; 32]).to_string()
+}
+
 impl Chain {
     /// Most reads return the node's number.
     fn respond(&mut self, node: usize, request: &Value) -> Value {
@@ -41,13 +45,17 @@ impl Chain {
             return batch.iter().map(|member| self.respond(node, member)).collect();
         }
         let Some(call) = Call::parse_all(request.to_string().as_bytes()).pop() else { return Value::Null };
-        let result = match call.method.as_str() {
+        let mut result = match call.method.as_str() {
             "getEpochInfo" => {
                 self.height += 1;
-                json!({"absoluteSlot": self.height + 4 * self.orders.len() as u64, "blockHeight": self.height})
+                let slot = self.height + 4 * self.orders.len() as u64;
+                json!({
+                    "absoluteSlot": slot, "blockHeight": self.height, "epoch": 0, "slotIndex": slot,
+                    "slotsInEpoch": 432_000,
+                })
             }
             "getSlot" => json!(1),
-            "getSlotLeaders" => json!(["0"]),
+            "getSlotLeaders" => json!([identity(0)]),
             "getAccountInfo" if call.option("commitment") == "finalized" && self.root == 0 => {
                 json!({"context": {"slot": 0}})
             }
@@ -57,7 +65,9 @@ impl Chain {
             }
             "getBalance" if call.param(0) != "A" => json!({"value": 0}),
             "getMinimumBalanceForRentExemption" => json!(890_880),
-            "getLatestBlockhash" => json!({"value": {"blockhash": Hash::default().to_string()}}),
+            "getLatestBlockhash" => {
+                json!({"value": {"blockhash": Hash::default().to_string(), "lastValidBlockHeight": 150}})
+            }
             // Each transaction so far has had a block of its own.
             "getRecentPrioritizationFees" => (0..150)
                 .map(|block| json!({"prioritizationFee": if block < self.sends.len() { 2_000_000 } else { 0 }}))
@@ -70,8 +80,11 @@ impl Chain {
                 let is_used = sent.any(|sent| sent.message.static_account_keys().contains(&account));
                 json!({"recommended": if is_used { 2_000_000 } else { 0 }})
             }
+            "getMultipleAccounts" if call.param(0)[0] != "A" => {
+                json!({"value": vec![Value::Null; call.subjects().len()]})
+            }
             "requestAirdrop" => json!("AIRDROP"),
-            "getSignatureStatuses" if self.is_stalled => json!({"value": [null]}),
+            "getSignatureStatuses" if self.is_stalled => json!({"value": vec![Value::Null; call.subjects().len()]}),
             "getSignatureStatuses" => {
                 json!({"value": vec![json!({"slot": 1, "confirmationStatus": "confirmed"}); call.subjects().len()]})
             }
@@ -90,6 +103,9 @@ impl Chain {
             "sendBundle" => json!(call.bundle_id()),
             _ => json!({"context": {"slot": 1}, "value": {"node": node}}),
         };
+        if result.get("value").is_some() && result["context"].is_null() {
+            result["context"] = json!({"slot": 1});
+        }
         json!({"jsonrpc": "2.0", "id": call.id, "result": result})
     }
 }
@@ -182,7 +198,7 @@ impl Rig {
             let capped = Capped::new(listener, 64, Duration::from_secs(60), Arc::default());
             runtime.spawn(sundog_net::host::serve(capped, move |_, _| router.clone()));
             let (rpc, websocket) = (format!("http://{address}"), format!("ws://{}", listen(&runtime, serve_websocket)));
-            let (identity, stake) = (number.to_string(), u64::from(lag == 0));
+            let (identity, stake) = (identity(number), u64::from(lag == 0));
             nodes.push(Node { identity, rpc, websocket, lag, stake, takes_faults: true });
         }
 

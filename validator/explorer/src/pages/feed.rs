@@ -12,7 +12,7 @@ use std::{
 };
 use sundog_ledger::{LedgerError, SlotMeta};
 use sundog_net::page::{FeedFilter, FeedOutcome};
-use sundog_queries::pages::{FeedPage, Standing};
+use sundog_queries::{forks::Standing, pages::FeedPage};
 use sundog_rpc::Commitment;
 use sundog_types::{
     Hash, Pubkey, Slot,

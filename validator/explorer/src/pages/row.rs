@@ -1,7 +1,7 @@
 //! A transaction as one row of a list.
 
 use crate::explain::explain;
-use sundog_queries::pages::{Row, Standing};
+use sundog_queries::{forks::Standing, pages::Row};
 use sundog_types::{Pubkey, RpcSlot, executed::ExecutedTransaction};
 
 /// The rows of one page of a list.

@@ -13,7 +13,7 @@ use crate::{failures::is_instruction_error, numbers};
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
-use sundog_queries::pages::Standing;
+use sundog_queries::forks::Standing;
 use sundog_queries::transaction::{BlockReport, Fate, Rejection, TransactionReport};
 use sundog_telemetry::{FailureKind, Failures, Who};
 use sundog_types::{RpcSlot, Signature, Slot, shred::Shred};

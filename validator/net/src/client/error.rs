@@ -81,7 +81,8 @@ impl CallError {
 }
 
 /// The host and port of a URL. RPC providers put their keys into the user, the path or the query.
-pub(crate) fn host_of(url: &str) -> &str {
+#[must_use]
+pub fn host_of(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     authority.rsplit('@').next().unwrap_or_default()

@@ -7,8 +7,7 @@ mod results;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use error::host_of;
-pub use error::{CallError, ErrorObject, RequestError};
+pub use error::{CallError, ErrorObject, RequestError, host_of};
 pub use methods::Preflight;
 pub use results::{EpochInfo, Health, LatestBlockhash, SignatureStatus, VoteAccount, VoteAccounts, WithContext};
 pub use solana_rpc_client_types::response::RpcContactInfo;

@@ -1,7 +1,7 @@
 //! `sundog gossip --graph`: asks each node of a localnet for its push peers, and draws the result.
 
 use super::{graph::Graph, svg};
-use crate::query::{member::dir_flag, nodes::warn_of};
+use crate::query::nodes::warn_of;
 use anyhow::{Context as _, bail};
 use std::{path::Path, time::Duration};
 use sundog_localnet::nodes::{Nodes, why_silent};
@@ -9,7 +9,7 @@ use sundog_localnet::{Cluster, ClusterNode, Layout};
 use sundog_net::client::Client;
 use sundog_queries::{Silence, Source as _, Unanswered};
 use sundog_shell::run::pushes::PushPage;
-use sundog_terminal::{say, say_json};
+use sundog_terminal::{invocation::quoted, say, say_json};
 
 /// How long a node may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -27,7 +27,11 @@ pub fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
         pages.push(page.and_then(|page| page.map_err(|why| nodes.miss(Silence { name: node.name.clone(), why })).ok()));
     }
     if pages.iter().all(Option::is_none) {
-        bail!("no node answered: {}; `sundog status{}` shows what to do", Unanswered(nodes.silent()), dir_flag(dir));
+        bail!(
+            "no node answered: {}; `sundog status --dir {}` shows what to do",
+            Unanswered(nodes.silent()),
+            quoted(&dir.to_string_lossy())
+        );
     }
     warn_of(&nodes.silent());
 

@@ -171,7 +171,7 @@ fn members(localnet: &Cluster, dir: &Path) -> anyhow::Result<Vec<String>> {
     let awake: Vec<_> = awake.map(|(_, node)| node.gossip.clone()).collect();
     match running.first() {
         Some((at, _)) if awake.is_empty() => {
-            bail!("every running node is paused; resume one with `sundog localnet resume {at}{}`", dir_flag(dir))
+            bail!("every running node is paused; resume node-{at} with `sundog localnet resume {at}{}`", dir_flag(dir))
         }
         Some(_) => Ok(awake),
         None => Ok(localnet.nodes.iter().map(|node| node.gossip.clone()).collect()),

@@ -29,8 +29,8 @@ def document_libraries() -> list[Json]:
     messages = cargo("build", "--release", "--bin=sundog", "--message-format=json-render-diagnostics")
     out_dirs = {message["package_id"]: message["out_dir"] for message in messages if "out_dir" in message}
     artifacts = [message for message in messages if message["reason"] == "compiler-artifact"]
-    # A crate that build scripts use too is built twice, and their copy is not optimized.
-    artifacts.sort(key=lambda artifact: artifact["profile"]["opt_level"])
+    # A crate that build scripts use too is built twice, and their copy is not optimized or has fewer features.
+    artifacts.sort(key=lambda artifact: (artifact["profile"]["opt_level"], len(artifact["features"])))
     libraries = {a["package_id"]: a["filenames"][0] for a in artifacts if a["target"]["kind"][0].endswith("lib")}
     [metadata] = cargo("metadata", "--format-version=1")
     dependencies = {node["id"]: node["deps"] for node in metadata["resolve"]["nodes"]}

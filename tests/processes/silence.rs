@@ -2,10 +2,11 @@
 
 use super::{
     cheats::{address, start},
-    program::{Ended, run},
+    program::{Ended, integer, run},
 };
 use solana_keypair::Keypair;
 use std::{fs, path::Path, thread};
+use sundog_platform::kernel::process::{self, Signal};
 use sundog_types::Signature;
 
 /// These merge the replies of all nodes, and name those that they leave out.
@@ -177,6 +178,19 @@ fn every_command_names_a_killed_node() {
 fn every_command_names_a_paused_node() {
     // If a pause is not on record, only a timeout shows it. Some readers wait for minutes.
     silence_with("pause", "paused", "is paused", VIEWS);
+}
+
+#[test]
+fn the_dashboard_outwaits_a_node_that_hangs() {
+    let directory = tempfile::tempdir().unwrap();
+    let localnet = start(directory.path(), &["--stakes", "900,100"]);
+    let cluster = localnet.cluster();
+    let pid = integer(&cluster["nodes"][1]["pid"]) as u32;
+
+    process::signal(pid, Signal::STOP).unwrap();
+    let ended = run(&["explain", "--url", cluster["page"].as_str().unwrap()].map(str::to_owned));
+    process::signal(pid, Signal::CONT).unwrap();
+    assert!(ended.status.success() && ended.stderr.contains("node-1, which did not respond"), "{}", ended.stderr);
 }
 
 #[test]

@@ -51,6 +51,7 @@ pub fn gather(
     broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
 
     let mut details = Details::new(interrupt, LAST_DETAILS);
+    let remote = remote.relaying();
     let missing = Nodes::default();
     let mut ask = |path: &str| {
         if !details.admit() {

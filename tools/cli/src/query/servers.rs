@@ -20,6 +20,7 @@ pub(crate) fn behind(url: &str) -> anyhow::Result<Nodes> {
     let mut nodes = Nodes::default();
     let mut dashboard = Remote::new(&url);
     if let Ok(batch) = dashboard.notes() {
+        let dashboard = if batch.about.acts { dashboard.relaying() } else { dashboard };
         nodes.members = batch.about.members;
         nodes.servers.push(Server { name: "the node".to_owned(), id: None, dashboard, rpc: None });
         return Ok(nodes);

@@ -32,6 +32,12 @@ impl Remote {
         Self { client: Client::patient(&url, PATIENCE), url, token, next: 0, numbering: Numbering::default() }
     }
 
+    /// The same for a localnet's dashboard, which responds only after it has waited for its own silent nodes.
+    #[must_use]
+    pub fn relaying(self) -> Self {
+        Self { client: Client::patient(&self.url, 3 * PATIENCE), ..self }
+    }
+
     /// The link to the page. A browser does not send what follows the `#`, so the token gets into no log.
     #[must_use]
     pub fn link(&self) -> String {
@@ -74,7 +80,7 @@ impl Remote {
     /// Why there is no answer, in words that follow the server's name.
     pub fn gather(&self, path: &str) -> Result<Gathered, String> {
         let (head, body) = self.client.fetch(&format!("{}/watch/{path}", self.url)).map_err(|error| match error {
-            ureq::Error::Timeout(_) => format!("did not respond within {} s", PATIENCE.as_secs()),
+            ureq::Error::Timeout(_) => "did not respond in time".to_owned(),
             // Its text repeats the URL.
             ureq::Error::BadUri(_) => "has an invalid URL".to_owned(),
             error => format!("is not responding ({error})"),

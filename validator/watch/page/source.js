@@ -46,8 +46,6 @@ class Server {
   async #fetch(path, options) {
     const response = await fetch(`/watch/${path}`, { signal: AbortSignal.timeout(PATIENCE_MS), ...options });
     if (!OWN_PATHS.test(path)) this.#silence = { nodes: JSON.parse(response.headers.get('x-sundog-silent') ?? '[]'), at: Date.now() };
-    // No node answered, and the page says so.
-    if (response.status === 503 && !OWN_PATHS.test(path)) return [];
     if (!response.ok) throw new Error(await response.text());
     return /^(explore|transaction)\//.test(path) ? parseExactly(await response.text()) : response.json();
   }
@@ -79,7 +77,7 @@ class Server {
     if (asked.at + freshMs(asked) <= Date.now()) {
       asked.at = Infinity;
       this.#pending += 1;
-      this.#fetch(path).catch(() => asked.answers).then((answers) => {
+      this.#fetch(path, { headers: { 'x-sundog-silent': '1' } }).catch(() => asked.answers).then((answers) => {
         this.#pending -= 1;
         Object.assign(asked, { answers, at: Date.now() });
         this.changed();

@@ -19,7 +19,7 @@ use crate::{capped::Capped, host};
 use axum::{
     Router,
     extract::Request,
-    http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header},
+    http::{HeaderMap, HeaderValue, Method, StatusCode, header, request::Parts},
     response::{IntoResponse as _, Response},
     routing::any,
 };
@@ -37,7 +37,8 @@ use sundog_telemetry::{Answer, Batch, Glance, Numbering, Question, trace::Journe
 
 /// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
 const TOKEN_HEADER: &str = "x-sundog-token";
-/// The response header that lists, as JSON, the nodes whose answers are missing.
+/// The response header that lists, as JSON, the nodes whose answers are missing. A browser logs every failed status as
+/// an error, so the script sends this header to say that it needs no 503.
 const SILENT_HEADER: &str = "x-sundog-silent";
 /// The longest order, in bytes.
 const ORDER_BYTES_MAX: usize = 2_048;
@@ -186,43 +187,44 @@ async fn answer(
         (&Method::POST, Some("act")) => act(&*site, &head.headers, &body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(sundog_watch::page::live()).into_response()),
         (&Method::GET, Some("diagnosis")) => Ok(json(&sundog_platform::lock(&follower).catch_up(&*site).diagnosis())),
-        (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(&*site, &head.uri),
+        (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(&*site, &head),
         (&Method::GET, Some(path)) if let Some(signature) = path.strip_prefix("trace/") => {
-            trace(&*site, &follower, signature)
+            trace(&*site, &follower, signature, &head)
         }
         (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
             Some(next) => Ok(json(&NumberedBatch { batch: site.notes(next), numbering: site.numbering() })),
-            None => Ok(respond(site.try_ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
+            None => Ok(respond(&head, site.try_ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
         },
         _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Use GET to read, and POST to /watch/act to send commands.")),
     };
     tokio::task::spawn_blocking(work).await.or(Err((StatusCode::INTERNAL_SERVER_ERROR, "See the log.")))?
 }
 
-fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str) -> Result<Response, Refusal> {
+fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: &Parts) -> Result<Response, Refusal> {
     let signature = signature.parse().or(Err((StatusCode::NOT_FOUND, "the signature must be 64 bytes in base58")))?;
     let members = sundog_platform::lock(follower).catch_up(site).about.members.clone();
     let mut gathered = site.try_ask(Question::Transaction(signature));
     if let Ok(Gathered { answers, .. }) = &mut gathered {
         *answers = Journey::new(answers, &members).for_dashboard();
     }
-    Ok(respond(gathered))
+    Ok(respond(request, gathered))
 }
 
-fn explore(site: &dyn Site, uri: &Uri) -> Result<Response, Refusal> {
-    let path = uri.path_and_query().and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
+fn explore(site: &dyn Site, request: &Parts) -> Result<Response, Refusal> {
+    let path = request.uri.path_and_query().and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
     let lookup: Lookup = path.unwrap_or_default().parse().map_err(|why| (StatusCode::BAD_REQUEST, why))?;
     let mut gathered = site.try_explore(&lookup);
     if let (Subject::Poh(_), Ok(Gathered { answers, .. })) = (lookup.subject, &mut gathered) {
         rank_poh(answers);
     }
-    Ok(respond(gathered))
+    Ok(respond(request, gathered))
 }
 
 /// The body is a plain list of answers, so the silent nodes go into a header.
-fn respond(gathered: Result<Gathered, Unanswered>) -> Response {
+fn respond(request: &Parts, gathered: Result<Gathered, Unanswered>) -> Response {
     let (mut response, silent) = match gathered {
         Ok(Gathered { answers, silent }) => (json(&answers), silent),
+        Err(error) if request.headers.contains_key(SILENT_HEADER) => (json(&Vec::<Answer>::new()), error.0),
         Err(error) => ((StatusCode::SERVICE_UNAVAILABLE, error.to_string()).into_response(), error.0),
     };
     if !silent.is_empty() {

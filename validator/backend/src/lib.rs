@@ -27,6 +27,7 @@ mod compat;
 mod faucet;
 pub mod history;
 mod node;
+mod remote_faucet;
 pub mod view;
 
 pub use bank_facts::BankFacts;

@@ -10,6 +10,7 @@ pub mod streams;
 use crate::cheats::{CheatSender, imports::Imports};
 use crate::{clients::ClientView, faucet::Faucet, history::LedgerHistory, node::NodeHandle};
 use solana_keypair::Keypair;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 use sundog_geyser::Journal;
@@ -46,6 +47,7 @@ pub struct NodeChain {
     unread: Option<Arc<tokio::sync::Mutex<broadcast::Receiver<News>>>>,
 
     faucet: Option<Arc<Faucet>>,
+    remote_faucet: Option<SocketAddr>,
     cheats: Arc<CheatSender>,
     imports: Arc<Imports>,
     /// What `surfnet_resetNetwork` returns to, on a chain with cheatcodes.
@@ -102,6 +104,7 @@ impl NodeChain {
             journal: watch::Sender::new(Journal::new(root)),
             unread: None,
             faucet,
+            remote_faucet: None,
             imports: Arc::new(Imports::new(None)),
             genesis: None,
             hides_forks: false,
@@ -118,6 +121,11 @@ impl NodeChain {
     /// Sets the directory of the node's snapshots.
     pub fn with_snapshots(self, snapshot_directory: PathBuf) -> Self {
         Self { snapshot_directory, ..self }
+    }
+
+    /// Sets the address of a `solana-faucet`, which signs airdrops if this node has no faucet's key.
+    pub fn with_remote_faucet(self, remote_faucet: Option<SocketAddr>) -> Self {
+        Self { remote_faucet, ..self }
     }
 
     /// Sets the URL from which a forked cluster's accounts are imported.

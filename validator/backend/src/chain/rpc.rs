@@ -7,7 +7,7 @@
 //! timeline, so its numbers are the ledger's slots.
 
 use super::NodeChain;
-use crate::{bank_facts::BankFacts, faucet::Request, view};
+use crate::{bank_facts::BankFacts, faucet::Request, remote_faucet, view};
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
@@ -201,8 +201,12 @@ impl Chain for NodeChain {
     }
 
     fn airdrop(&self, to: &Pubkey, lamports: u64, blockhash: Option<Hash>) -> Result<Signature, AirdropRefusal> {
-        let faucet = self.faucet.as_ref().ok_or(AirdropRefusal::NoFaucet)?;
-        let signature = faucet.airdrop(&self.node, &Request { to: *to, lamports }, blockhash)?;
+        let request = Request { to: *to, lamports };
+        let signature = match (&self.faucet, self.remote_faucet) {
+            (Some(faucet), _) => faucet.airdrop(&self.node, &request, blockhash)?,
+            (None, Some(address)) => remote_faucet::airdrop(address, &self.node, &request, blockhash)?,
+            (None, None) => return Err(AirdropRefusal::NoFaucet),
+        };
 
         if let Some(client_view) = &self.client_view {
             if self.paces_confirmations() {

@@ -4,6 +4,7 @@ use crate::bound::Bound;
 use anyhow::bail;
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener, TcpStream, UdpSocket},
+    ops::Range,
     sync::Once,
     time::Duration,
 };
@@ -32,6 +33,18 @@ pub struct Ports {
     pub websocket: Option<u16>,
     pub metrics: Option<u16>,
     pub grpc: Option<u16>,
+}
+
+/// Exceptions to the rule that all sockets share one address, and that the system replaces a busy port.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Placement {
+    /// The address of JSON-RPC, WebSockets and gRPC.
+    pub rpc_address: Option<IpAddr>,
+    /// The address of the metrics port.
+    pub metrics_address: Option<IpAddr>,
+    /// Sockets without a fixed port get the first free one in this range, whatever they prefer.
+    pub port_range: Option<Range<u16>>,
 }
 
 /// Every socket of a validator.
@@ -77,7 +90,21 @@ impl Sockets {
     /// # Errors
     /// If fixed ports are taken or not allowed; the error has a line for each.
     pub fn bind_preferring(fixed: Ports, preferred: Ports, ip: IpAddr) -> anyhow::Result<Self> {
+        Self::bind_placed(fixed, preferred, ip, &Placement::default())
+    }
+
+    /// The same, with the exceptions of a [`Placement`].
+    ///
+    /// # Errors
+    /// As [`Self::bind_preferring`], and if the range has too few free ports.
+    pub fn bind_placed(fixed: Ports, preferred: Ports, ip: IpAddr, placement: &Placement) -> anyhow::Result<Self> {
         let mut services = Service::all(fixed);
+        let [.., rpc, websocket, metrics, grpc] = &mut services;
+        metrics.own_address = placement.metrics_address;
+        for service in [rpc, websocket, grpc] {
+            service.own_address = placement.rpc_address;
+        }
+
         // Fixed ports come first, so that no other socket takes one of them.
         let mut errors = Vec::new();
         for service in &mut services {
@@ -88,7 +115,7 @@ impl Sockets {
         report_together(errors)?;
 
         for (service, usual) in services.iter_mut().zip(Service::all(preferred)) {
-            if let (None, Some(port)) = (service.port, usual.port) {
+            if let (None, Some(port), None) = (service.port, usual.port, &placement.port_range) {
                 service.busy = service.bind(ip, port).is_err().then_some(port);
             }
         }
@@ -97,6 +124,10 @@ impl Sockets {
         let grpc = grpc.port.is_some().then_some(grpc);
         for service in required.iter_mut().chain(grpc).filter(|service| service.udp.is_none() && service.tcp.is_none())
         {
+            if let (None, Some(range)) = (service.port, &placement.port_range) {
+                service.bind_within(ip, range)?;
+                continue;
+            }
             let port = service.bind(ip, 0)?;
             if let Some(busy) = service.busy {
                 tracing::warn!("port {busy} is taken, so --{} is {port}", service.key);
@@ -160,6 +191,8 @@ struct Service {
     key: &'static str,
     transport: Transport,
     port: Option<u16>,
+    /// Its address, if that is not the node's.
+    own_address: Option<IpAddr>,
     /// The preferred port, if it was taken.
     busy: Option<u16>,
     udp: Option<UdpSocket>,
@@ -182,12 +215,31 @@ impl Service {
             ("metrics-port", Transport::Tcp, ports.metrics),
             ("grpc-port", Transport::Tcp, ports.grpc),
         ];
-        rows.map(|(key, transport, port)| Self { key, transport, port, busy: None, udp: None, tcp: None })
+        rows.map(|(key, transport, port)| Self {
+            key,
+            transport,
+            port,
+            own_address: None,
+            busy: None,
+            udp: None,
+            tcp: None,
+        })
+    }
+
+    /// Binding is the only test for a free port that cannot race with another node in the same range.
+    fn bind_within(&mut self, ip: IpAddr, range: &Range<u16>) -> anyhow::Result<()> {
+        for port in range.clone() {
+            match self.bind(ip, port) {
+                Err(error) if error.is::<PortTaken>() => {}
+                bound => return bound.map(drop),
+            }
+        }
+        bail!("no port in the range {}-{} is free for --{}; choose a wider range", range.start, range.end, self.key)
     }
 
     /// Returns the port that it got.
     fn bind(&mut self, ip: IpAddr, port: u16) -> anyhow::Result<u16> {
-        let at = SocketAddr::new(ip, port);
+        let at = SocketAddr::new(self.own_address.unwrap_or(ip), port);
         let bound = match self.transport {
             Transport::Udp => self.udp.insert(udp(at, self.key)?).local_addr(),
             Transport::Tcp => self.tcp.insert(tcp(at, self.key)?).local_addr(),
@@ -362,6 +414,21 @@ mod tests {
         let error = Sockets::bind(busy, IP).err().expect("they are taken").to_string();
         assert!(["--gossip-port", "--tvu-port", "--metrics-port"].iter().all(|flag| error.contains(flag)), "{error}");
         Sockets::bind_preferring(Ports::default(), busy, IP).expect("others are free");
+    }
+
+    #[test]
+    fn a_range_holds_every_port_that_is_not_fixed_or_is_reported_as_too_small() {
+        let claim = crate::port_claim::PortClaim::take(700).expect("free ports");
+        let range = claim.port(0)..claim.port(11);
+        let placement = Placement { port_range: Some(range.clone()), ..Placement::default() };
+        let fixed = Ports { tvu: Some(claim.port(0)), ..Ports::default() };
+        let sockets = Sockets::bind_placed(fixed, Ports::default(), IP, &placement).expect("there is room");
+        let bound = sockets.bound().expect("bound");
+        assert!(bound.between_nodes().iter().all(|at| range.contains(&at.port())), "{bound:?}");
+        assert_eq!(bound.tvu.port(), claim.port(0));
+
+        let full = Sockets::bind_placed(Ports::default(), Ports::default(), IP, &placement).err().expect("it is full");
+        assert!(full.to_string().contains("a wider range"), "{full}");
     }
 
     #[test]

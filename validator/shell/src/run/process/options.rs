@@ -1,6 +1,7 @@
 //! What the program around a validator chooses, as opposed to its operator's settings.
 
 use std::{net::SocketAddr, path::PathBuf};
+use sundog_net::sockets::Placement;
 
 /// The options of [`run_with`](super::validator::run_with).
 #[derive(Clone, Debug, Default)]
@@ -14,6 +15,16 @@ pub struct Options {
     pub pause_file: Option<PathBuf>,
     /// Serve confirmed state at `processed`, so that apps never see a block that is later abandoned.
     pub hides_forks: bool,
+    /// Where sockets are bound, beyond what the settings say.
+    pub placement: Placement,
+    /// Leave the JSON-RPC and WebSocket addresses out of gossip.
+    pub hides_rpc: bool,
+    /// Have the faucet at this address sign airdrops, unless the settings have a faucet's key.
+    pub faucet_address: Option<SocketAddr>,
+    /// Refuse to start without a tower file if the vote account has voted.
+    pub requires_tower_once_voted: bool,
+    /// Create this file once the node serves clients.
+    pub started_file: Option<PathBuf>,
 }
 
 /// A node can replace its ledger only between two runs.

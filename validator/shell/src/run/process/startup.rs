@@ -12,8 +12,8 @@ use sundog_bootstrap::{
 };
 use sundog_config::{Settings, limits::packet_limits};
 use sundog_ledger::Ledger;
-use sundog_node::{Boot, GossipSettings, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter};
-use sundog_runtime::GenesisConfig;
+use sundog_node::{Boot, BootError, GossipSettings, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter};
+use sundog_runtime::{Bank, GenesisConfig};
 use sundog_storage::{
     files,
     identity_files::IdentityFiles,
@@ -61,7 +61,25 @@ impl<'a> Startup<'a> {
         Ok(Self { settings, options, ledger_path, identity, voter, faucet, genesis, chain, store, disk, restart })
     }
 
-    pub fn template(&self, addresses: Addresses) -> BootTemplate {
+    /// Refuses a voter that has lost its tower file, if the options ask for that. A restart makes old votes void.
+    pub fn check_tower(&self, has_tower: bool, root: &Bank) -> Result<(), BootError> {
+        let is_required = self.options.requires_tower_once_voted && !self.chain.restarting;
+        let Some(voter) = self.voter.as_ref().filter(|_| is_required && !has_tower) else { return Ok(()) };
+
+        let identity = self.identity.pubkey();
+        for account in root.vote_accounts() {
+            let has_voted = !account.lockouts.is_empty() || account.root.is_some();
+            if account.pubkey == voter.account && account.node == identity && has_voted {
+                return Err(BootError::NoTower(identity));
+            }
+        }
+        Ok(())
+    }
+
+    pub fn template(&self, mut addresses: Addresses) -> BootTemplate {
+        if self.options.hides_rpc {
+            (addresses.rpc, addresses.rpc_pubsub) = (None, None);
+        }
         let (genesis, store) = (Arc::clone(&self.genesis), Arc::clone(&self.store));
         BootTemplate { settings: self.settings.clone(), genesis, store, restart: self.restart.clone(), addresses }
     }

@@ -105,11 +105,12 @@ async fn live(
     let identity = startup.identity.pubkey();
 
     let preferred = &settings.clone().with_preferred_ports();
-    let sockets = Sockets::bind_preferring(settings.into(), preferred.into(), settings.bind_address())?;
+    let sockets = Sockets::bind_placed(settings.into(), preferred.into(), settings.bind_address(), &options.placement)?;
     let bound = sockets.bound()?;
     let public = joining::introduce(settings, &sockets, startup.chain.shred_version).await?;
 
     let (tower_file, tower) = tower_of(ledger_path, &identity, startup.voter.is_some())?;
+    let has_tower = tower.is_some();
     let clock = Clock::start();
     let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
     let template = startup.template(bound.advertised(public));
@@ -120,6 +121,7 @@ async fn live(
     let now = clock.now();
     let recording = Writer::begin(ledger_path, settings.record_mib(), &mut boot, now)?;
     let (node, effects) = boot.start(now)?;
+    startup.check_tower(has_tower, node.slots().root_bank())?;
     let role = if Incumbent(&node).votes() { "voting" } else { "following" };
     tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
 
@@ -136,6 +138,9 @@ async fn live(
     let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
         tracing::warn!(%error, "the addresses are only available in this log");
+    }
+    if let Some(Err(error)) = options.started_file.as_deref().map(|file| unflushed::write_whole(file, &[])) {
+        tracing::error!(%error, "cannot create the file that tells a script that this node has started");
     }
     let ended = tokio::select! {
         ended = wait_for_end(supervisor, &mut running.stop, failed) => ended.map(|()| Ending::Requested),
@@ -305,6 +310,7 @@ fn api(startup: Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed, runtime
         .with_snapshots(snapshots.clone())
         .with_genesis(&genesis)
         .with_feed(feed)
+        .with_remote_faucet(startup.options.faucet_address)
         .hiding_forks(startup.options.hides_forks)
         .with_fork(settings.fork_source.clone());
     let chain = Arc::new(chain);

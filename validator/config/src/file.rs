@@ -1,6 +1,6 @@
 //! The configuration file: read key by key, so that every error names its line, and printed with every key explained.
 
-use super::{ConfigError, Settings};
+use super::{AllSettings, ConfigError, ExtraSettings, Settings};
 use clap::{Arg, Args as _, Command};
 use serde::Deserialize as _;
 use std::{
@@ -31,6 +31,21 @@ struct Mistake {
 }
 
 impl Settings {
+    /// Like [`AllSettings::read`], for a file without [`ExtraSettings`].
+    ///
+    /// # Errors
+    /// Also if the file has one of those, since it would have no effect.
+    pub fn read(path: &Path) -> Result<Self, ConfigError> {
+        let AllSettings { base, extra } = AllSettings::read(path)?;
+        if let Some(key) = Table::try_from(extra).unwrap_or_default().keys().next() {
+            let message = format!("`{key}` is not part of `Settings`; read the file with `AllSettings::read`");
+            return Err(ConfigError::Parse { path: path.into(), message });
+        }
+        Ok(base)
+    }
+}
+
+impl AllSettings {
     /// Reads a TOML file. Relative paths in it are relative to the file.
     ///
     /// # Errors
@@ -47,9 +62,22 @@ impl Settings {
         }
         Ok(settings)
     }
+
+    /// A TOML file in which every key is explained. Its paths are absolute, so that they hold wherever it is put.
+    ///
+    /// # Errors
+    /// If a number is too large for TOML.
+    pub fn documented(mut self) -> Result<String, toml::ser::Error> {
+        for file in self.paths() {
+            *file = absolute(&*file).unwrap_or_else(|_| file.clone());
+        }
+        let mut values = Table::try_from(self.base)?;
+        values.extend(Table::try_from(self.extra)?);
+        Ok(explain(&values))
+    }
 }
 
-fn parse(text: &Text) -> Result<Settings, Mistake> {
+fn parse(text: &Text) -> Result<AllSettings, Mistake> {
     let table = DeTable::parse(&text.text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
         let line = text.place(at).line;
@@ -61,7 +89,7 @@ fn parse(text: &Text) -> Result<Settings, Mistake> {
     let mut entries: Vec<_> = table.into_inner().into_iter().collect();
     entries.compact_sort_by_key(|(key, _)| key.span().start);
     let keys = Keys::all();
-    let mut settings = Settings::default();
+    let mut settings = AllSettings::default();
     let mut given = BTreeMap::new();
     for (key, value) in entries {
         let at = key.span().start;
@@ -110,7 +138,7 @@ struct Keys(Vec<Arg>);
 
 impl Keys {
     fn all() -> Self {
-        let command = Settings::augment_args(Command::new("settings"));
+        let command = ExtraSettings::augment_args(Settings::augment_args(Command::new("settings")));
         Self(command.get_arguments().cloned().collect())
     }
 
@@ -143,7 +171,7 @@ fn name(key: &Arg) -> String {
 }
 
 /// Settings with only this key set.
-fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<Settings, Mistake> {
+fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<AllSettings, Mistake> {
     let span = value.span();
     let wrong = |why: &str| {
         let shown: String = text.get(span.clone()).unwrap_or_default().chars().take(SHOWN_MAX).collect();
@@ -157,13 +185,18 @@ fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<Setting
 }
 
 /// Settings with only this key set. Its value may be quoted, or a list written as text.
-fn lenient(key: &Arg, value: &Value) -> Option<Settings> {
+fn lenient(key: &Arg, value: &Value) -> Option<AllSettings> {
     [value.clone(), unquoted(value), listed(value)].into_iter().find_map(|value| exact(key, value))
 }
 
 /// Settings with only this key set, if the value is of the right type.
-fn exact(key: &Arg, value: Value) -> Option<Settings> {
-    Table::from_iter([(name(key), value)]).try_into().ok()
+fn exact(key: &Arg, value: Value) -> Option<AllSettings> {
+    // Each table refuses the keys of the other.
+    let table = Table::from_iter([(name(key), value)]);
+    if let Ok(base) = table.clone().try_into() {
+        return Some(AllSettings::new(base, ExtraSettings::default()));
+    }
+    Some(AllSettings::new(Settings::default(), table.try_into().ok()?))
 }
 
 /// Turns numbers and booleans in quotes, and whole numbers with a decimal point, into plain ones.
@@ -217,16 +250,16 @@ fn accepted(key: &Arg) -> String {
     }
 }
 
-/// Settings as a TOML file in which every key is explained, with absolute paths, so that they hold wherever it is put.
+/// Like [`AllSettings::documented`], with the [`ExtraSettings`] unset.
 ///
 /// # Errors
 /// If a number is too large for TOML.
 pub fn documented(settings: &Settings) -> Result<String, toml::ser::Error> {
-    let mut settings = settings.clone();
-    for file in settings.paths() {
-        *file = absolute(&*file).unwrap_or_else(|_| file.clone());
-    }
-    let values = Table::try_from(settings)?;
+    AllSettings::new(settings.clone(), ExtraSettings::default()).documented()
+}
+
+/// Lists every key with its help, and comments out those without a value.
+fn explain(values: &Table) -> String {
     let mut text = String::from(
         "# Configuration for `sundog validator`. Each key is also a flag and an environment variable, shown above it.\n\
          # Flags override the environment, which overrides this file. Relative paths are relative to this file.\n",
@@ -247,7 +280,7 @@ pub fn documented(settings: &Settings) -> Result<String, toml::ser::Error> {
             }
         }
     }
-    Ok(text)
+    text
 }
 
 /// The defaults as a TOML file in which every key is explained.
@@ -300,6 +333,17 @@ mod tests {
         let printed = documented(&settings).expect("a table");
         let ledger = std::env::current_dir().expect("a directory").join("here");
         same(printed, &Settings { ledger: Some(ledger), ..settings });
+    }
+
+    #[test]
+    fn one_file_holds_the_settings_of_both_tables() {
+        let both = parse(&Text::decode(b"max_peers = '2'\nrpc-port = 7")).expect("valid");
+        assert_eq!((both.extra.max_peers, both.base.rpc_port), (Some(2), Some(7)));
+
+        let printed = both.documented().expect("a table");
+        assert!(printed.contains("\n# --max-peers, SUNDOG_MAX_PEERS\nmax-peers = 2\n"), "{printed}");
+        assert!(read(printed).expect_err("it would be ignored").contains("`max-peers` is not part of `Settings`"));
+        assert!(read("max-peers = -1").expect_err("negative").contains("takes a whole number"));
     }
 
     #[test]

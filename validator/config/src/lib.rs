@@ -3,7 +3,8 @@
 //! This crate is internal, apart from what `sundog-shell` re-exports. It runs once, so it is not optimized.
 //!
 //! # Design
-//! One table generates each setting's flag, environment variable, file key and `--print-config` entry.
+//! One table generates each setting's flag, environment variable, file key and `--print-config` entry. The released
+//! [`Settings`] cannot grow, so the table continues in [`ExtraSettings`]. Operators see no difference between the two.
 //!
 //! # Invariants
 //! - A flag overrides the environment, which overrides the file, which overrides the default.
@@ -17,7 +18,7 @@ mod ports;
 mod settings;
 
 pub use file::{documented, documented_defaults};
-pub use settings::Settings;
+pub use settings::{AllSettings, ExtraSettings, Settings};
 
 use std::{
     collections::BTreeSet,

@@ -33,20 +33,26 @@ fn resolve(text: &str) -> Result<SocketAddr, String> {
     found.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| "the host has no address".to_owned())
 }
 
-/// Defines [`Settings`] from rows of a help text, a name, a type, the name of a value in the help and, if there is one,
-/// a default. From the name come the flag, the environment variable and the key in a file. A row with `limits` sets the
-/// rate of this name in [`PacketLimits`], which also has its default.
+/// Defines a struct from rows of a help text, a name, a type, the name of a value in the help and, if there is one, a
+/// default. From the name come the flag, the environment variable and the key in a file. A row of [`Settings`] with
+/// `limits` sets the rate of this name in [`PacketLimits`], which also has its default.
 macro_rules! settings {
-    ($(
+    (@limits) => {};
+    (@limits $($name:ident $limit:ident)+) => {
+        /// The settings that limit how much gossip a node processes.
+        pub(crate) const LIMITS: &[Limit] = &[$(
+            Limit { name: stringify!($name), setting: |of| of.$name, rate: |of| &mut of.$limit },
+        )+];
+    };
+    ($(#[$attribute:meta])* pub struct $table:ident; $(
         $(#[doc = $help:tt])+
         $(#[arg($($arg:tt)*)])?
         $name:ident: $type:ty as $value:literal $(limits $limit:ident)? $(= $default:expr)?;
     )*) => {
-        /// What one source sets: the flags and the environment, a file, or the defaults. The method with the
-        /// name of a field gives the default where the field is `None`.
+        $(#[$attribute])*
         #[derive(Args, Clone, Debug, Default, Serialize, Deserialize)]
         #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-        pub struct Settings {
+        pub struct $table {
             $(
                 $(#[doc = $help])+
                 #[arg(long, env = env_name(stringify!($name)), value_name = $value)]
@@ -55,14 +61,13 @@ macro_rules! settings {
             )*
         }
 
-        impl Settings {
+        impl $table {
             /// The defaults. Keys without one are `None`.
             #[must_use]
             pub fn defaults() -> Self {
-                let limits = PacketLimits::default();
                 Self {
                     $($($name: Some($default),)?)*
-                    $($($name: Some(limits.$limit.per_second),)?)*
+                    $($($name: Some(PacketLimits::default().$limit.per_second),)?)*
                     ..Self::default()
                 }
             }
@@ -94,14 +99,49 @@ macro_rules! settings {
             )?)*
         }
 
-        /// The settings that limit how much gossip a node processes.
-        pub(crate) const LIMITS: &[Limit] = &[$($(
-            Limit { name: stringify!($name), setting: |of| of.$name, rate: |of| &mut of.$limit },
-        )?)*];
+        settings!(@limits $($($name $limit)?)*);
     };
 }
 
+/// Both tables, as one file holds them.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct AllSettings {
+    pub base: Settings,
+    pub extra: ExtraSettings,
+}
+
+impl AllSettings {
+    /// Joins the two tables.
+    #[must_use]
+    pub const fn new(base: Settings, extra: ExtraSettings) -> Self {
+        Self { base, extra }
+    }
+
+    pub(crate) fn over(self, below: Self) -> Self {
+        Self::new(self.base.over(below.base), self.extra.over(below.extra))
+    }
+
+    pub(crate) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
+        self.base.paths().chain(self.extra.paths())
+    }
+}
+
 settings! {
+    /// The table for new settings. [`Settings`] cannot gain a field, because released programs may list all of its fields.
+    #[non_exhaustive]
+    pub struct ExtraSettings;
+
+    /// Maximum number of peers to keep QUIC connections with, preferring entrypoints and then stake. The others get
+    /// shreds and transactions over UDP. Clients, bulk sync and Alpenglow's votes do not count. Default: no limit.
+    max_peers: usize as "COUNT";
+}
+
+settings! {
+    /// What one source sets: the flags and the environment, a file, or the defaults. The method with the
+    /// name of a field gives the default where the field is `None`.
+    pub struct Settings;
+
     /// The node's identity: a keypair file in Solana's JSON format, created by `sundog keygen`.
     identity: PathBuf as "FILE";
     /// The vote account, as a keypair file or an address. Without it, the node runs as a non-voting RPC node.

@@ -16,7 +16,7 @@ use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
-use sundog_config::Settings;
+use sundog_config::{AllSettings, ExtraSettings, Settings};
 use sundog_net::sockets::PortTaken;
 use sundog_net::{
     admin::{AdminClient, RpcService},
@@ -75,6 +75,8 @@ pub struct ValidatorArgs {
     fault_rules: Option<String>,
     #[command(flatten)]
     settings: UnresolvedSettings,
+    #[command(flatten)]
+    extra: ExtraSettings,
     #[command(subcommand)]
     command: Option<Control>,
 }
@@ -160,13 +162,15 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         args.command.is_none() || args.settings.given.iter().all(|id| id == "ledger" || id == "config"),
         "only --ledger and --config can come before a command such as set-identity; its own options follow it"
     );
-    let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
-    let settings = with_sole_shred_limit(args.settings.resolve()?.over(file)).with_fixed_defaults();
+    let file = args.config.as_deref().map(AllSettings::read).transpose()?.unwrap_or_default();
+    let settings = with_sole_shred_limit(args.settings.resolve()?.over(file.base)).with_fixed_defaults();
+    let extra = args.extra.over(file.extra).over(ExtraSettings::defaults());
     if let Some(command) = args.command {
         return command.run(settings.ledger);
     }
     if args.print_config {
-        let printed = sundog_config::documented(&settings.with_preferred_ports())
+        let printed = AllSettings::new(settings.with_preferred_ports(), extra)
+            .documented()
             .context("a setting is too large for TOML; use a smaller number")?;
         say(printed.trim_end());
         return Ok(());
@@ -184,6 +188,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
     options.rejoin_via = args.rejoin_via;
     options.pause_file = args.pause_file;
     options.hides_forks = args.hide_forks;
+    options.extra = extra;
 
     // Once another build has replaced the file, the system reports a path that does not exist.
     let program = std::env::current_exe();

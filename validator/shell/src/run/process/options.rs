@@ -1,6 +1,7 @@
 //! What the program around a validator chooses, as opposed to its operator's settings.
 
 use std::{net::SocketAddr, path::PathBuf};
+use sundog_config::ExtraSettings;
 use sundog_net::sockets::Placement;
 
 /// The options of [`run_with`](super::validator::run_with).
@@ -15,6 +16,8 @@ pub struct Options {
     pub pause_file: Option<PathBuf>,
     /// Serve confirmed state at `processed`, so that apps never see a block that is later abandoned.
     pub hides_forks: bool,
+    /// The operator's settings that the released `Settings` has no field for.
+    pub extra: ExtraSettings,
     /// Where sockets are bound, beyond what the settings say.
     pub placement: Placement,
     /// Leave the JSON-RPC and WebSocket addresses out of gossip.

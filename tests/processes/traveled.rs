@@ -46,6 +46,11 @@ fn commands_take_the_slot_that_rpc_shows() {
     assert!(restart.stdout.starts_with(&format!("restarted at slot {confirmed}:")), "{}", restart.stderr);
     assert!(!restart.status.success() && restart.stderr.contains("start node-1"), "{}", restart.stderr);
 
+    // A paused node reports nothing, so its ledger has to supply the numbers.
+    localnet.ask(&["pause", "0"]);
+    let refusal = run(&localnet.arguments(&["restart", "--hard-fork=1"])).stderr;
+    assert!(refusal.contains("because slot 500"), "{refusal}");
+
     localnet.down();
     let ledger = localnet.ledger(0).display().to_string();
     for command in [&["block", &ledger, &number][..], &["list", &ledger, "--from", &number, "--to", &number]] {

@@ -246,7 +246,8 @@ impl<'a> Cluster<'a> {
         }
 
         let root = self.number(self.root.slot);
-        let why = if slot < root.get() {
+        let is_unrooted_ledger_slot = slot > self.root.slot && self.blocks.last().is_some_and(|tip| slot <= tip.slot);
+        let why = if slot < root.get() && !is_unrooted_ledger_slot {
             format!("slot {root} is rooted")
         } else {
             "too little stake has a block there".to_owned()

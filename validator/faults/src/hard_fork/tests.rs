@@ -133,4 +133,9 @@ fn after_time_travel_a_slot_is_read_as_rpcs_and_otherwise_as_the_ledgers() {
     assert_eq!([plan(5_000, 5_012), plan(5_000, 12), plan(1, 13)].map(|fork| fork.unwrap().slot), [12; 3]);
     let refusal = plan(5_000, 5_009).unwrap_err().0;
     assert!(refusal.contains("slot 5010 is rooted; the latest possible slots are 5014, 5013"), "{refusal}");
+
+    let nodes = [node(&CHAIN, 14), node(&CHAIN[..2], 11), node(&CHAIN[..2], 11)];
+    let refusal =
+        HardFork::plan_numbered(&nodes, ConsensusKind::Tower, Some(14), &|slot| RpcSlot::new(slot.get() + 5_000));
+    assert!(refusal.unwrap_err().0.contains("too little stake"), "the ledger's slot 14 is above the root");
 }

@@ -1,5 +1,6 @@
 //! What a restart of a whole localnet reads of the ledgers of its stopped nodes.
 
+use crate::query::slots::SlotReader;
 use std::{
     path::{Path, PathBuf},
     sync::Arc,
@@ -8,6 +9,7 @@ use sundog_faults::hard_fork::StoppedNode;
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::{Ledgers, Survey};
 use sundog_node::way_back;
+use sundog_queries::Numbering;
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::{store::FjallStore, tower_file::TowerFile};
 use sundog_types::{HardForks, Hash, Pubkey, Slot, store::Store};
@@ -42,6 +44,10 @@ impl Ledgers for NodeLedgers {
         let store = open(ledger)?;
         let bank = Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(&store))))?;
         Ok(way_back(&Ledger::new(store), bank, forks, slot)?.bank.hash())
+    }
+
+    fn numbering(&self, ledger: &Path) -> anyhow::Result<Numbering> {
+        Ok(SlotReader::of_store(&open(ledger)?)?.numbering)
     }
 
     fn recover(&self, ledgers: &[PathBuf], nodes: &[(Pubkey, u64)], forks: &HardForks) -> anyhow::Result<Vec<String>> {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use sundog_localnet::{Cluster, Layout, directory::gateway, supervisor::control};
 use sundog_net::client::{Client, Commitment};
 use sundog_terminal::{invocation::Invocation, progress, say};
+use sundog_types::Slot;
 
 /// How long the restarted cluster may take to root its first new block.
 const ROOT_WAIT: Duration = Duration::from_secs(180);
@@ -22,29 +23,45 @@ pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::R
     let cluster = Cluster::read(&layout.cluster())?;
     let running = cluster.nodes.iter().enumerate();
     let running = running.filter(|(number, node)| node.pid.is_some() && !gateway::owns_node(layout, *number));
-    let clients: Vec<Client> = running.map(|(_, node)| Client::new(&node.rpc)).collect();
-    ensure!(!clients.is_empty(), "the nodes exited after the restart; see `sundog localnet logs 0`");
-    let roots = || clients.iter().map(|client| client.ledger_slot(Commitment::Finalized).unwrap_or_default());
-    let before = roots().max().unwrap_or_default();
+    let nodes = Vec::from_iter(running.map(|(_, node)| (node.name.as_str(), Client::new(&node.rpc))));
+    ensure!(!nodes.is_empty(), "the nodes exited after the restart; see `sundog localnet logs 0`");
+
     let started = Instant::now();
-    let spinner = progress::Spinner::start("waiting for a new root");
-    while !roots().all(|root| root > before) {
-        if started.elapsed() > ROOT_WAIT {
-            let numbering = clients.iter().find_map(|client| client.numbering().ok()).unwrap_or_default();
-            bail!(
-                "the nodes are running, but not all rooted a block above slot {} within {} s; see `sundog \
-                 localnet status` and `sundog localnet logs 0`",
-                numbering.rpc_slot(before),
-                ROOT_WAIT.as_secs()
-            );
-        }
-        std::thread::sleep(ASK_EVERY);
-    }
-    drop(spinner);
-    let root = clients[0].numbering()?.rpc_slot(roots().min().unwrap_or_default());
+    let root = progress::during("waiting for a new root", || wait_for_new_root(&nodes))?;
+    let root = nodes[0].1.numbering()?.rpc_slot(root);
     say(format_args!(
         "all nodes are rooting blocks again: slot {root}, {:.1} s after the restart",
         started.elapsed().as_secs_f64()
     ));
     Ok(())
+}
+
+/// Waits until every node's root is above the first root that any of them reports. Returns the lowest one.
+fn wait_for_new_root(nodes: &[(&str, Client)]) -> anyhow::Result<Slot> {
+    let deadline = Instant::now() + ROOT_WAIT;
+    let mut first_root = None;
+    loop {
+        let roots = Vec::from_iter(nodes.iter().map(|(_, client)| client.ledger_slot(Commitment::Finalized)));
+        first_root = first_root.or(roots.iter().flatten().max().copied());
+
+        let mut awaited = Vec::new();
+        for ((name, _), root) in nodes.iter().zip(&roots) {
+            match root {
+                Ok(root) if Some(*root) > first_root => {}
+                Ok(_) => awaited.push(format!("{name} has rooted no new block")),
+                Err(_) => awaited.push(format!("{name} is not responding")),
+            }
+        }
+        if awaited.is_empty() {
+            return Ok(roots.into_iter().flatten().min().expect("every node has responded"));
+        }
+
+        ensure!(
+            Instant::now() < deadline,
+            "{} s after the restart, {}; see `sundog localnet status` and `sundog localnet logs 0`",
+            ROOT_WAIT.as_secs(),
+            awaited.join(", and ")
+        );
+        std::thread::sleep(ASK_EVERY);
+    }
 }

@@ -81,7 +81,13 @@ fn prepare(
     }
 
     // A node that is behind may have missed a time travel.
-    let (_, numbering) = running.values().flatten().max_by_key(|(slot, _)| *slot).cloned().unwrap_or_default();
+    let newest_report = running.values().flatten().max_by_key(|(slot, _)| *slot);
+    let newest_ledger = nodes.iter().enumerate().filter_map(|(number, node)| Some((node.root?, number))).max();
+    let numbering = match (newest_report, newest_ledger) {
+        (Some((_, numbering)), _) => numbering.clone(),
+        (None, Some((_, number))) => ledgers.numbering(&ledger(number))?,
+        (None, None) => Numbering::default(),
+    };
     let fork = HardFork::plan_numbered(&nodes, registry.plan.features.consensus(), requested, &|slot| {
         numbering.rpc_slot(slot)
     })?;

@@ -9,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_faults::hard_fork::StoppedNode;
+use sundog_queries::Numbering;
 use sundog_types::{HardForks, Hash, Pubkey, Slot};
 
 /// Reads the ledgers of stopped nodes. That takes the node's own code, which this crate does not know.
@@ -28,6 +29,11 @@ pub trait Ledgers {
     /// The block ids of the surveyed blocks, which tell duplicate blocks apart. A block without one matches any other.
     fn block_ids(&self, _ledger: &Path, _survey: &Survey) -> anyhow::Result<BTreeMap<Slot, Hash>> {
         Ok(BTreeMap::new())
+    }
+
+    /// How a ledger numbers its slots for RPC, as of its root.
+    fn numbering(&self, _ledger: &Path) -> anyhow::Result<Numbering> {
+        Ok(Numbering::default())
     }
 
     /// Removes the blocks above the root, so that the node fetches the cluster's versions of them.

@@ -338,7 +338,8 @@ impl BlockProducer {
         let Some(mut block) = self.block.take_if(|block| view.forks.get(block.parent).is_none()) else { return };
         block.abandon(pool);
         self.broadcast.interrupt(view.config.ticks_per_slot);
-        let why = format!("this node abandoned it: it builds on {}, and a different fork was rooted", block.parent);
+        let parent = view.forks.root_bank().cheats().timeline().cloned().unwrap_or_default().rpc_slot(block.parent);
+        let why = format!("this node abandoned it: it builds on {parent}, and a different fork was rooted");
         out.push(Effect::Invalid { slot: block.slot, why });
         out.gulfstream(sundog_gulfstream::Input::Leading { slot: None });
         out.push(Effect::Abandoned);

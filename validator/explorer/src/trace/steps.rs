@@ -72,3 +72,18 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use solana_transaction_error::TransactionError;
+
+    /// The released `Failure` has its reason only as text, so rewording one of these would change which reason is shown.
+    #[test]
+    fn exactly_the_expiries_are_recognized_by_their_words() {
+        assert!(Failure::is_expiry(&TransactionError::BlockhashNotFound.to_string()));
+        for reason in DropReason::ALL {
+            assert_eq!(Failure::is_expiry(reason.words()), reason == DropReason::Expired, "{reason:?}");
+        }
+    }
+}

@@ -112,7 +112,11 @@ fn explain_transaction(
 ) -> anyhow::Result<Output> {
     let reports = story::ask(nodes, signature, idls)?;
     let story = Story::of(&reports);
-    let bundle = bundle::find(nodes, &signature.to_string())?;
+    let bundle = match bundle::find(nodes, &signature.to_string()) {
+        // The story is worth showing without its bundle. A warning names the nodes that failed.
+        Err(_) if story.is_some() => None,
+        found => found?,
+    };
 
     let mut traced = debugging::trace(nodes, &signature, story.as_ref().and_then(|story| story.slot));
     if !args.has_profile() {

@@ -11,7 +11,10 @@ pub(crate) mod restart;
 mod stopped;
 mod verify;
 
-use crate::query::{member::Member, slots::SlotReader};
+use crate::{
+    printer::printable,
+    query::{member::Member, slots::SlotReader},
+};
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
@@ -21,7 +24,7 @@ use sundog_localnet::{Cluster, nodes::Server};
 use sundog_net::{client::Client, page::Remote};
 use sundog_queries::query;
 use sundog_storage::store::FjallStore;
-use sundog_terminal::{say, say_json, screen::Screen};
+use sundog_terminal::{say, say_json, screen::Screen, tell};
 use sundog_types::store::Store;
 
 /// Characters in a line unless another number is given.
@@ -110,15 +113,19 @@ pub fn run(args: &LedgerArgs) -> anyhow::Result<()> {
 }
 
 fn from_node(url: &str, number: u64) -> anyhow::Result<SlotShreds> {
-    // An older node does not know this query. Any other failure shows again in the next request.
-    let server = Server { name: String::new(), id: None, dashboard: Remote::new(url), rpc: None };
-    let clock = query::gulfstream().ask(&server).unwrap_or_default().pop();
-    let reader = clock.map(|clock| SlotReader { tip: clock.current_slot(), numbering: clock.facts.numbering });
+    // An older node does not know this query, but still serves its shreds.
+    let server = Server { name: "the node".to_owned(), id: None, dashboard: Remote::new(url), rpc: None };
+    let clocks = query::gulfstream().ask(&server);
+    let clock = clocks.iter().flatten().next_back();
+    let reader = clock.map(|clock| SlotReader { tip: clock.current_slot(), numbering: clock.facts.numbering.clone() });
     let slot = reader.unwrap_or_default().read(number);
 
     let base = &server.dashboard.url;
     let page = format!("{base}/shreds/{slot}");
     let (status, text) = Client::new(base).page(&page)?;
+    if let (200, Err(silence)) = (status, &clocks) {
+        tell(printable(&format!("warning: {number} is read as a ledger slot, because {silence}")));
+    }
     match status {
         200 => serde_json::from_str(&text).with_context(|| {
             format!("{page} returned an unexpected response; --metrics-url must be a node's metrics endpoint")

@@ -110,7 +110,9 @@ impl Wallet {
     }
 
     pub fn decode<T: DeserializeOwned>(&mut self, result: &Value) -> anyhow::Result<T> {
-        let bytes = result.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok()).unwrap_or_default();
+        let Some(Ok(bytes)) = result.as_str().map(|text| BASE64_STANDARD.decode(text)) else {
+            bail!("the node returned a proof that is not base64; try another node");
+        };
         self.bytes += bytes.len();
         wire::decode(&bytes).map_err(refused)
     }

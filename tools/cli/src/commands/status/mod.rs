@@ -5,10 +5,12 @@ pub(crate) mod divergence;
 mod health;
 
 use self::{divergence::Hashes, health::NodeHealth};
+use crate::query::nodes::warn_of;
 use clap::Args;
 use serde::Serialize;
 use std::{
     collections::BTreeMap,
+    fmt::Display,
     time::{Duration, Instant},
 };
 use sundog_faults::{Network, NodeFault};
@@ -29,6 +31,7 @@ use sundog_net::{
     scrape::value,
 };
 use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
+use sundog_queries::Silence;
 use sundog_terminal::{
     invocation::Invocation,
     progress::Spinner,
@@ -84,6 +87,9 @@ struct NodeStatus {
     hashes: Hashes,
     #[serde(skip)]
     numbering: Numbering,
+    /// The figures that a responsive node failed to give.
+    #[serde(skip)]
+    missing: Vec<Silence>,
     /// The longest time that its disk took within the last minute, if that was long.
     disk_slowest_ms: Option<u64>,
     processed: Option<RpcSlot>,
@@ -171,6 +177,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
         node.catching_up.take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
     }
     drop(spinner);
+    nodes.iter().for_each(|node| warn_of(&node.missing));
 
     if args.json {
         say_json(&nodes);
@@ -236,7 +243,17 @@ impl NodeStatus {
         let client = Some(&client).filter(|_| !paused && health != NodeHealth::Down);
         let numbering = client.and_then(|client| client.numbering().ok());
         let slot = |commitment| Some(numbering.as_ref()?.rpc_slot(client?.ledger_slot(commitment).ok()?));
-        let metrics = client.and_then(|client| client.get(&node.metrics).ok()).unwrap_or_default();
+
+        // Without these, a stranded or diverged node would look healthy.
+        let mut missing = Vec::new();
+        let mut miss = |what: &str, error: &dyn Display| {
+            missing.push(Silence { name: format!("{}'s {what}", node.name), why: format!("cannot be read ({error})") });
+        };
+        let own = client.filter(|_| node.client.is_none());
+        let metrics = own.and_then(|own| own.get(&node.metrics).inspect_err(|error| miss("metrics", error)).ok());
+        let hashes = own.and_then(|own| divergence::hashes(own).inspect_err(|error| miss("bank hashes", error)).ok());
+
+        let metrics = metrics.unwrap_or_default();
         let seconds = (after.at - before.at).as_secs_f64();
         Self {
             name: node.name.clone(),
@@ -261,7 +278,7 @@ impl NodeStatus {
             catching_up: CatchingUp::read(&metrics),
             parted_at: None,
             hashes: match node.client {
-                None => client.and_then(|client| divergence::hashes(client).ok()).unwrap_or_default(),
+                None => hashes.unwrap_or_default(),
                 Some(_) => agave::hashes(&layout.dir.join(&node.log)),
             },
             client_name: node.client.clone(),
@@ -271,6 +288,7 @@ impl NodeStatus {
             disk_mib: mib(after.disk),
             disk_mib_per_minute: mib(after.disk.saturating_sub(before.disk)) / seconds * 60.0,
             numbering: numbering.unwrap_or_default(),
+            missing,
         }
     }
 
@@ -429,6 +447,7 @@ mod tests {
             faults: Vec::new(),
             catching_up: None,
             numbering: Numbering::default(),
+            missing: Vec::new(),
             parted_at: None,
             hashes: Hashes::new(),
             disk_slowest_ms: None,

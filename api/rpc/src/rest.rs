@@ -8,6 +8,11 @@ use crate::{
 use serde_json::{Value, json};
 use sundog_types::{peer::Peer, vote::is_simple_vote};
 
+/// How the paths of the files that nodes fetch from each other begin.
+const FILE_PREFIXES: [&str; 4] = ["/genesis.tar.bz2", "/snapshot", "/incremental-snapshot", "/roots"];
+/// Agave's response for a path that has no page. Scripts take it as the sign that the validator is up.
+const METHOD_NOT_ALLOWED: &str = "Used HTTP Method is not allowed. POST or OPTIONS is required\n";
+
 /// An answer to a GET: an HTTP status and a body.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page {
@@ -46,9 +51,10 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
         }
         "/v0/circulating-supply" => lamports_as_sol(circulating_supply(&*chain.bank(Commitment::Finalized))),
         "/v0/total-supply" => lamports_as_sol(chain.bank(Commitment::Finalized).capitalization()),
-        _ => {
+        path if FILE_PREFIXES.iter().any(|prefix| path.starts_with(prefix)) => {
             return Page { status: 404, body: "Not Found".to_owned() };
         }
+        _ => return Page { status: 405, body: METHOD_NOT_ALLOWED.to_owned() },
     };
     Page { status: 200, body }
 }

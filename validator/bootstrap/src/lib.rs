@@ -5,10 +5,11 @@
 //! # Design
 //!
 //! ```text
-//!   spy      listens to gossip without running a node
-//!   joining  checks the entrypoints' shred version, and that they can reach this node
-//!   fetch    fills an empty ledger, by state sync or from a snapshot archive
-//!   rejoin   gets a new state for a node whose peers have purged its next block
+//!   spy           listens to gossip without running a node
+//!   reachability  finds loopback addresses where another machine must connect
+//!   joining       checks the entrypoints' shred version, and that they can reach this node
+//!   fetch         fills an empty ledger, by state sync or from a snapshot archive
+//!   rejoin        gets a new state for a node whose peers have purged its next block
 //! ```
 //!
 //! # Invariants
@@ -23,6 +24,7 @@ pub mod fetch;
 pub mod joining;
 mod new_ledger;
 mod nodes;
+pub mod reachability;
 pub mod rejoin;
 pub mod spy;
 mod state_sync;

@@ -1,9 +1,9 @@
 //! The nodes of a cluster that serve JSON-RPC, and the files that they have whatever client they run.
 
 use super::{error::FetchError, new_ledger};
-use crate::spy::Spy;
+use crate::spy::{Spy, SpyError};
 use std::{
-    io::Read,
+    io::{self, Read},
     net::SocketAddr,
     path::Path,
     time::{Duration, Instant},
@@ -52,10 +52,19 @@ impl Nodes {
     /// Asks gossip for them, for at most as long as `search`. The entrypoints come first.
     pub(super) fn find(entrypoints: &[SocketAddr], search: Duration) -> Result<Self, FetchError> {
         let mut spy = Spy::join(entrypoints)?;
+        if let Some(hint) = spy.bind_hint() {
+            tracing::warn!("no entrypoint responds yet; {hint}");
+        }
+
         let deadline = Instant::now() + search;
         let (mut found, mut own) = (Vec::new(), Vec::new());
         while found.is_empty() && Instant::now() < deadline {
             spy.listen(SETTLE);
+            let reasons: Option<Vec<_>> = entrypoints.iter().map(|entrypoint| spy.misadvertised(*entrypoint)).collect();
+            if let Some(why) = reasons.and_then(|reasons| reasons.into_iter().next()) {
+                return Err(SpyError::Route { entrypoint: entrypoints[0], source: io::Error::other(why) }.into());
+            }
+
             let mut sightings = spy.sightings();
             // So that newcomers do not all ask the same few.
             rand::seq::SliceRandom::shuffle(&mut sightings[..], &mut rand::thread_rng());

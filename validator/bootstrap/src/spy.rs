@@ -5,6 +5,7 @@
 //!   one UDP socket <--> Gossip (the same machine as in a node), driven in the caller's thread
 //! ```
 
+use crate::reachability::{advertises_loopback, is_this_machine};
 use solana_keypair::Keypair;
 use std::{
     collections::BTreeMap,
@@ -53,7 +54,7 @@ pub enum SpyError {
         source: io::Error,
     },
     /// An entrypoint cannot be reached from here at all.
-    #[error("{entrypoint} cannot be reached from here: {source}; check the address and this machine's network")]
+    #[error("{entrypoint} cannot be reached from here: {source}")]
     Route { entrypoint: SocketAddr, source: io::Error },
     /// The gossip settings contradict each other.
     #[error(transparent)]
@@ -94,6 +95,8 @@ pub struct Spy {
     identity: Pubkey,
     address: SocketAddr,
     echoed: bool,
+    /// The entrypoints on other machines, and whether each advertises a loopback address.
+    remote: BTreeMap<SocketAddr, bool>,
     trouble: Option<Trouble>,
     votes: BTreeMap<Pubkey, u64>,
     effects: Vec<Effect>,
@@ -127,6 +130,7 @@ impl Spy {
         if !local {
             config.pull_items_min = PUBLIC_PULL_ITEMS_MIN;
         }
+        let remote = entrypoints.iter().filter(|entrypoint| !is_this_machine(entrypoint.ip()));
         let signer = Arc::new(Identity::new(Keypair::new()));
         let identity = signer.identity();
         // A fresh Ed25519 secret is 32 bytes from the system's generator.
@@ -139,6 +143,7 @@ impl Spy {
             identity,
             address,
             echoed: answer.is_some(),
+            remote: remote.map(|entrypoint| (*entrypoint, false)).collect(),
             trouble: None,
             votes: BTreeMap::new(),
             effects: Vec::new(),
@@ -181,6 +186,9 @@ impl Spy {
         }
         match sundog_gossip::check(bytes) {
             Ok(packet) => {
+                if let Some(is_on_loopback) = self.remote.get_mut(&from) {
+                    *is_on_loopback |= advertises_loopback(packet.message());
+                }
                 self.gossip.handle(now, Input::Packet { from, packet }, &mut self.effects);
                 self.carry_out();
             }
@@ -254,10 +262,30 @@ impl Spy {
         self.trouble.as_ref()
     }
 
+    /// Why an entrypoint is of no use to this machine although it responds.
+    pub(crate) fn misadvertised(&self, entrypoint: SocketAddr) -> Option<String> {
+        self.remote.get(&entrypoint).is_some_and(|is_on_loopback| *is_on_loopback).then(|| {
+            format!(
+                "it advertises a loopback address, which only its own machine can reach; restart it with \
+                 --bind-address {}, and without a --public-address on loopback",
+                entrypoint.ip()
+            )
+        })
+    }
+
+    /// A hint for an entrypoint on another machine that does not respond at all.
+    pub(crate) fn bind_hint(&self) -> Option<String> {
+        let entrypoint = self.remote.keys().next().filter(|_| !self.echoed)?;
+        Some(format!("a node listens only on loopback unless it is started with --bind-address {}", entrypoint.ip()))
+    }
+
     /// What is known about why no node is seen, as a sentence for people.
     pub fn silence(&self) -> String {
         if let Some(trouble) = &self.trouble {
             return trouble.to_string();
+        }
+        if let Some(why) = self.remote.keys().find_map(|entrypoint| self.misadvertised(*entrypoint)) {
+            return why;
         }
         let metrics = self.gossip.metrics();
         let most = DropReason::ALL.iter().map(|why| (metrics.dropped[*why], why.name())).max();
@@ -266,8 +294,9 @@ impl Spy {
                 "its TCP port responds but nothing arrived over UDP; allow UDP between it and this machine".to_owned()
             }
             (0, Some((0, _)) | None) => {
-                "check that a node is running there, that this is its gossip address, and that UDP is not blocked"
-                    .into()
+                let checks =
+                    "check that a node is running there, that this is its gossip address, and that UDP is not blocked";
+                self.bind_hint().map_or_else(|| checks.to_owned(), |hint| format!("{checks}; {hint}"))
             }
             (_, Some((count, why))) if count > 0 => {
                 format!("packets arrived but none was usable, and most were dropped as {why}; try another entrypoint")
@@ -284,7 +313,10 @@ fn bind(first: SocketAddr) -> Result<(UdpSocket, SocketAddr), SpyError> {
     // Connecting sends nothing; it only asks the system for the route.
     let way = UdpSocket::bind((unspecified, 0)).map_err(fails(unspecified))?;
     let connected = way.connect(first).and_then(|()| way.local_addr());
-    let ip = connected.map_err(|source| SpyError::Route { entrypoint: first, source })?.ip();
+    let advised = |error: io::Error| {
+        io::Error::new(error.kind(), format!("{error}; check the address and this machine's network"))
+    };
+    let ip = connected.map_err(|error| SpyError::Route { entrypoint: first, source: advised(error) })?.ip();
     let at = if ip.is_loopback() { ip } else { unspecified };
     let socket = UdpSocket::bind((at, 0)).map_err(fails(at))?;
     let port = socket.local_addr().map_err(fails(at))?.port();

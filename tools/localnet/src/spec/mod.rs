@@ -135,7 +135,7 @@ impl RunSpec {
         let mut warnings = no_op::warnings(&args.given);
         let ports = ports::resolve(args, conditions.is_some(), &mut warnings)?;
         let mut notices = workspace::idl_warnings(&workspace::root());
-        notices.extend(ports::container_notice(args).filter(|_| environment.is_container && !args.quiet));
+        notices.extend(ports::container_notice(args).filter(|_| environment.is_container));
 
         Ok(Self {
             layout: args.layout(),

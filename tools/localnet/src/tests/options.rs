@@ -404,6 +404,7 @@ fn a_container_is_told_how_to_publish_its_ports() {
         LocalnetSpec::resolve(args, &environment, &Interrupt::default()).unwrap().run.notices.concat()
     };
     assert!(notices(Persona::TestValidator, &[]).ends_with("pass --bind-address 0.0.0.0"));
+    assert!(notices(Persona::TestValidator, &["--quiet"]).ends_with("pass --bind-address 0.0.0.0"));
     assert!(notices(Persona::Surfpool, &[]).ends_with("pass --host 0.0.0.0"));
     assert!(notices(Persona::Sundog, &["--bind-address=0.0.0.0"]).ends_with("pass --dashboard-bind-address 0.0.0.0"));
     assert_eq!(notices(Persona::Sundog, &["--bind-address=0.0.0.0", "--dashboard-bind-address=0.0.0.0"]), "");

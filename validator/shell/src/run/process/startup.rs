@@ -8,7 +8,7 @@ use std::{path::Path, sync::Arc};
 use sundog_bootstrap::{
     fetch,
     joining::{self, Chain},
-    rejoin,
+    reachability, rejoin,
 };
 use sundog_config::{Settings, limits::packet_limits};
 use sundog_ledger::Ledger;
@@ -42,6 +42,7 @@ impl<'a> Startup<'a> {
     /// Reads the keys, fetches the genesis if necessary, opens the store, and checks that the chain is the expected one.
     pub fn open(settings: &'a Settings, options: &'a Options) -> anyhow::Result<Self> {
         let ledger_path = settings.ledger.as_deref().context("no ledger")?;
+        reachability::check(settings)?;
         files::make_directory(ledger_path)?;
         let identity = Arc::new(files::read_keypair(settings.identity.as_deref().context("no identity")?)?);
         IdentityFiles::new(ledger_path, identity.pubkey()).check_start()?;

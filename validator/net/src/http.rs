@@ -19,6 +19,7 @@ use hyper::body::Body as _;
 use std::{
     convert::Infallible,
     error::Error,
+    net::SocketAddr,
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
@@ -34,6 +35,8 @@ const SMALL_BODY_BYTES: usize = 6 * 1024;
 const BODY_WAIT: Duration = Duration::from_secs(30);
 /// The response header that names the bundle of a transaction sent with `bundleOnly=true`.
 const BUNDLE_ID: &str = "x-bundle-id";
+/// Where a localnet's node also serves JSON-RPC on its metrics port, for its supervisor.
+pub const SUPERVISOR_PATH: &str = "/supervisor-rpc";
 /// Calls that run at the same time on a small machine. A larger one runs more.
 pub const CALLS_MAX: usize = sundog_platform::cores::RPC_CALLS_MIN;
 
@@ -48,19 +51,41 @@ struct Shared {
     large_bodies: Arc<Semaphore>,
 }
 
-/// Serves JSON-RPC, the plain pages and the files that other nodes fetch, until the runtime ends. The memory of answers
-/// counts towards the budget.
+/// JSON-RPC, the plain pages and the files that other nodes fetch. Its clones share all limits.
+#[derive(Clone)]
+pub struct Routes {
+    router: Router,
+    clients: Arc<Clients>,
+}
+
+impl Routes {
+    /// The memory of responses counts towards the budget.
+    pub fn new(rpc: Arc<Rpc>, chain: Arc<dyn Chain>, files: Arc<Served>, budget: &Arc<Budget>) -> Self {
+        let [waiting, large_bodies] = [WAITING_MAX, LARGE_BODIES_MAX].map(|max| Arc::new(Semaphore::new(max)));
+        let calls = Calls::new(Cores::detect().rpc_calls());
+        let shared = Shared { rpc, chain, files, calls, waiting, large_bodies };
+        Self { router: Router::new().fallback(answer).with_state(shared), clients: Arc::new(Clients::new(budget)) }
+    }
+
+    /// The router for one connection.
+    pub fn for_client(&self, from: SocketAddr) -> Router {
+        self.router.clone().layer(Extension(self.clients.at(from)))
+    }
+
+    /// Serves them until the runtime ends.
+    pub async fn serve(self, listener: Capped) -> std::io::Result<()> {
+        host::serve(listener, |from, _| self.for_client(from)).await
+    }
+}
+
+/// Serves new [`Routes`] until the runtime ends.
 pub async fn serve(
     listener: Capped,
     (rpc, chain): (Arc<Rpc>, Arc<dyn Chain>),
     files: Arc<Served>,
     budget: Arc<Budget>,
 ) -> std::io::Result<()> {
-    let [waiting, large_bodies] = [WAITING_MAX, LARGE_BODIES_MAX].map(|max| Arc::new(Semaphore::new(max)));
-    let shared = Shared { rpc, chain, files, calls: Calls::new(Cores::detect().rpc_calls()), waiting, large_bodies };
-    let router = Router::new().fallback(answer).with_state(shared);
-    let clients = Clients::new(&budget);
-    host::serve(listener, |from, _| router.clone().layer(Extension(clients.at(from)))).await
+    Routes::new(rpc, chain, files, &budget).serve(listener).await
 }
 
 async fn answer(State(shared): State<Shared>, Extension(client): Extension<Arc<Client>>, request: Request) -> Response {

@@ -6,7 +6,7 @@ use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io::ErrorKind, path::Path};
 use sundog_faults::Network;
-use sundog_net::bound::Bound;
+use sundog_net::{bound::Bound, http::SUPERVISOR_PATH};
 
 /// A node of a localnet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -128,6 +128,15 @@ impl Cluster {
 }
 
 impl ClusterNode {
+    /// Where the supervisor calls it. Scripts end a validator by the process that has a socket on its RPC port, and fail if
+    /// they find two.
+    pub(crate) fn supervisor_rpc(&self) -> String {
+        match self.metrics.strip_suffix("/metrics") {
+            Some(origin) if self.client.is_none() => format!("{origin}{SUPERVISOR_PATH}"),
+            _ => self.rpc.clone(),
+        }
+    }
+
     /// Stores the addresses that a node has bound.
     pub fn bound(&mut self, bound: &Bound) {
         self.gossip = bound.gossip.to_string();

@@ -11,7 +11,7 @@ pub(crate) use registrar::Registrar;
 pub(crate) use registration::Registration;
 
 use crate::{
-    Cluster, Layout,
+    Cluster, ClusterNode, Layout,
     genesis::{self, LAMPORTS_PER_SOL},
     nodes::none_awake,
     supervisor::control::{self, Request},
@@ -87,8 +87,12 @@ pub fn pending(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Vec<String>
     Ok(lines)
 }
 
-/// The running node with the most stake, which is the likeliest to be on the confirmed fork.
 fn client(cluster: &Cluster) -> anyhow::Result<Client> {
+    Ok(Client::patient(&heaviest(cluster)?.rpc, RPC_TIMEOUT))
+}
+
+/// The running node with the most stake, which is the likeliest to be on the confirmed fork.
+fn heaviest(cluster: &Cluster) -> anyhow::Result<&ClusterNode> {
     let node = (0..cluster.nodes.len()).rev().filter_map(|node| cluster.awake(node)).max_by_key(|node| node.stake);
-    Ok(Client::patient(&node.with_context(|| none_awake(cluster))?.rpc, RPC_TIMEOUT))
+    node.with_context(|| none_awake(cluster))
 }

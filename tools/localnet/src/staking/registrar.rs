@@ -1,6 +1,6 @@
 //! Keeps the added validators on the chain, and tracks their active stake.
 
-use super::{POLL_EVERY, Registration, client};
+use super::{POLL_EVERY, RPC_TIMEOUT, Registration, heaviest};
 use crate::{Cluster, Layout, genesis::LAMPORTS_PER_SOL};
 use std::{
     collections::BTreeMap,
@@ -48,7 +48,7 @@ impl Registrar {
         let mut stakes = BTreeMap::new();
         for node in 0..cluster.nodes.len() {
             let Some(registration) = Registration::read(layout, node)? else { continue };
-            let client = client(cluster)?;
+            let client = Client::patient(&heaviest(cluster)?.supervisor_rpc(), RPC_TIMEOUT);
             stakes.insert(node, active_sol(&client, &registration)?);
 
             let Some(step) = missing_step(&client, &registration)? else {

@@ -61,7 +61,7 @@ impl Advisories {
         }
         // Stay with one node while it responds: alternating with one that lags would repeat warnings.
         let node = cluster.awake(self.turn % cluster.nodes.len());
-        let warnings = node.and_then(|node| self.poll(&Client::patient(&node.rpc, TIMEOUT), cluster));
+        let warnings = node.and_then(|node| self.poll(&Client::patient(&node.supervisor_rpc(), TIMEOUT), cluster));
         if warnings.is_none() {
             self.turn += 1;
         }

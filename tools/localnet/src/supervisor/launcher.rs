@@ -128,7 +128,9 @@ impl Launcher {
         // The URL has a token, so it stays off the command line.
         command.envs(self.fork_source.iter().map(|url| ("SUNDOG_FORK_SOURCE", url)));
 
-        command.args(["validator", "--stop-with-stdin", "--log"]).arg(layout.of_node(node, "validator.log"));
+        command
+            .args(["validator", "--stop-with-stdin", "--supervisor-rpc", "--log"])
+            .arg(layout.of_node(node, "validator.log"));
         command.arg("--identity").arg(roster::identity_file(layout, node));
         command.arg("--ledger").arg(layout.of_node(node, "ledger"));
         command.arg("--genesis").arg(damage::genesis_of(registry, node)?).arg("--faucet").arg(layout.faucet());

@@ -2,7 +2,7 @@
 
 use super::{clock_wait::ClockWait, lagging, launcher::STILL_STRANDED, terminal::Terminal};
 use crate::{
-    Cluster, Layout,
+    Cluster, ClusterNode, Layout,
     directory::{
         gateway::{self, GatewayInfo},
         overview::Overview,
@@ -46,6 +46,8 @@ pub struct Watch {
     pub ready: bool,
     rooted: bool,
     printed: Printed,
+    /// Where it calls a node.
+    url_of: fn(&ClusterNode) -> String,
     clients: Vec<(String, Client)>,
 }
 
@@ -64,6 +66,11 @@ impl Watch {
         })
     }
 
+    /// The same for the process that started the nodes.
+    pub(super) fn for_supervisor(self) -> Self {
+        Self { url_of: ClusterNode::supervisor_rpc, ..self }
+    }
+
     /// A watch that has seen nothing yet.
     fn new(layout: &Layout, started: Instant, faucet: String, first_slot: u64) -> Self {
         let (clock, asked, clients, printed) = Default::default();
@@ -80,6 +87,7 @@ impl Watch {
             ready: false,
             rooted: false,
             printed,
+            url_of: |node| node.rpc.clone(),
             clients,
         }
     }
@@ -110,9 +118,9 @@ impl Watch {
             return;
         }
         self.asked = Some(Instant::now());
-        if self.clients.iter().map(|(url, _)| url).ne(cluster.nodes.iter().map(|node| &node.rpc)) {
-            self.clients =
-                cluster.nodes.iter().map(|node| (node.rpc.clone(), Client::patient(&node.rpc, PATIENCE))).collect();
+        let urls = Vec::from_iter(cluster.nodes.iter().map(self.url_of));
+        if self.clients.iter().map(|(url, _)| url).ne(&urls) {
+            self.clients = urls.iter().map(|url| (url.clone(), Client::patient(url, PATIENCE))).collect();
         }
         // Until all were ready once, nodes that have ended count too.
         let runs = |node: &&usize| !self.ready || cluster.nodes[**node].pid.is_some();

@@ -70,6 +70,9 @@ pub struct ValidatorArgs {
     /// Serve confirmed state at `processed`.
     #[arg(long, hide = true)]
     hide_forks: bool,
+    /// Also serve JSON-RPC on the metrics port.
+    #[arg(long, hide = true)]
+    supervisor_rpc: bool,
     /// Fault rules to apply from startup, as JSON.
     #[arg(long, hide = true, value_name = "JSON")]
     fault_rules: Option<String>,
@@ -188,6 +191,7 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
     options.rejoin_via = args.rejoin_via;
     options.pause_file = args.pause_file;
     options.hides_forks = args.hide_forks;
+    options.has_supervisor_rpc = args.supervisor_rpc;
     options.extra = extra;
 
     // Once another build has replaced the file, the system reports a path that does not exist.

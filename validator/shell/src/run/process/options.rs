@@ -16,6 +16,8 @@ pub struct Options {
     pub pause_file: Option<PathBuf>,
     /// Serve confirmed state at `processed`, so that apps never see a block that is later abandoned.
     pub hides_forks: bool,
+    /// Also serve JSON-RPC on the metrics port, so that a supervisor needs no connection to the RPC port.
+    pub has_supervisor_rpc: bool,
     /// The operator's settings that the released `Settings` has no field for.
     pub extra: ExtraSettings,
     /// Where sockets are bound, beyond what the settings say.

@@ -252,7 +252,7 @@ impl Parts {
         sockets: Sockets,
         readers: &Handle,
     ) -> anyhow::Result<(Running, Failed)> {
-        let Startup { settings, chain, .. } = startup;
+        let Startup { settings, chain, options, .. } = startup;
         let store = Arc::clone(&startup.store);
         let lanes = shell.lanes.clone();
         let feed = Feed::new(startup.identity.pubkey());
@@ -295,7 +295,8 @@ impl Parts {
         guard(&fail, "IP echo", ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)));
         let served = Readers { grpc: sockets.grpc, ..served };
         let Sockets { rpc, websocket, metrics, .. } = sockets;
-        let listeners = Listeners { rpc, websocket, websocket_alias: settings.websocket_alias(), metrics };
+        let (websocket_alias, has_supervisor_rpc) = (settings.websocket_alias(), options.has_supervisor_rpc);
+        let listeners = Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc };
         let clients = served.start(settings, listeners, readers, &fail)?;
         Ok((Running { stop: stopped, store, feed, lanes, quic, node, storage, known_peers, clients }, failed))
     }

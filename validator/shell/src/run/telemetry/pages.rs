@@ -1,4 +1,4 @@
-//! What a node serves on its metrics port. Nothing here changes the node.
+//! What a node serves on its metrics port. Only the JSON-RPC of a localnet's supervisor can change the node.
 
 use super::{metrics::Sources, pushes::PushPage};
 use axum::{
@@ -14,6 +14,7 @@ use sundog_explorer::{Records, numbers};
 use sundog_net::{
     capped::Capped,
     host,
+    http::{Routes, SUPERVISOR_PATH},
     page::{self, Site},
 };
 use sundog_platform::{clock::unix_ms, lock};
@@ -30,11 +31,16 @@ const STEPS_MAX: usize = 1_024;
 /// # Errors
 /// If the listener fails.
 pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
-    serve_site(listener, sources.clone(), Arc::new(sources)).await
+    serve_site(listener, sources.clone(), Arc::new(sources), None).await
 }
 
-/// The same, with the dashboard answered by `site`.
-pub(crate) async fn serve_site(listener: Capped, sources: Sources, site: Arc<dyn Site>) -> std::io::Result<()> {
+/// The same, with the dashboard answered by `site`, and with JSON-RPC for a localnet's supervisor.
+pub(crate) async fn serve_site(
+    listener: Capped,
+    sources: Sources,
+    site: Arc<dyn Site>,
+    supervisor_rpc: Option<Routes>,
+) -> std::io::Result<()> {
     let router = Router::new()
         .route("/metrics", get(metrics))
         .route("/shreds/{slot}", get(shreds))
@@ -42,7 +48,11 @@ pub(crate) async fn serve_site(listener: Capped, sources: Sources, site: Arc<dyn
         .route("/gossip", get(gossip))
         .with_state(sources)
         .merge(page::router(site, listener.address()?));
-    host::serve(listener, |_, _| router.clone()).await
+    let for_client = |from, _: &_| match &supervisor_rpc {
+        Some(rpc) => router.clone().nest_service(SUPERVISOR_PATH, rpc.for_client(from)),
+        None => router.clone(),
+    };
+    host::serve(listener, for_client).await
 }
 
 /// OpenMetrics if the client accepts it, otherwise the Prometheus text format.

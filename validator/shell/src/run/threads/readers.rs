@@ -74,6 +74,7 @@ pub(crate) struct Listeners {
     pub websocket: TcpListener,
     pub websocket_alias: Option<TcpListener>,
     pub metrics: TcpListener,
+    pub has_supervisor_rpc: bool,
 }
 
 impl Readers {
@@ -86,7 +87,8 @@ impl Readers {
         fail: &mpsc::Sender<anyhow::Error>,
     ) -> io::Result<()> {
         let [rpc, websocket, metrics] = listeners;
-        self.start(settings, Listeners { rpc, websocket, websocket_alias: None, metrics }, runtime, fail).map(drop)
+        let listeners = Listeners { rpc, websocket, websocket_alias: None, metrics, has_supervisor_rpc: false };
+        self.start(settings, listeners, runtime, fail).map(drop)
     }
 
     /// The same, and returns the connections that are to be closed at shutdown.
@@ -105,7 +107,7 @@ impl Readers {
         let calls = settings.rpc_connections_max().min(connections);
 
         let Self { chain, files, grpc, feed, sources } = self;
-        let Listeners { rpc, websocket, websocket_alias, metrics } = listeners;
+        let Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc } = listeners;
         chain.set_dashboard(metrics.local_addr()?.port(), failures::rejection);
 
         let mut places = Vec::new();
@@ -128,7 +130,9 @@ impl Readers {
         places.extend([rpc.places(), websocket.places()]);
 
         let budget: Arc<Budget> = Arc::clone(&sources.budget);
-        let serving = http::serve(rpc, (Arc::new(Rpc::new()), Arc::clone(&chain)), files, Arc::clone(&budget));
+        let routes = http::Routes::new(Arc::new(Rpc::new()), Arc::clone(&chain), files, &budget);
+        let supervisor_rpc = has_supervisor_rpc.then(|| routes.clone());
+        let serving = routes.serve(rpc);
         let closing = feed.clone().closing();
         guard(fail, "JSON-RPC", async {
             // The port closes first. A test runner that starts the next localnet at once would take a response of this
@@ -139,7 +143,7 @@ impl Readers {
             }
         });
         guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
-        guard(fail, "metrics", pages::serve_site(metrics, sources, explorer));
+        guard(fail, "metrics", pages::serve_site(metrics, sources, explorer, supervisor_rpc));
         Ok(ClientConnections(places))
     }
 }

@@ -31,6 +31,8 @@ mod light;
 mod own_validators;
 mod partitions;
 #[cfg(target_os = "linux")]
+mod port_owners;
+#[cfg(target_os = "linux")]
 mod ports;
 mod power_cuts;
 mod preflights;

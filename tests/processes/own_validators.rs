@@ -18,7 +18,7 @@ use sundog_storage::files::{read_keypair, write_keypair};
 const PORT: &str = "OWN_VALIDATORS_PORT";
 
 /// Runs the calling test again under `sundog test`, where it runs `suite` and returns `None`. Returns the output.
-fn under_runner(suite: fn(u16)) -> Option<String> {
+pub fn under_runner(suite: fn(u16)) -> Option<String> {
     if let Ok(port) = std::env::var(PORT) {
         suite(port.parse().expect("a port"));
         return None;

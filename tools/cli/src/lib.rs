@@ -30,7 +30,10 @@ use commands::{
     monitor, poh, replay, scenario, sim, surfpool, tower, trace, turbine, validator,
 };
 use std::process::ExitCode;
-use sundog_localnet::events::{self, Event, Problem};
+use sundog_localnet::{
+    events::{self, Event, Problem},
+    ports::relay,
+};
 use sundog_terminal::{invocation::Invocation, tell};
 use sundog_types::kernel::Cpu;
 
@@ -109,6 +112,9 @@ enum Command {
     Bench(sundog_bench::BenchArgs),
     /// Print a script that completes commands and options in a shell.
     Completions(completions::CompletionsArgs),
+    /// Listen on a validator's ports for `sundog test`.
+    #[command(name = relay::COMMAND, hide = true)]
+    Relay { routes: String },
 }
 
 /// Obeys `SUNDOG_CPU`. It is a variable and no flag, so that the nodes of a localnet obey it too.
@@ -190,6 +196,7 @@ pub fn main(version: &'static str) -> ExitCode {
         Command::Sim(args) => sim::run(&args, version),
         Command::Scenario(command) => scenario::run(&command),
         Command::Replay(args) => replay::run(&args),
+        Command::Relay { routes } => relay::serve(&routes),
         Command::Bench(args) => sundog_bench::run(args),
         Command::Completions(args) => {
             completions::run(&args, Cli::command());

@@ -20,6 +20,7 @@
 //! # What this crate does not know
 //! The node's code.
 
+mod agave_lines;
 pub mod collecting;
 pub mod compat;
 pub mod debugging;
@@ -30,6 +31,7 @@ pub mod flags;
 pub mod genesis;
 pub mod nodes;
 pub mod ports;
+pub mod predecessor;
 pub mod recording;
 pub mod spec;
 pub mod staking;

@@ -6,6 +6,7 @@ use crate::{
     events::Event,
     flags::environment::Environment,
     ports::Ports,
+    predecessor,
     spec::{LocalnetSpec, Output},
     supervisor::{frontend::Frontend, launcher::Launcher, localnet::Localnet, registry::Registry, session::Session},
 };
@@ -15,6 +16,7 @@ use sundog_terminal::live;
 pub fn start(args: StartArgs, environment: &Environment, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     Event::Starting.emit();
     let interrupt = listen_for_interrupt(&args, environment)?;
+    predecessor::await_end(&args, &interrupt);
 
     // Resolving consumes the arguments. It finds the mistakes in them, and changes nothing.
     let LocalnetSpec { chain, fork, run } = LocalnetSpec::resolve(args, environment, &interrupt)?;

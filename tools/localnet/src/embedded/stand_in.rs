@@ -5,7 +5,11 @@
 
 pub use crate::flags::persona::SURFPOOL;
 
-use crate::{FlagLine, StartArgs, flags::test_validator};
+use crate::{
+    FlagLine, StartArgs,
+    agave_lines::{self, Overview, STATUS_EVERY, Status},
+    flags::test_validator,
+};
 use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -15,11 +19,11 @@ use std::{
     net::{IpAddr, Ipv4Addr, Shutdown},
     os::unix::net::UnixStream,
     path::{Path, PathBuf},
-    time::Instant,
+    time::{Duration, Instant},
 };
 use sundog_net::client::Client;
 use sundog_platform::signals::BlockingSignals;
-use sundog_terminal::say;
+use sundog_terminal::{say, tell};
 
 /// The programs that Sundog stands in for.
 pub const PROGRAMS: [&str; 2] = [test_validator::NAME, SURFPOOL];
@@ -127,17 +131,34 @@ pub fn start(args: &StartArgs, ledger: Option<&Path>, is_start_command: bool) ->
             && !args.quiet
         {
             say(format_args!("localnet ready after {:.1} s", started.elapsed().as_secs_f64()));
-            // Suites wait for these lines of Agave's test validator.
-            ledger.inspect(|ledger| say(format_args!("Ledger location: {}", ledger.display())));
-            say(format_args!("JSON RPC URL: {rpc}\nWebSocket PubSub URL: {websocket}"));
-            let [processed, confirmed, finalized] =
-                ["processed", "confirmed", "finalized"].map(|level| Client::new(node).slot(level).unwrap_or_default());
-            say(format_args!(
-                "Processed Slot: {processed} | Confirmed Slot: {confirmed} | Finalized Slot: {finalized}"
-            ));
+            if let Some(ledger) = ledger {
+                agave_lines::opening(ledger.display()).into_iter().for_each(say);
+            }
+            let repeats = ledger.is_some() && !is_daemon;
+            if let Err(error) = announce(Client::new(node).as_app(), [rpc, websocket], repeats.then_some(started)) {
+                tell(format_args!("warning: the validator's addresses and status cannot be shown: {error:#}"));
+            }
         }
         is_daemon
     })
+}
+
+/// Prints the lines of Agave's test validator that suites wait for. Given the start time, it goes on printing the status.
+fn announce(client: Client, [rpc, websocket]: [&str; 2], started: Option<Instant>) -> anyhow::Result<()> {
+    let overview = Overview::ask(&client)?;
+    overview.lines(rpc, websocket).into_iter().for_each(say);
+    let Status { processed, confirmed, finalized, .. } = overview.status(&client, Duration::ZERO)?;
+    say(format_args!("Processed Slot: {processed} | Confirmed Slot: {confirmed} | Finalized Slot: {finalized}"));
+
+    let Some(started) = started else { return Ok(()) };
+    std::thread::Builder::new().name("status".into()).spawn(move || {
+        loop {
+            // The runner reports a node that has failed.
+            overview.status(&client, started.elapsed()).into_iter().for_each(say);
+            std::thread::sleep(STATUS_EVERY);
+        }
+    })?;
+    Ok(())
 }
 
 /// Ends the clusters with this ledger, and waits for that.

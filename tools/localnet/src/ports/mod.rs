@@ -10,6 +10,7 @@
 
 mod compat;
 mod convention;
+pub mod relay;
 pub(crate) mod server;
 #[cfg(test)]
 mod tests;
@@ -54,6 +55,8 @@ pub(crate) struct PortSpec {
     pub range: Option<Range<u16>>,
     /// Whether a gateway takes the JSON-RPC and WebSocket ports in place of node 0.
     pub has_gateway: bool,
+    /// Whether scripts take the owner of the RPC port for the whole validator, as they do under another program's name.
+    pub is_known_by_port: bool,
 }
 
 impl PortSpec {
@@ -76,6 +79,11 @@ impl PortSpec {
             }
             None => listen(0),
         }
+    }
+
+    /// Whether the named ports can be bound for TCP now.
+    pub fn are_named_free(&self) -> bool {
+        self.named.iter().all(|(flag, port)| *flag == Flag::TpuQuicPort || self.listen(*flag, *port).is_ok())
     }
 
     /// Whether a port is neither named nor bound for UDP, which is also how other localnets reserve theirs.
@@ -131,7 +139,7 @@ pub(crate) struct Ports {
     /// The claims of Agave nodes, for the ports that they choose themselves.
     agave_claims: BTreeMap<usize, Vec<PortClaim>>,
     forwarders: Forwarders,
-    _reservations: Vec<Reservation>,
+    reservations: Vec<Reservation>,
 }
 
 impl Ports {
@@ -155,8 +163,15 @@ impl Ports {
             claims: BTreeMap::new(),
             agave_claims: BTreeMap::new(),
             forwarders: Forwarders::default(),
-            _reservations: reservations,
+            reservations,
         })
+    }
+
+    /// Leaves the named ports to the nodes that have bound them, so that a search by port finds only one process.
+    pub fn hand_over(&mut self) {
+        if self.spec.is_known_by_port {
+            self.reservations.clear();
+        }
     }
 
     /// Chooses the ports of a node that is about to start. Returns a warning if the port range cannot hold them.
@@ -166,7 +181,13 @@ impl Ports {
         for (service, _) in Service::ALL {
             let named = self.named(node, service);
             let port = match named {
-                Some((flag, port @ 1..)) => self.spec.check(flag, port).map(|()| port)?,
+                Some((flag, port @ 1..)) => {
+                    // Without a reservation, another localnet may have begun to forward it while the node was down.
+                    if self.reservations.is_empty() {
+                        drop(Reservation::take(port));
+                    }
+                    self.spec.check(flag, port).map(|()| port)?
+                }
                 // Clients look for it there.
                 _ if service == Service::Websocket => self.port(node, Service::Rpc) + 1,
                 _ => self.choose(node, service, previous.get(&(node, service)).copied())?,

@@ -6,7 +6,7 @@
 mod chain;
 mod likeness;
 mod plan;
-mod ports;
+pub(crate) mod ports;
 pub(crate) mod remembered;
 pub mod unmet;
 
@@ -46,6 +46,7 @@ pub(crate) struct LocalnetSpec {
 pub(crate) struct RunSpec {
     pub layout: Layout,
     pub called: Invocation,
+    pub persona: Persona,
     pub started: Instant,
     pub time_limit: Option<Duration>,
     pub output: Output,
@@ -140,6 +141,7 @@ impl RunSpec {
         Ok(Self {
             layout: args.layout(),
             called: args.invocation(),
+            persona: args.persona,
             started: Instant::now(),
             time_limit: args.seconds.map(Duration::from_secs),
             output,

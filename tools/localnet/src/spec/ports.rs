@@ -3,7 +3,7 @@
 use crate::{
     StartArgs,
     events::{self, Problem},
-    flags::Flag,
+    flags::{Flag, Persona},
     ports::PortSpec,
 };
 use anyhow::{Context as _, bail};
@@ -49,6 +49,7 @@ pub fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<String>) 
         websocket_follows_rpc,
         range: range.flatten(),
         has_gateway,
+        is_known_by_port: args.persona != Persona::Sundog && args.rpc_port != 0 && !has_gateway,
     })
 }
 

@@ -41,6 +41,7 @@ mod rollback;
 pub(crate) mod session;
 mod slow_stake;
 pub mod terminal;
+mod ticker;
 pub mod watch;
 
 pub use advisories::clock_ahead;

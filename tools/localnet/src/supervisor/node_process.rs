@@ -5,6 +5,7 @@ use anyhow::Context as _;
 use std::{
     fs::File,
     io::{Read as _, Seek as _, SeekFrom, Write as _},
+    os::unix::process::ExitStatusExt as _,
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
     time::{Duration, Instant},
@@ -16,6 +17,8 @@ use sundog_platform::kernel::{
 
 /// How long a node may take to stop cleanly before it is killed.
 const STOP_WAIT: Duration = Duration::from_secs(10);
+/// SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM, whose numbers POSIX fixes. Other signals mean a crash.
+const ENDING_SIGNALS: [i32; 5] = [1, 2, 3, 9, 15];
 /// How much of a log's end is searched for the cause.
 const LAST_BYTES: u64 = 64 << 10;
 
@@ -65,6 +68,12 @@ impl NodeProcess {
         let Some(status) = self.child.try_wait()? else { return Ok(None) };
         let last = last_of(&self.log, self.log_from).unwrap_or_default();
         Ok(Some(why(&last, &status.to_string())))
+    }
+
+    /// Whether it has ended because somebody signaled it. A node exits with 0 after SIGTERM or SIGINT.
+    pub fn was_signaled(&mut self) -> bool {
+        let Ok(Some(status)) = self.child.try_wait() else { return false };
+        status.success() || status.signal().is_some_and(|number| ENDING_SIGNALS.contains(&number))
     }
 
     /// Asks it to end cleanly.

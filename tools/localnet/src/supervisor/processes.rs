@@ -7,7 +7,10 @@ use super::{
 };
 use crate::events::node_down;
 use anyhow::{Context as _, bail};
-use std::{collections::BTreeMap, time::Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
 use sundog_platform::kernel::process::Signal;
 
 /// Each change is also recorded in the [`Registry`]. Every collection has at most one entry for a node.
@@ -16,6 +19,8 @@ pub struct Processes {
     running: BTreeMap<usize, NodeProcess>,
     /// The failures that were not reported yet.
     news: BTreeMap<usize, String>,
+    /// The nodes that a signal from outside has ended, and that were not started again.
+    signaled: BTreeSet<usize>,
 }
 
 impl Processes {
@@ -25,6 +30,7 @@ impl Processes {
         registry.cluster.nodes[node].ended = None;
         registry.failed.remove(&node);
         self.news.remove(&node);
+        self.signaled.remove(&node);
         assert!(self.running.insert(node, process).is_none(), "node-{node} has two processes");
     }
 
@@ -46,7 +52,9 @@ impl Processes {
         let Some(why) = self.running.get_mut(&node).map(NodeProcess::ended).transpose()?.flatten() else {
             return Ok(());
         };
-        self.running.remove(&node);
+        if self.running.remove(&node).is_some_and(|mut process| process.was_signaled()) {
+            self.signaled.insert(node);
+        }
         registry.failed.insert(node);
         registry.mark_ended(node, &why);
 
@@ -54,6 +62,11 @@ impl Processes {
         let message = format!("node-{node} exited unexpectedly: {why}; its log is {}", log.display());
         self.news.insert(node, format!("{message}; `sundog localnet restart {node}` brings it back"));
         bail!(message);
+    }
+
+    /// Whether the last check found that a signal from outside has ended this node.
+    pub fn was_signaled(&self, node: usize) -> bool {
+        self.signaled.contains(&node)
     }
 
     /// Checks all nodes, and returns the failures since the last call.

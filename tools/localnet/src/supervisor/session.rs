@@ -16,15 +16,16 @@ use super::{
     reload::Reloads,
     rollback,
     terminal::Terminal,
+    ticker::Ticker,
     watch::Watch,
 };
 use crate::{
-    Cluster, Ledgers,
+    Cluster, Ledgers, agave_lines,
     collecting::{self, Collecting},
     directory::{self, urls::Urls},
     embedded::conditions::Conditions,
     events::{self, Event},
-    flags::Flag,
+    flags::{Flag, Persona},
     spec::{Output, RunSpec},
     staking::Registrar,
 };
@@ -55,6 +56,8 @@ pub struct Session<'a> {
     terminal: &'a Terminal,
     hub: &'a Arc<Hub>,
     watch: Watch,
+    /// Prints the lines that scripts for Agave's test validator wait for.
+    ticker: Option<Ticker>,
     /// Whether `cluster.json` is out of date.
     unwritten: bool,
     /// Whether the `ready` event is still to come. For a background localnet, the command that waits for it emits that.
@@ -92,7 +95,8 @@ impl<'a> Session<'a> {
             ledgers,
             terminal: &frontend.terminal,
             hub: &frontend.hub,
-            watch: Watch::of(&run.layout, run.started)?,
+            watch: Watch::of(&run.layout, run.started)?.for_supervisor(),
+            ticker: (run.persona == Persona::TestValidator && run.output == Output::Lines).then(Ticker::default),
             unwritten: false,
             owes_ready: run.output != Output::Background,
             advisories: Advisories::new(localnet.registry.settings.clock_catches_up),
@@ -145,8 +149,12 @@ impl<'a> Session<'a> {
     }
 
     fn supervise(&mut self) -> anyhow::Result<()> {
+        if self.ticker.is_some() {
+            agave_lines::opening(self.run.layout.dir.display()).iter().for_each(|line| self.terminal.say(line));
+        }
         self.terminal.waits_for("starting the validators");
         self.localnet.start(self.localnet.registry.nodes(), Boot::Normal)?;
+        self.localnet.launcher.ports.hand_over();
         self.localnet.registry.write_cluster()?;
         self.terminal.waits_for("waiting for the first confirmed block");
 
@@ -182,9 +190,19 @@ impl<'a> Session<'a> {
                 self.terminal.warn(&notice);
             }
             self.look_after()?;
+            if self.has_lost_its_port() {
+                self.terminal
+                    .say("node-0, which owns the RPC port, was ended by a signal, so the localnet is stopping");
+                break;
+            }
             self.report()?;
         }
         Ok(())
+    }
+
+    /// Whether a script has ended what it takes for the whole validator.
+    fn has_lost_its_port(&self) -> bool {
+        self.run.ports.is_known_by_port && self.localnet.processes.was_signaled(0)
     }
 
     /// Updates the dashboard and the terminal, and starts the gateway once the nodes are ready.
@@ -207,6 +225,9 @@ impl<'a> Session<'a> {
             (Some(reloads), _) => reloads.report(self.terminal),
             (None, Some(builds)) if self.watch.ready => self.reloads = Some(Reloads::start(builds, &self.run.layout)?),
             (None, _) => {}
+        }
+        if let Some(ticker) = self.ticker.as_mut().filter(|_| self.watch.ready) {
+            ticker.poll(&self.localnet.registry, self.run.started, self.terminal);
         }
         if self.watch.ready && std::mem::take(&mut self.owes_ready) {
             Event::Ready.emit();
@@ -271,10 +292,11 @@ impl<'a> Session<'a> {
         self.unwritten |= !news.is_empty();
         // If a full disk ended a node, there may be no room for this file either; it is written once there is.
         self.unwritten = self.unwritten && registry.write_cluster().is_err();
-        if news.is_empty() {
+        if news.is_empty() || self.has_lost_its_port() {
             return Ok(());
         }
 
+        let registry = &self.localnet.registry;
         news.iter().for_each(|line| self.terminal.warn(line));
         if registry.failed.len() == registry.count() && registry.cluster.network.faults.is_empty() {
             bail!("all nodes exited unexpectedly; fix the causes, then run `sundog localnet` again");

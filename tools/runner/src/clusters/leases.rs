@@ -1,6 +1,6 @@
 //! Decides which cluster of a run may use a port or a ledger.
 
-use super::{POLL_INTERVAL, lock};
+use super::{POLL_INTERVAL, lock, ports::Relay};
 use anyhow::{bail, ensure};
 use std::{
     io::{ErrorKind, Read as _},
@@ -26,6 +26,8 @@ pub(super) struct Lease {
     pub ledger: Option<PathBuf>,
     /// A nonblocking connection to the process that the suite will kill.
     pub owner: Option<UnixStream>,
+    /// The processes that own its ports. The suite may kill one of those instead.
+    pub relays: Mutex<Vec<Arc<Relay>>>,
     pub end: Interrupt,
 }
 
@@ -33,7 +35,14 @@ impl Lease {
     pub fn is_over(&self) -> bool {
         let is_open =
             |mut owner: &UnixStream| owner.read(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
-        self.end.is_asked() || !self.owner.as_ref().is_none_or(is_open)
+        let has_lost_port = lock(&self.relays).iter().any(|relay| relay.has_ended());
+        self.end.is_asked() || has_lost_port || !self.owner.as_ref().is_none_or(is_open)
+    }
+
+    /// Closes its ports, so that the next validator can have them while this chain is still being read.
+    pub fn close_ports(&self) {
+        self.end.ask();
+        lock(&self.relays).clear();
     }
 
     fn conflict(&self, other: &Self) -> Option<String> {

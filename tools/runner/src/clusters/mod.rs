@@ -1,8 +1,8 @@
 //! Gives each run its clusters: a default one, and one for each validator that the suite starts itself.
 //!
 //! ```text
-//!   app --> SOLANA_RPC_URL, 8899 -----------------> gateway --> default localnet
-//!    `----> stand-in on PATH --> run --> its ports: gateway --> localnet with the suite's flags
+//!   app --> SOLANA_RPC_URL, or a relay on 8899 -------------> gateway --> default localnet
+//!    `----> stand-in on PATH --> run --> a relay on its ports: gateway --> localnet with the suite's flags
 //! ```
 
 mod flags;
@@ -128,12 +128,13 @@ impl<'a> Clusters<'a> {
         });
 
         let ports = Ports::bind(rpc_port, ports::USUAL, scratch)?;
+        let [rpc_url, websocket_url] = ports.urls();
         let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/bin:/bin".into());
         let mut environment = vec![
-            ("SOLANA_RPC_URL", ports.advertised.rpc_url()),
-            ("SOLANA_WS_URL", ports.advertised.websocket_url()),
-            ("SOLANA_GRPC_URL", ports.advertised.grpc_url()),
-            ("ANCHOR_PROVIDER_URL", ports.advertised.rpc_url()),
+            ("SOLANA_RPC_URL", rpc_url.clone()),
+            ("SOLANA_WS_URL", websocket_url),
+            ("SOLANA_GRPC_URL", ports.gateway.grpc_url()),
+            ("ANCHOR_PROVIDER_URL", rpc_url),
             ("PATH", format!("{}:{}", bin.display(), path.display())),
             (scratch::MARKER, scratch.display().to_string()),
         ];
@@ -179,6 +180,7 @@ impl<'a> Clusters<'a> {
     pub fn host(&mut self, plan: &Plan, lifetime: Lifetime, speed: Speed, app: &mut App<'_>) -> anyhow::Result<Hosted> {
         loop {
             anyhow::ensure!(!self.interrupt.is_asked(), "interrupted");
+            lock(&self.ports).restore()?;
             let (ending, mut seen) = Run::new(self, plan, lifetime, speed).host(app)?;
             if !self.habits.spawns && !seen.habits.spawns && stand_ins::has_started(&self.scratch) {
                 // The suite was done before its validator had begun, so it took the default cluster for that.

@@ -1,14 +1,22 @@
 //! The ports on which the app finds its clusters.
+//!
+//! This process listens only on free ports. A port that a suite knows by its number belongs to a [`Relay`], because suites
+//! end whatever they find there.
 
 use anyhow::Context as _;
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
     path::{Path, PathBuf},
+    sync::Arc,
 };
 use sundog_gateway::Listeners;
+#[cfg(not(test))]
+pub(super) use sundog_localnet::ports::relay::Relay;
 use sundog_localnet::stand_in::Spawn;
 use sundog_terminal::tell;
+#[cfg(test)]
+pub(super) use tests::Relay;
 
 /// The test validator's RPC and WebSocket ports, which most suites hard-code.
 pub(super) const USUAL: [u16; 2] = [8_899, 8_900];
@@ -16,12 +24,14 @@ const LOCALHOST: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
 /// The ports that stay bound from run to run, so that no other program takes them during a search.
 pub(super) struct Ports {
-    /// Those in the app's environment.
-    pub advertised: Listeners,
-    /// Those and the usual ones, while this holds them.
-    with_usual: Option<Listeners>,
+    /// The main cluster's gateway listens here.
+    pub gateway: Listeners,
     /// A validator that the suite starts on one of these replaces the default cluster.
     main: [u16; 2],
+    /// Whether the user chose them. They are then in the app's environment, and are never released.
+    are_named: bool,
+    /// Leads from the main ports to the gateway, while this holds them.
+    relay: Option<Arc<Relay>>,
     /// Has an empty file for each port of a gateway. Only requests to those are tagged.
     directory: PathBuf,
 }
@@ -36,64 +46,112 @@ impl Ports {
     pub fn bind(rpc_port: Option<u16>, usual: [u16; 2], scratch: &Path) -> anyhow::Result<Self> {
         let directory = scratch.join("ports");
         std::fs::create_dir_all(&directory)?;
-        let advertised = Listeners::bind(LOCALHOST, rpc_port.unwrap_or(0), None)?;
-        // The advertised URLs have an IPv4 address, so they work even if ::1 is taken.
-        let advertised = advertised.with_ports(LOCALHOST, &advertised.ports()).unwrap_or(advertised);
-        let main = rpc_port.filter(|port| *port != 0).map_or(usual, |port| [port, port + 1]);
+        let named = rpc_port.filter(|port| *port != 0);
+        let main = match named {
+            Some(port) => [port, port.checked_add(1).context("the WebSocket needs the port above --rpc-port")?],
+            None => usual,
+        };
+        let mut ports = Self { gateway: free_ports(&main)?, main, are_named: named.is_some(), relay: None, directory };
 
-        let with_usual = rpc_port.is_none().then(|| advertised.with_ports(LOCALHOST, &usual));
-        if let Some(Err(_)) = with_usual {
+        if named.is_some() {
+            ports.hold_main()?;
+        } else if rpc_port.is_none() && ports.hold_main().is_err() {
             tell(format_args!(
                 "port {} or {} is in use, so tests that hard-code it will not reach this cluster; stop what uses it, \
                  or make them read SOLANA_RPC_URL",
-                usual[0], usual[1]
+                main[0], main[1]
             ));
         }
-        let ports = Self { advertised, with_usual: with_usual.and_then(Result::ok), main, directory };
-        ports.publish(ports.held())?;
+        ports.publish(&ports.held())?;
         Ok(ports)
     }
 
-    /// The default cluster's ports.
-    pub fn held(&self) -> &Listeners {
-        self.with_usual.as_ref().unwrap_or(&self.advertised)
+    /// The RPC and WebSocket URLs for the app's environment.
+    pub fn urls(&self) -> [String; 2] {
+        if self.are_named {
+            [format!("http://{LOCALHOST}:{}", self.main[0]), format!("ws://{LOCALHOST}:{}", self.main[1])]
+        } else {
+            [self.gateway.rpc_url(), self.gateway.websocket_url()]
+        }
+    }
+
+    /// Opens the main ports again if the suite has ended their owner.
+    pub fn restore(&mut self) -> anyhow::Result<()> {
+        if self.relay.as_ref().is_some_and(|relay| relay.has_ended()) { self.hold_main() } else { Ok(()) }
     }
 
     /// Leaves the usual ports to a suite that expects them to be closed between its validators. Returns whether they
     /// were held.
     pub fn release_usual(&mut self) -> bool {
-        self.with_usual.take().is_some()
+        !self.are_named && self.relay.take().is_some()
     }
 
     /// Maps another job's ports to ours. Either of ours serves both HTTP and WebSocket.
     pub fn stand_in_for(&self, other: &Self) -> anyhow::Result<BTreeMap<u16, u16>> {
-        self.publish(other.held())?;
-        let own = self.advertised.ports()[0];
-        Ok(other.held().ports().into_iter().map(|port| (port, own)).collect())
+        self.publish(&other.held())?;
+        let own = self.gateway.ports()[0];
+        Ok(other.held().into_iter().map(|port| (port, own)).collect())
     }
 
     pub fn is_main(&self, spawn: &Spawn) -> bool {
         asked_by(spawn).iter().any(|port| self.main.contains(port))
     }
 
-    /// Binds the ports of a suite's validator. The main one also serves the advertised ports.
-    pub fn open(&self, spawn: &Spawn) -> anyhow::Result<Listeners> {
+    /// Opens the ports of a suite's validator. Returns those for its gateway, and the relays that lead there.
+    pub fn open(&mut self, spawn: &Spawn) -> anyhow::Result<(Listeners, Vec<Arc<Relay>>)> {
+        let mut asked = asked_by(spawn);
+        let mut relays = Vec::new();
         let listeners = if self.is_main(spawn) {
-            self.advertised.with_ports(spawn.ip, &asked_by(spawn))?
-        } else {
-            let own = Listeners::bind(spawn.ip, spawn.rpc_port, spawn.websocket_port)?;
+            self.restore()?;
+            relays.extend(self.relay.clone());
+            self.gateway.try_clone()?
+        } else if spawn.rpc_port == 0 {
+            // No script knows a free port by its number, so this one needs no relay.
+            asked.clear();
+            let own = Listeners::bind(spawn.ip, 0, spawn.websocket_port)?;
             own.with_ports(spawn.ip, &own.ports())?
+        } else {
+            free_ports(&asked)?
         };
-        self.publish(&listeners)?;
-        Ok(listeners)
+        self.publish(&[asked.clone(), listeners.ports()].concat())?;
+
+        if !relays.is_empty() {
+            asked.retain(|port| !self.main.contains(port));
+        }
+        if !asked.is_empty() {
+            relays.push(Arc::new(Relay::open(spawn.ip, &asked, &listeners.ports())?));
+        }
+        Ok((listeners, relays))
     }
 
-    fn publish(&self, listeners: &Listeners) -> anyhow::Result<()> {
-        for port in listeners.ports() {
+    fn hold_main(&mut self) -> anyhow::Result<()> {
+        self.relay = Some(Arc::new(Relay::open(LOCALHOST, &self.main, &self.gateway.ports())?));
+        Ok(())
+    }
+
+    /// The ports that lead to the default cluster.
+    fn held(&self) -> Vec<u16> {
+        let mut ports = self.gateway.ports();
+        ports.extend(self.relay.iter().flat_map(|_| self.main));
+        ports
+    }
+
+    fn publish(&self, ports: &[u16]) -> anyhow::Result<()> {
+        for port in ports {
             std::fs::write(self.directory.join(port.to_string()), "").context("cannot create a temporary file")?;
         }
         Ok(())
     }
+}
+
+/// Free ports for a gateway, other than those that its relay is about to bind.
+fn free_ports(avoided: &[u16]) -> anyhow::Result<Listeners> {
+    let mut listeners = Listeners::bind(LOCALHOST, 0, None)?;
+    if listeners.ports().iter().any(|port| avoided.contains(port)) {
+        listeners = Listeners::bind(LOCALHOST, 0, None)?;
+    }
+    // The URLs have an IPv4 address, so they work even if ::1 is taken.
+    Ok(listeners.with_ports(LOCALHOST, &listeners.ports()).unwrap_or(listeners))
 }
 
 #[cfg(test)]
@@ -102,6 +160,21 @@ mod tests {
     use std::net::{Ipv6Addr, TcpListener, TcpStream};
     use sundog_net::port_claim::PortClaim;
 
+    /// Only holds the ports, because the real one needs the `sundog` binary.
+    pub struct Relay {
+        _listeners: Vec<TcpListener>,
+    }
+
+    impl Relay {
+        pub fn open(ip: IpAddr, ports: &[u16], _: &[u16]) -> anyhow::Result<Self> {
+            Ok(Self { _listeners: ports.iter().map(|port| TcpListener::bind((ip, *port))).collect::<Result<_, _>>()? })
+        }
+
+        pub const fn has_ended(&self) -> bool {
+            false
+        }
+    }
+
     #[test]
     fn the_usual_ports_are_taken_if_they_are_free_and_no_port_was_chosen() {
         sundog_terminal::mute();
@@ -109,14 +182,14 @@ mod tests {
         let usual = [claim.port(0), claim.port(1)];
         let bind = |rpc_port| Ports::bind(rpc_port, usual, scratch.path()).expect("free ports");
         let [chosen, first, second] = [Some(0), None, None].map(bind);
-        assert_eq!([&chosen, &first, &second].map(|ports| ports.held().ports().len()), [2, 4, 2]);
+        assert_eq!([&chosen, &first, &second].map(|ports| ports.held().len()), [2, 4, 2]);
         assert!(usual.iter().all(|port| scratch.path().join(format!("ports/{port}")).exists()));
 
         let has_ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)).is_ok();
         let ip = if has_ipv6 { Ipv6Addr::LOCALHOST.into() } else { LOCALHOST };
-        let _client = TcpStream::connect((ip, usual[0])).expect("it listens");
-        assert!(first.held().has_client().expect("a poll"));
-        first.held().drop_clients();
-        assert!(!first.held().has_client().expect("a poll"));
+        let _client = TcpStream::connect((ip, first.gateway.ports()[0])).expect("it listens");
+        assert!(first.gateway.has_client().expect("a poll"));
+        first.gateway.drop_clients();
+        assert!(!first.gateway.has_client().expect("a poll"));
     }
 }

@@ -15,7 +15,7 @@ use crate::{
 };
 use anyhow::ensure;
 use std::{
-    net::{Shutdown, SocketAddr},
+    net::{Ipv4Addr, Shutdown, SocketAddr},
     os::unix::net::UnixStream,
     path::Path,
     sync::{Arc, Mutex, mpsc::sync_channel},
@@ -118,7 +118,7 @@ impl<'a> Run<'a> {
     /// Runs the app once, and returns when all of its clusters have ended.
     pub fn host(self, app: &mut App<'_>) -> anyhow::Result<(Ending, Seen)> {
         // The previous run's last requests must not reach this run's chain.
-        lock(&self.clusters.ports).held().drop_clients();
+        lock(&self.clusters.ports).gateway.drop_clients();
         let (run, habits) = (&self, self.clusters.habits);
         let ending = std::thread::scope(|scope| {
             let _end = EndOnDrop(&run.end);
@@ -179,10 +179,10 @@ impl<'a> Run<'a> {
         }
         if lock(&self.seen).error.is_some() {
             // The app fails now instead of at its time limit.
-            lock(&self.clusters.ports).held().drop_clients();
+            lock(&self.clusters.ports).gateway.drop_clients();
             return false;
         }
-        lock(&self.clusters.ports).held().has_client().unwrap_or(true)
+        lock(&self.clusters.ports).gateway.has_client().unwrap_or(true)
     }
 
     fn lease_default(&self) -> anyhow::Result<Held<'_>> {
@@ -212,7 +212,7 @@ impl<'a> Run<'a> {
 
             let cluster = Cluster::read(&localnet.layout.cluster())?;
             if self.speed != Speed::RealTime || lock(&self.clusters.pace).accepts(&cluster, self.clusters.interrupt) {
-                let listeners = lock(&self.clusters.ports).held().try_clone()?;
+                let listeners = lock(&self.clusters.ports).gateway.try_clone()?;
                 return self.serve(
                     Started { localnet: &mut localnet, listeners, slot_ms, instant_slot },
                     lease,
@@ -263,7 +263,7 @@ impl<'a> Run<'a> {
     fn try_spawn(&self, spawn: &Spawn, lease: &Arc<Lease>, stream: &UnixStream) -> anyhow::Result<()> {
         let mut notify = |notice| self.clusters.notify(notice);
         let mut flags = flags::combine(&spawn.flags, &self.clusters.user_flags, &mut notify)?;
-        let listeners = self.bind(spawn)?;
+        let listeners = self.bind(spawn, lease)?;
         let ledger = match &spawn.ledger {
             Some(named) => lock(&self.ledgers).open(named, spawn.flags.has("reset"), &notify)?,
             None => lock(&self.ledgers).create()?,
@@ -281,9 +281,10 @@ impl<'a> Run<'a> {
         }
         let mut localnet = self.start(&flags, ledger.path(), Some(spawn), lease)?;
 
-        let url = |scheme, port| format!("{scheme}://{}", SocketAddr::new(spawn.ip, port));
+        let ip = if spawn.ip.is_unspecified() { Ipv4Addr::LOCALHOST.into() } else { spawn.ip };
+        let url = |scheme, port| format!("{scheme}://{}", SocketAddr::new(ip, port));
         let (rpc, websocket) = match lease.ports[..] {
-            [rpc, websocket] if lease.is_main => (url("http", rpc), url("ws", websocket)),
+            [rpc, websocket] => (url("http", rpc), url("ws", websocket)),
             _ => (listeners.rpc_url(), listeners.websocket_url()),
         };
         self.serve(Started { localnet: &mut localnet, listeners, slot_ms, instant_slot }, lease, &|cluster| {
@@ -298,12 +299,14 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    fn bind(&self, spawn: &Spawn) -> anyhow::Result<Listeners> {
+    fn bind(&self, spawn: &Spawn, lease: &Lease) -> anyhow::Result<Listeners> {
         let deadline = Instant::now() + REBIND_WAIT;
         loop {
             let bound = lock(&self.clusters.ports).open(spawn);
             if bound.is_ok() || Instant::now() > deadline {
-                return bound;
+                let (listeners, relays) = bound?;
+                *lock(&lease.relays) = relays;
+                return Ok(listeners);
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -351,6 +354,7 @@ impl<'a> Run<'a> {
         while !lease.is_over() && !self.end.is_asked() {
             std::thread::sleep(POLL_INTERVAL);
         }
+        lease.close_ports();
         if self.clusters.interrupt.is_asked() {
             return Ok(());
         }

@@ -13,6 +13,7 @@ use sundog_localnet::{
     Cluster, Layout, StartArgs, directory,
     events::Event,
     flags::{conceal, environment::Environment},
+    predecessor,
     spec::unmet,
     supervisor::{control, interrupt::Interrupt, node_process::signal, terminal::Terminal, watch::Watch},
 };
@@ -34,6 +35,9 @@ pub fn run(args: &StartArgs, environment: &Environment, is_start_command: bool, 
         if args.quiet { Terminal::silent(called.clone()) } else { Terminal::open(called.clone(), io::stdout()) }?;
     terminal.waits_for("starting the validators");
 
+    if args.reset {
+        predecessor::await_end(args, &interrupt);
+    }
     let runs = control::answers(layout);
     if runs && args.reset {
         bail!(directory::taken(layout));

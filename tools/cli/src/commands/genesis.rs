@@ -14,7 +14,7 @@ use sundog_localnet::{
         feature_choice::FeatureArgs,
     },
     genesis::{
-        Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL,
+        AuthorizedVoter, Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL,
         accounts::{AccountArgs, Console},
         epoch_slots, lamports, outside_stake, pace,
     },
@@ -35,6 +35,9 @@ pub struct GenesisArgs {
     /// A validator: its identity keypair file, its vote account keypair file, and its stake in SOL. Can be repeated.
     #[arg(long = "validator", value_name = "IDENTITY,VOTE,SOL", required = true)]
     validators: Vec<String>,
+    /// Which key of each validator signs its votes, and may withdraw from its vote account.
+    #[arg(long, value_enum, value_name = "KEY", default_value_t)]
+    authorized_voter: AuthorizedVoter,
     /// Keypair file of the faucet.
     #[arg(long, value_name = "FILE")]
     faucet: PathBuf,
@@ -119,7 +122,7 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     let genesis = match kept(args, &plan)? {
         Some(genesis) => genesis,
         None => {
-            let genesis = plan.build()?;
+            let genesis = plan.build_for(args.authorized_voter)?;
             if let Some(directory) = args.out.parent() {
                 files::make_directory(directory)?;
             }
@@ -156,7 +159,7 @@ fn kept(args: &GenesisArgs, plan: &GenesisPlan) -> anyhow::Result<Option<Genesis
     }
     let out = args.out.display();
     match files::read_genesis(&args.out) {
-        Ok(genesis) if plan.made(&genesis, args.hashes_per_tick.is_some()) => {
+        Ok(genesis) if plan.made_for(&genesis, args.hashes_per_tick.is_some(), args.authorized_voter) => {
             tell(format_args!("keeping {out}, which has the same settings; --force creates a new one"));
             Ok(Some(genesis))
         }
@@ -205,6 +208,23 @@ mod tests {
         let line = ["--validator", &validator, "--faucet", &faucet, "--out", &out];
         run(&sundog_terminal::invocation::parse(line.iter().chain(more)).unwrap_or_else(|e| panic!("{e}")))?;
         Ok(files::read_genesis(Path::new(&out)).expect("a genesis").hash().to_string())
+    }
+
+    #[test]
+    fn a_genesis_whose_identities_vote_is_kept_only_for_the_same_choice() {
+        sundog_terminal::mute();
+        let directory = tempfile::tempdir().expect("a directory");
+        files::make_directory(&directory.path().join("out")).expect("a directory");
+        let first = make(directory.path(), "1000", &["--authorized-voter", "identity", "--force"]).expect("a genesis");
+        assert_eq!(make(directory.path(), "1000", &["--authorized-voter", "identity"]).expect("the same"), first);
+        assert!(make(directory.path(), "1000", &[]).is_err());
+
+        // Alpenglow's votes are signed with a BLS key, which the node derives from its authorized voter.
+        let [identity, vote] =
+            ["id.json", "vote.json"].map(|name| files::read_keypair(&directory.path().join(name)).expect("a key"));
+        let genesis = files::read_genesis(&directory.path().join("out/genesis.bin")).expect("a genesis");
+        let bls_key = sundog_runtime::genesis::bls_key(&identity);
+        assert!(genesis.accounts[&vote.pubkey()].data.windows(bls_key.len()).any(|bytes| bytes == bls_key));
     }
 
     #[test]

@@ -24,7 +24,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use sundog_runtime::{
     Rules,
     genesis::{
-        BuildError, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, leaders_ahead,
+        BuildError, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, bls_key,
+        leaders_ahead,
     },
 };
 
@@ -101,6 +102,26 @@ pub struct Founder {
     pub stake: u64,
 }
 
+impl Founder {
+    const fn key(&self, voter: AuthorizedVoter) -> &Keypair {
+        match voter {
+            AuthorizedVoter::VoteAccount => &self.vote,
+            AuthorizedVoter::Identity => &self.identity,
+        }
+    }
+}
+
+/// Which key of each validator signs its votes, and may withdraw from its vote account.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+#[non_exhaustive]
+pub enum AuthorizedVoter {
+    /// The vote account's own keypair, which the validator must then have.
+    #[default]
+    VoteAccount,
+    /// The identity, as with `solana-genesis`. The validator then needs only its vote account's address.
+    Identity,
+}
+
 /// The settings that a genesis is made from.
 pub struct GenesisPlan {
     /// The validators from the start.
@@ -120,13 +141,23 @@ pub struct GenesisPlan {
 impl GenesisPlan {
     /// Makes the genesis, created at the current time.
     pub fn build(&self) -> anyhow::Result<GenesisConfig> {
-        self.build_with(|_| Keypair::new().pubkey())
+        self.build_for(AuthorizedVoter::default())
+    }
+
+    /// The same, with a choice of the keys that vote.
+    pub fn build_for(&self, voter: AuthorizedVoter) -> anyhow::Result<GenesisConfig> {
+        self.build_with(voter, |_| Keypair::new().pubkey())
     }
 
     /// The same, given the stake account of each vote account.
-    pub(crate) fn build_with(&self, stake: impl Fn(&Address) -> Address) -> anyhow::Result<GenesisConfig> {
+    pub(crate) fn build_with(
+        &self,
+        voter: AuthorizedVoter,
+        stake: impl Fn(&Address) -> Address,
+    ) -> anyhow::Result<GenesisConfig> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).context("the system clock is set before 1970")?;
-        let mut genesis = self.under_rules(self.at(i64::try_from(now.as_secs())?, stake), &self.brought)?;
+        let settings = self.at(i64::try_from(now.as_secs())?, voter, stake);
+        let mut genesis = self.under_rules(settings, &self.brought, voter)?;
         let with_warmup =
             EpochSchedule::custom(self.slots_per_epoch, genesis.epoch_schedule.leader_schedule_slot_offset, true);
         if self.brought.epoch_warmup && genesis.first_slot >= with_warmup.first_normal_slot {
@@ -144,13 +175,18 @@ impl GenesisPlan {
     /// stake accounts. The hashes in a tick are measured on the machine that makes the plan, so they are compared only
     /// if they were `asked` for.
     pub fn made(&self, genesis: &GenesisConfig, asked: bool) -> bool {
+        self.made_for(genesis, asked, AuthorizedVoter::default())
+    }
+
+    /// The same, with a choice of the keys that vote.
+    pub fn made_for(&self, genesis: &GenesisConfig, asked: bool, voter: AuthorizedVoter) -> bool {
         let stakes = |vote: &Address| {
             // Apart from the vote account itself, only its stake account names it.
             let names = |account: &Account| account.data.windows(32).any(|bytes| bytes == vote.as_array());
             let stake = genesis.accounts.iter().find(|(address, account)| *address != vote && names(account));
             stake.map(|(address, _)| *address).unwrap_or_default()
         };
-        let mut again = self.at(genesis.creation_time, stakes);
+        let mut again = self.at(genesis.creation_time, voter, stakes);
         // Earlier releases gave instant chains 64 ticks.
         self.set_ticks(&mut again, genesis.ticks_per_slot());
         if !asked {
@@ -161,22 +197,30 @@ impl GenesisPlan {
         let kept_rent = self.features.lamports_per_byte().map(|_| rent_of(genesis));
         let brought =
             Brought { lamports_per_byte: self.brought.lamports_per_byte.or(kept_rent), ..self.brought.clone() };
-        self.under_rules(again, &brought).is_ok_and(|again| again == *genesis)
+        self.under_rules(again, &brought, voter).is_ok_and(|again| again == *genesis)
     }
 
-    fn under_rules(&self, mut genesis: LocalnetGenesis, brought: &Brought) -> Result<GenesisConfig, BuildError> {
-        let (rules, deactivated) = self.features.for_genesis(self.slot, brought);
+    fn under_rules(
+        &self,
+        mut genesis: LocalnetGenesis,
+        brought: &Brought,
+        voter: AuthorizedVoter,
+    ) -> Result<GenesisConfig, BuildError> {
+        let (mut rules, deactivated) = self.features.for_genesis(self.slot, brought);
         genesis.deactivated = deactivated;
-        genesis.build_under(&rules.with_voters(self.founders.iter().map(|founder| &founder.vote)))
+        for founder in &self.founders {
+            rules.bls_keys.insert(founder.vote.pubkey(), bls_key(founder.key(voter)));
+        }
+        genesis.build_under(&rules)
     }
 
     /// The settings for a genesis created at some time, given the stake account of each vote account.
-    fn at(&self, creation_time: i64, stake: impl Fn(&Address) -> Address) -> LocalnetGenesis {
+    fn at(&self, creation_time: i64, voter: AuthorizedVoter, stake: impl Fn(&Address) -> Address) -> LocalnetGenesis {
         let validator = |founder: &Founder| GenesisValidator {
             identity: founder.identity.pubkey(),
             identity_lamports: IDENTITY_SOL * LAMPORTS_PER_SOL,
             vote: founder.vote.pubkey(),
-            vote_authority: founder.vote.pubkey(),
+            vote_authority: founder.key(voter).pubkey(),
             vote_lamports: 0,
             stake: stake(&founder.vote.pubkey()),
             delegated: founder.stake,

@@ -3,7 +3,7 @@
 use crate::{
     Layout,
     flags::{chain_settings, feature_choice::FeatureChoice, line::Fingerprints},
-    genesis::{Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, accounts::Brought, pace},
+    genesis::{AuthorizedVoter, Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, accounts::Brought, pace},
     spec::remembered::Remembered,
     supervisor::agave::Agave,
 };
@@ -131,7 +131,7 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyho
         },
         brought,
     }
-    .build_with(|vote| stake_accounts[vote])?;
+    .build_with(AuthorizedVoter::VoteAccount, |vote| stake_accounts[vote])?;
     Ok(unflushed::write_whole(&layout.genesis(), &genesis.encode())?)
 }
 

@@ -1,7 +1,7 @@
 //! Other ways to write a command, rewritten before they are parsed.
 
 use super::Command;
-use crate::commands::{localnet::LocalnetArgs, surfpool};
+use crate::commands::{localnet::LocalnetArgs, surfpool, validator::agave};
 use clap::{Args as _, Subcommand as _};
 use std::ffi::OsString;
 
@@ -21,11 +21,13 @@ pub fn of_this_process() -> Vec<OsString> {
         arguments.insert(1, LOCALNET.into());
     } else if sundog_localnet::is_called_as(surfpool::NAME) && !has_subcommand {
         arguments.insert(1, surfpool::NAME.into());
-    } else if sundog_localnet::is_called_as("agave-validator")
+    } else if sundog_localnet::is_called_as(agave::NAME)
         && (!has_subcommand || first == "monitor")
         && !["--version", "-V"].contains(&first)
     {
-        arguments.insert(1, "validator".into());
+        let rest = arguments.split_off(1);
+        arguments.push("validator".into());
+        arguments.extend(agave::rewritten(rest));
     }
     normalized(arguments)
 }

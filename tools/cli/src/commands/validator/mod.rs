@@ -1,5 +1,6 @@
 //! `sundog validator`.
 
+pub(crate) mod agave;
 mod restart_window;
 
 use super::{
@@ -7,6 +8,7 @@ use super::{
     set_identity::SetIdentityArgs,
 };
 use crate::entrypoints::UnresolvedSettings;
+use agave::Translation;
 use anyhow::{Context as _, ensure};
 use clap::{Args, FromArgMatches as _, Subcommand};
 use restart_window::RestartWindowArgs;
@@ -76,6 +78,9 @@ pub struct ValidatorArgs {
     /// Fault rules to apply from startup, as JSON.
     #[arg(long, hide = true, value_name = "JSON")]
     fault_rules: Option<String>,
+    /// A flag that only Agave has, as it was set aside under the name `agave-validator`.
+    #[arg(long, hide = true, value_name = "NAME[=VALUE]")]
+    agave_flag: Vec<String>,
     #[command(flatten)]
     settings: UnresolvedSettings,
     #[command(flatten)]
@@ -166,7 +171,13 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         "only --ledger and --config can come before a command such as set-identity; its own options follow it"
     );
     let file = args.config.as_deref().map(AllSettings::read).transpose()?.unwrap_or_default();
-    let settings = with_sole_shred_limit(args.settings.resolve()?.over(file.base)).with_fixed_defaults();
+    let settings = args.settings.resolve()?.over(file.base);
+    let Translation { settings, mut options, notices } = Translation::new(&args.agave_flag, settings)?;
+    for notice in &notices {
+        agave::warn(notice);
+    }
+
+    let settings = with_sole_shred_limit(settings).with_fixed_defaults();
     let extra = args.extra.over(file.extra).over(ExtraSettings::defaults());
     if let Some(command) = args.command {
         return command.run(settings.ledger);
@@ -178,7 +189,9 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         say(printed.trim_end());
         return Ok(());
     }
-    let settings = settings.validate()?;
+
+    let mut settings = settings.validate()?;
+    agave::accept_genesis(&mut settings)?;
     sundog_platform::kernel::memory::share_arenas();
     sundog_platform::kernel::memory::keep_freed_blocks();
     // The log is redirected only here, so that errors in the settings are printed where the command was given.
@@ -186,7 +199,6 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         LogFile::new(log).take_stderr()?;
     }
     let supervision = Supervision { stop_with_stdin: args.stop_with_stdin, fault_rules: args.fault_rules };
-    let mut options = validator::Options::default();
     options.when_stranded = args.stranded_file.map_or(WhenStranded::End, WhenStranded::Report);
     options.rejoin_via = args.rejoin_via;
     options.pause_file = args.pause_file;

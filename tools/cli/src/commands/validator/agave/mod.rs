@@ -1,0 +1,148 @@
+//! Runs the start script of a private cluster, under the name `agave-validator`.
+//!
+//! The table gives each of Agave's flags its effect. A flag that restricts access or trust takes effect or is refused,
+//! and any other flag without an effect gets a notice. A command line with none of these flags means what it means to
+//! `sundog validator`. One that has any was written for Agave, so its ledger and RPC ports get Agave's defaults.
+
+mod genesis;
+mod line;
+mod network;
+mod table;
+#[cfg(test)]
+mod tests;
+mod trust;
+mod words;
+
+use super::ValidatorArgs;
+use anyhow::ensure;
+use clap::{Args as _, Command};
+use line::Line;
+use std::{
+    ffi::OsString,
+    path::{Path, PathBuf},
+};
+use sundog_config::Settings;
+use sundog_shell::run::validator::Options;
+use sundog_storage::{files, tower_file::TowerFile};
+use sundog_terminal::{invocation::Invocation, tell};
+use table::Choice;
+
+/// The name under which scripts look for it.
+pub const NAME: &str = "agave-validator";
+
+/// Agave's ledger directory, unless a flag names another.
+const DEFAULT_LEDGER: &str = "ledger";
+
+/// The data shreds that Agave keeps if a flag asks for a limit without giving one.
+const DEFAULT_DATA_SHREDS: u64 = 200_000_000;
+
+/// Rewrites the arguments that follow the program's name into those of `sundog validator`.
+pub fn rewritten(arguments: Vec<OsString>) -> Vec<OsString> {
+    let mut validator = ValidatorArgs::augment_args(Command::new(NAME));
+    validator.build();
+    words::rewritten(arguments, &validator)
+}
+
+/// Lets the node start from a genesis that `solana-genesis` made, if it was called by Agave's name.
+pub(super) fn accept_genesis(settings: &mut Settings) -> anyhow::Result<()> {
+    if sundog_localnet::is_called_as(NAME)
+        && let Some(notice) = genesis::drop_unsupported_gates(settings)?
+    {
+        warn(&notice);
+    }
+    Ok(())
+}
+
+/// Prints a notice, with its commands spelled as the user can run them.
+pub(super) fn warn(notice: &str) {
+    tell(format_args!("warning: {}", Invocation::of_this_process().reworded(notice)));
+}
+
+/// How a validator runs, once Agave's flags are applied.
+pub(super) struct Translation {
+    pub(super) settings: Settings,
+    pub(super) options: Options,
+    /// What the operator must be told, because it differs from Agave.
+    pub(super) notices: Vec<String>,
+}
+
+impl Translation {
+    /// Applies the flags that [`rewritten`] set aside. The settings must not have their defaults yet.
+    pub(super) fn new(flags: &[String], settings: Settings) -> anyhow::Result<Self> {
+        let mut translation = Self { settings, options: Options::default(), notices: Vec::new() };
+        if flags.is_empty() {
+            return Ok(translation);
+        }
+
+        let line = Line::parse(flags)?;
+        translation.notices = line.notices();
+        translation.locate_files(&line)?;
+        translation.limit_storage(&line)?;
+        translation.limit_trust(&line)?;
+        translation.place_peer_sockets(&line)?;
+        translation.place_client_sockets(&line)?;
+        translation.choose_faucet(&line)?;
+
+        translation.options.requires_tower_once_voted = line.get(Choice::RequireTower).is_some();
+        if line.get(Choice::NoVoting).is_some() {
+            translation.settings.vote_account = None;
+        }
+        Ok(translation)
+    }
+
+    fn locate_files(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
+        let ledger = self.settings.ledger.get_or_insert_with(|| DEFAULT_LEDGER.into()).clone();
+
+        // A node that is given its genesis does not wait for the others, which may be starting too.
+        if self.settings.genesis.is_none() {
+            self.settings.genesis = genesis::find(&ledger);
+        }
+
+        if let Some(flag) = line.get(Choice::StartedFile) {
+            let file = PathBuf::from(flag.text());
+            files::make_directory(file.parent().unwrap_or(&ledger))?;
+            self.options.started_file = Some(file);
+        }
+
+        let Some(flag) = line.get(Choice::TowerDirectory) else { return Ok(()) };
+        let directory = Path::new(flag.text());
+        if directory.canonicalize().is_ok_and(|directory| ledger.canonicalize().is_ok_and(|own| own == directory)) {
+            return Ok(());
+        }
+
+        // To overlook a tower would be to forget its lockouts.
+        ensure!(
+            TowerFile::in_directory(directory).unwrap_or_default().is_empty(),
+            "{flag}: Sundog keeps its tower in the ledger directory; move the tower files from {} to {}",
+            directory.display(),
+            ledger.display()
+        );
+        self.notices.push(format!("{flag} has no effect here: Sundog keeps its tower in the ledger directory"));
+        Ok(())
+    }
+
+    fn limit_storage(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
+        let settings = &mut self.settings;
+        if line.get(Choice::LedgerSize).is_some() {
+            settings.limit_ledger_size = Some(DEFAULT_DATA_SHREDS);
+        }
+
+        // This flag also counts coding shreds, of which Agave has one for each data shred.
+        if let Some(flag) = line.get(Choice::BlockstoreSize) {
+            let data_shreds = if flag.value.is_some() { flag.number()? / 2 } else { DEFAULT_DATA_SHREDS };
+            settings.limit_ledger_size = Some(data_shreds);
+        }
+
+        // Agave's other interval says how recent the newest snapshot is, and that matters more to a joining node.
+        if let Some(flag) = line.get(Choice::FullSnapshotInterval) {
+            let slots = flag.number()?;
+            let chosen = *settings.snapshot_interval_slots.get_or_insert(slots);
+            if chosen != slots {
+                self.notices.push(format!(
+                    "{flag} has no effect here: every snapshot is a full one, and --snapshot-interval-slots is {chosen}"
+                ));
+            }
+        }
+        Ok(())
+    }
+}

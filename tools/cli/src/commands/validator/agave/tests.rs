@@ -1,0 +1,197 @@
+//! Agave's command lines, from their words to the settings and options of a node.
+
+use super::{Translation, genesis, rewritten, table};
+use crate::commands::validator::ValidatorArgs;
+use solana_keypair::Keypair;
+use std::{
+    collections::BTreeSet,
+    ffi::OsString,
+    fs,
+    net::{IpAddr, Ipv4Addr},
+    time::Duration,
+};
+use sundog_config::Settings;
+use sundog_localnet::genesis::{Founder, GenesisPlan, InflationKind};
+use sundog_runtime::{Rules, rules::Support};
+use sundog_storage::files;
+use table::{Effect, Values};
+
+const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+const EVERYWHERE: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+const LAN: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 168, 0, 7));
+
+fn words(line: &str) -> Vec<String> {
+    let words = rewritten(line.split(' ').map(OsString::from).collect());
+    words.into_iter().map(|word| word.into_string().expect("UTF-8")).collect()
+}
+
+fn translate(line: &str) -> anyhow::Result<Translation> {
+    let args: ValidatorArgs = sundog_terminal::invocation::parse(words(line))?;
+    Translation::new(&args.agave_flag, args.settings.resolve()?)
+}
+
+#[track_caller]
+fn accepted(line: &str) -> Translation {
+    translate(line).unwrap_or_else(|error| panic!("{line}: {error}"))
+}
+
+#[track_caller]
+fn refused(line: &str) -> String {
+    translate(line).err().expect(line).to_string()
+}
+
+#[test]
+fn every_flag_is_listed_once_and_is_named_if_it_has_no_effect() {
+    let mut seen = BTreeSet::new();
+    for (effect, values, names) in table::TABLE {
+        for name in names.split(' ') {
+            assert!(seen.insert(name), "{name} is listed twice");
+            let flag = format!("--{name}");
+            let line = if *values == Values::Zero { flag.clone() } else { format!("{flag} 7") };
+            match effect {
+                Effect::Renamed(_) | Effect::Sets(..) => drop(accepted(&line)),
+                Effect::Applied(_) => {}
+                Effect::Refused(_) => assert!(refused(&line).starts_with(&flag)),
+                Effect::Needless | Effect::Unused(_) | Effect::Capacity => {
+                    assert!(accepted(&line).notices[0].starts_with(&format!("{flag} has no effect")));
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn what_sundog_accepted_before_keeps_its_meaning() {
+    let line = "-l run --log a.log --require-tower true --limit-ledger-size 9 --bind-address 0.0.0.0 --fanout 2";
+    assert_eq!(
+        words(line).join(" "),
+        "--ledger=run --log=a.log --require-tower=true --limit-ledger-size=9 --bind-address=0.0.0.0 --fanout=2"
+    );
+    let Translation { settings, options, notices } = accepted(line);
+    assert_eq!((settings.rpc_port, settings.public_address, options.placement.rpc_address), (None, None, None));
+    assert!(notices.is_empty());
+
+    assert_eq!(words("-l a set-identity --require-tower b"), ["--ledger=a", "set-identity", "--require-tower", "b"]);
+}
+
+#[test]
+fn agaves_spellings_reach_our_settings() {
+    let line = "-i id.json -o - -n 127.0.0.1:8001 --vote-account v --no-voting --no-snapshot-fetch --no-port-check \
+                --limit-ledger-size --require-tower --health-check-slot-distance=5 --account-index a b \
+                --rpc-niceness-adjustment -5 --full-snapshot-interval-slots 200 --dynamic-port-range 8000-8020 run";
+    let Translation { settings, options, .. } = accepted(line);
+    assert_eq!((settings.identity, settings.ledger), (Some("id.json".into()), Some("ledger".into())));
+    assert_eq!((settings.vote_account, settings.fetch_snapshot, settings.port_check), (None, Some(false), Some(false)));
+    assert_eq!((settings.limit_ledger_size, settings.health_distance_slots), (Some(200_000_000), Some(5)));
+    assert_eq!((settings.snapshot_interval_slots, options.placement.port_range), (Some(200), Some(8_000..8_020)));
+    assert!(options.requires_tower_once_voted && settings.require_tower.is_none());
+
+    assert_eq!(accepted("--limit-blockstore-size 100").settings.limit_ledger_size, Some(50));
+}
+
+#[test]
+fn only_a_flag_takes_a_socket_beyond_loopback_and_the_metrics_stay_there() {
+    for (line, peers, rpc, is_hidden) in [
+        ("--no-xdp --rpc-port 9000", LOOPBACK, LOOPBACK, false),
+        ("--no-xdp --bind-address 0.0.0.0", EVERYWHERE, LOOPBACK, true),
+        ("--rpc-port 9000 --rpc-bind-address 0.0.0.0", LOOPBACK, EVERYWHERE, false),
+        ("--rpc-port 9000 --bind-address 0.0.0.0 --rpc-bind-address 127.0.0.1", EVERYWHERE, LOOPBACK, false),
+        ("--rpc-port 9000 --bind-address 0.0.0.0 --private-rpc", EVERYWHERE, LOOPBACK, true),
+        ("--rpc-port 9000 --gossip-host 192.168.0.7", LAN, LAN, false),
+        ("--rpc-port 9000 --bind-address localhost", LOOPBACK, LOOPBACK, false),
+    ] {
+        let Translation { settings, options, .. } = accepted(line);
+        assert_eq!((settings.bind_address(), options.placement.rpc_address), (peers, Some(rpc)), "{line}");
+        assert_eq!((options.hides_rpc, options.placement.metrics_address), (is_hidden, Some(LOOPBACK)), "{line}");
+    }
+
+    let ports = |line| {
+        let settings = accepted(line).settings;
+        [settings.rpc_port(), settings.websocket_port(), settings.metrics_port()]
+    };
+    assert_eq!([ports("--no-xdp"), ports("--no-xdp --rpc-port 8901")], [[0, 0, 0], [8_901, 8_902, 0]]);
+}
+
+#[test]
+fn a_limit_on_trust_takes_effect_or_is_refused() {
+    assert_eq!(accepted("--known-validator a").settings.fetch_snapshot, Some(false));
+    assert!(refused("--known-validator a --fetch-snapshot true").contains("--checkpoint"));
+
+    assert!(refused("--only-known-rpc").contains("--expected-genesis-hash"));
+    assert!(refused("--no-genesis-fetch").contains("genesis.bin"));
+    for line in ["--only-known-rpc --expected-genesis-hash a", "--only-known-rpc --no-genesis-fetch --genesis a"] {
+        assert_eq!(accepted(line).settings.fetch_snapshot, Some(false));
+    }
+}
+
+#[test]
+fn refusals_come_together_and_a_wrong_value_names_its_flag() {
+    let all = refused("--gossip-validator a b --no-xdp --wait-to-vote-slot 9 --tpu-max-unstaked-connections 0");
+    assert_eq!(all.lines().count(), 3, "{all}");
+
+    for line in [
+        "--dynamic-port-range 9-8",
+        "--dynamic-port-range 8000",
+        "--rpc-faucet-address 9900",
+        "--full-snapshot-interval-slots x",
+        "--rpc-bind-address --no-xdp",
+        "--not-a-flag 1",
+    ] {
+        assert!(refused(line).contains(line.split(' ').next().expect("a flag")), "{line}");
+    }
+}
+
+#[test]
+fn a_tower_in_another_directory_is_never_overlooked() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let translate = |ledger: &str| {
+        let settings = Settings { ledger: Some(directory.path().join(ledger)), ..Settings::default() };
+        Translation::new(&[format!("tower={}", directory.path().display())], settings)
+    };
+    assert!(translate("ledger").is_ok());
+
+    fs::write(directory.path().join("tower-1_9-a.bin"), "").expect("a file");
+    assert!(translate("ledger").is_err() && translate(".").is_ok());
+}
+
+#[test]
+fn unsupported_gates_are_dropped_from_a_copy_and_expectations_follow_it() {
+    let plan = GenesisPlan {
+        founders: vec![Founder { identity: Keypair::new(), vote: Keypair::new(), stake: 1 }],
+        faucet: solana_address::Address::new_from_array([8; 32]),
+        slot: Duration::from_millis(400),
+        slots_per_epoch: 8_192,
+        inflation: InflationKind::None,
+        features: serde_json::from_str(r#"{"rules": "4.4"}"#).expect("a choice"),
+        hashes_per_tick: None,
+        brought: Default::default(),
+    };
+    let supported = plan.build().expect("a genesis");
+    let mut original = supported.clone();
+    let active = supported.accounts[&Rules::MARKER].clone();
+    for gate in Rules::V4_4.gates().iter().filter(|gate| gate.support == Support::Unsupported) {
+        original.accounts.insert(gate.id, active.clone());
+    }
+
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("genesis.bin");
+    files::write_whole(&file, &original.encode()).expect("a file");
+    let expecting = |hash: String| Settings {
+        ledger: Some(directory.path().into()),
+        expected_genesis_hash: Some(hash),
+        expected_shred_version: Some(original.shred_version()),
+        ..Settings::default()
+    };
+
+    for hash in [original.hash(), supported.hash()] {
+        let mut settings = expecting(hash.to_string());
+        assert!(genesis::drop_unsupported_gates(&mut settings).expect("it is expected").is_some());
+        assert_eq!(settings.expected_genesis_hash, Some(supported.hash().to_string()));
+        assert_eq!(settings.expected_shred_version, Some(supported.shred_version()));
+        assert!(files::read_genesis(settings.genesis.as_deref().expect("a copy")).expect("a genesis") == supported);
+
+        assert_eq!(genesis::drop_unsupported_gates(&mut settings).expect("it is supported"), None);
+    }
+    assert!(genesis::drop_unsupported_gates(&mut expecting("1".repeat(32))).is_err());
+    assert_eq!(files::read_genesis(&file).expect("it is kept").hash(), original.hash());
+}

@@ -2,6 +2,7 @@
 
 use crate::{
     commitment::Commitment,
+    peers::PeerList,
     votes::{ForksFacts, TowerFacts},
 };
 use solana_account::{AccountSharedData, ReadableAccount as _};
@@ -98,6 +99,10 @@ pub trait Chain: Send + Sync {
     fn health(&self) -> Health;
     /// Every node known to gossip, this one included.
     fn peers(&self) -> Arc<Vec<Peer>>;
+    /// The other nodes, with their live facts if this node tracks those.
+    fn peer_list(&self) -> PeerList {
+        PeerList::from_gossip(&self.peers(), &self.identity())
+    }
     /// Who leads when, and the epoch schedule.
     fn leaders(&self) -> Arc<Leaders>;
     /// The newest frozen bank with at least this commitment.

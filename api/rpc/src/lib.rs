@@ -43,6 +43,7 @@ mod history;
 mod idls;
 mod methods;
 pub mod params;
+pub mod peers;
 mod preflights;
 mod prices;
 mod profiles;

@@ -4,9 +4,10 @@ use crate::{
     chain::{Chain, Health},
     commitment::Commitment,
     methods::{circulating_supply, providers::jito::tips::tip_floor},
+    peers,
 };
 use serde_json::{Value, json};
-use sundog_types::{peer::Peer, vote::is_simple_vote};
+use sundog_types::vote::is_simple_vote;
 
 /// How the paths of the files that nodes fetch from each other begin.
 const FILE_PREFIXES: [&str; 4] = ["/genesis.tar.bz2", "/snapshot", "/incremental-snapshot", "/roots"];
@@ -36,7 +37,7 @@ pub fn get(chain: &dyn Chain, path: &str) -> Page {
         "/health" => health(chain).to_owned(),
         "/api/v1/openapi.json" => include_str!("openapi.json").to_owned(),
         "/api/v1/node/info" => node_info(chain).to_string(),
-        "/api/v1/node/peers" => peers(chain).to_string(),
+        peers::PATH => json!(chain.peer_list()).to_string(),
         "/api/v1/blocks/latest" => match latest_block(chain) {
             Some(block) => block.to_string(),
             None => return refusal(503, "this node has no confirmed block yet; try again in a moment"),
@@ -88,21 +89,6 @@ fn node_info(chain: &dyn Chain) -> Value {
         "confirmedSlot": confirmed.get(),
         "finalizedSlot": finalized.get(),
     })
-}
-
-fn peers(chain: &dyn Chain) -> Value {
-    let facts = |peer: &Peer| {
-        json!({
-            "identity": peer.identity.to_string(),
-            "stake": peer.stake.to_string(),
-            "version": peer.version.number.map(|part| part.to_string()).join("."),
-            "shredVersion": peer.shred_version,
-            "gossip": peer.addresses.gossip,
-            "tpuQuic": peer.addresses.tpu_quic,
-            "rpc": peer.addresses.rpc,
-        })
-    };
-    json!({ "peers": chain.peers().iter().filter(|peer| peer.identity != chain.identity()).map(facts).collect::<Value>() })
 }
 
 fn latest_block(chain: &dyn Chain) -> Option<Value> {

@@ -4,6 +4,7 @@
 //!
 //! ```text
 //!   peers     udp, quic, sync, ip_echo     datagrams and streams, with rate limits
+//!             registry                     their live facts, and the limit on connected peers
 //!   clients   http, websocket, grpc, page  servers that share connection and memory budgets
 //!   both      sockets, tls, faults, traffic
 //! ```
@@ -35,6 +36,7 @@ pub mod places;
 pub mod port_claim;
 pub mod proxy;
 pub mod quic;
+pub mod registry;
 mod resolver;
 pub mod roots;
 pub mod scrape;

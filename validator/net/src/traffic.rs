@@ -148,6 +148,8 @@ pub struct Traffic {
     refused: [AtomicU64; Refused::COUNT],
     unsent: [AtomicU64; Unsent::COUNT],
     ended: [AtomicU64; Ended::COUNT],
+    /// Messages and bytes. The released [`TrafficKind`] cannot gain a variant for them.
+    tpu_udp_out: [AtomicU64; 2],
     /// Links of bulk sync, and what was refused there.
     pub sync: super::sync::tally::Tally,
 }
@@ -164,6 +166,17 @@ impl Traffic {
     pub fn counted(&self, kind: TrafficKind) -> (u64, u64) {
         let load = |counters: &[AtomicU64; TrafficKind::COUNT]| counters[kind as usize].load(Ordering::Relaxed);
         (load(&self.messages), load(&self.bytes))
+    }
+
+    pub(crate) fn count_tpu_udp_out(&self, bytes: usize) {
+        self.tpu_udp_out[0].fetch_add(1, Ordering::Relaxed);
+        self.tpu_udp_out[1].fetch_add(bytes as u64, Ordering::Relaxed);
+    }
+
+    /// The transactions sent over UDP so far, and their bytes.
+    #[must_use]
+    pub fn tpu_udp_out(&self) -> (u64, u64) {
+        (self.tpu_udp_out[0].load(Ordering::Relaxed), self.tpu_udp_out[1].load(Ordering::Relaxed))
     }
 
     /// Counts something from outside that was refused.

@@ -1,7 +1,7 @@
 //! UDP sockets: tasks that receive, and plain functions that send.
 
 use crate::{
-    faults::{Fate, Faults},
+    faults::{Fate, Faults, Flow},
     quic::Dialer,
     traffic::{Refused, Traffic, TrafficKind, Unsent},
 };
@@ -10,6 +10,7 @@ use std::{
     net::{SocketAddr, UdpSocket},
     sync::Arc,
 };
+use sundog_gulfstream::bundles;
 use sundog_turbine::Route;
 use sundog_types::{
     Now, Pubkey,
@@ -122,7 +123,7 @@ pub struct Outgoing<E> {
     pub repair: Arc<UdpSocket>,
     /// Answers to repair requests.
     pub serve_repair: Arc<UdpSocket>,
-    /// Votes, and shreds to peers that have no QUIC connection with this node.
+    /// Votes, and shreds and transactions to peers that have no QUIC connection with this node.
     pub votes: Arc<UdpSocket>,
     /// Counts what is sent, and injects faults.
     pub shell: E,
@@ -150,22 +151,45 @@ impl<E: Endpoint> Outgoing<E> {
         }
     }
 
+    /// Sends transactions to a UDP TPU port. Returns those that need QUIC: large ones, and bundles, whose sender must
+    /// prove its identity.
+    #[must_use]
+    pub fn send_transactions(&self, to: SocketAddr, transactions: Vec<Bytes>) -> Vec<Bytes> {
+        let mut unsent = Vec::new();
+        for bytes in transactions {
+            if bytes.len() > DATAGRAM_BYTES_MAX || bundles::is_message(&bytes) {
+                unsent.push(bytes);
+            } else if self.transmit(&self.votes, Flow::Transactions, to, &bytes) {
+                self.shell.traffic().count_tpu_udp_out(bytes.len());
+            }
+        }
+        unsent
+    }
+
     fn put(&self, socket: &Arc<UdpSocket>, kind: TrafficKind, to: SocketAddr, bytes: &[u8]) {
-        let traffic = self.shell.traffic();
+        if self.transmit(socket, kind.flow(), to, bytes) {
+            self.shell.traffic().count(kind, bytes.len());
+        }
+    }
+
+    /// Returns whether the datagram is on its way, and counts it as lost if not.
+    fn transmit(&self, socket: &Arc<UdpSocket>, flow: Flow, to: SocketAddr, bytes: &[u8]) -> bool {
         let faults = self.shell.faults();
-        match faults.fate(kind.flow(), to, bytes.len()) {
+        let why = match faults.fate(flow, to, bytes.len()) {
             Fate::Now => match socket.send_to(bytes, to) {
-                Ok(len) => traffic.count(kind, len),
-                Err(_) => traffic.lose(Unsent::Socket, 1),
+                Ok(_) => return true,
+                Err(_) => Unsent::Socket,
             },
-            Fate::Never => traffic.lose(Unsent::Fault, 1),
+            Fate::Never => Unsent::Fault,
             Fate::Later(first, second) => {
-                traffic.count(kind, bytes.len());
                 for after in [Some(first), second].into_iter().flatten() {
                     faults.send_later(after, socket, to, bytes);
                 }
+                return true;
             }
-        }
+        };
+        self.shell.traffic().lose(why, 1);
+        false
     }
 }
 

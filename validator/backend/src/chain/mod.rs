@@ -16,6 +16,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use sundog_geyser::Journal;
 use sundog_handles::feed::{Feed, News};
 use sundog_ledger::Ledger;
+use sundog_net::registry::PeerRegistry;
 use sundog_node::View;
 use sundog_rpc::{Prices, chain::NodeFacts};
 use sundog_runtime::GenesisConfig;
@@ -38,6 +39,7 @@ pub struct NodeChain {
     prices: Arc<Prices>,
     bundles: Arc<Mutex<bundles::Receipts>>,
     snapshot_directory: PathBuf,
+    registry: Option<Arc<PeerRegistry>>,
     /// The dashboard's port, and how it explains a failed preflight.
     dashboard: Arc<OnceLock<(u16, ExplainRejection)>>,
 
@@ -100,6 +102,7 @@ impl NodeChain {
             prices: Arc::default(),
             bundles: Arc::new(Mutex::new(bundles::Receipts::new())),
             snapshot_directory: PathBuf::new(),
+            registry: None,
             dashboard: Arc::default(),
             journal: watch::Sender::new(Journal::new(root)),
             unread: None,
@@ -126,6 +129,11 @@ impl NodeChain {
     /// Sets the address of a `solana-faucet`, which signs airdrops if this node has no faucet's key.
     pub fn with_remote_faucet(self, remote_faucet: Option<SocketAddr>) -> Self {
         Self { remote_faucet, ..self }
+    }
+
+    /// Sets the source of the peers' live facts.
+    pub fn with_registry(self, registry: Arc<PeerRegistry>) -> Self {
+        Self { registry: Some(registry), ..self }
     }
 
     /// Sets the URL from which a forked cluster's accounts are imported.

@@ -16,6 +16,7 @@ use sundog_light::prove::Evidence;
 use sundog_platform::{clock::unix_ms, lock};
 use sundog_rpc::chain::{AirdropRefusal, Delay, SignatureStatus, Simulation, Submission, SubmitRefusal};
 use sundog_rpc::chain::{Health, Heights, NodeFacts, PerformanceSample};
+use sundog_rpc::peers::PeerList;
 use sundog_rpc::votes::{ForksFacts, TowerFacts};
 use sundog_rpc::{BankView, BlockPrices, Chain, Commitment, History, block_engine::BlockEngine, cheater::Cheater};
 use sundog_storage::snapshots;
@@ -40,6 +41,12 @@ impl Chain for NodeChain {
 
     fn peers(&self) -> Arc<Vec<Peer>> {
         Arc::clone(&self.view().peers)
+    }
+
+    fn peer_list(&self) -> PeerList {
+        let Some(registry) = &self.registry else { return PeerList::from_gossip(&self.peers(), &self.identity()) };
+        let timeline = self.timeline();
+        registry.list(registry.now(), &|slot| timeline.number(slot))
     }
 
     fn leaders(&self) -> Arc<Leaders> {

@@ -130,10 +130,19 @@ impl Acceptor {
                 return;
             }
         };
+        let Some(lease) = self.port.lease(&peer, connection) else { return };
         self.dialer.alive(&peer);
-        match protocol {
-            Protocol::Turbine | Protocol::Votes => self.datagrams(connection, peer, number, &bucket).await,
-            Protocol::Tpu => self.streams(connection, peer, number).await,
+
+        let receive = async {
+            match protocol {
+                Protocol::Turbine | Protocol::Votes => self.datagrams(connection, peer, number, &bucket).await,
+                Protocol::Tpu => self.streams(connection, peer, number).await,
+            }
+        };
+        tokio::select! {
+            biased;
+            () = receive => {}
+            () = lease.revoked() => Closing::Pruned.close(protocol, connection),
         }
     }
 
@@ -155,6 +164,9 @@ impl Acceptor {
             if is_due {
                 since = now;
                 lock(&self.guests).sends(number, false);
+                if let Some(registry) = self.port.turbine_registry() {
+                    registry.mark_heard(registry.now(), &peer);
+                }
             }
             // Datagrams that have already arrived go to the node together, which wakes it once.
             let more = std::iter::from_fn(|| connection.read_datagram().now_or_never()?.ok());

@@ -7,6 +7,7 @@ use super::{
     transport::SEND_BUFFER_BYTES,
 };
 use crate::{
+    registry::Lease,
     tls,
     traffic::{Ended, TrafficKind, Unsent},
 };
@@ -63,7 +64,8 @@ impl Dialer {
             Protocol::Turbine => peer.addresses.tvu_quic,
             Protocol::Tpu | Protocol::Votes => None,
         };
-        let others = peers.iter().filter(|peer| peer.identity != *myself);
+        let may_dial = |peer: &Peer| self.port.turbine_registry().is_none_or(|of| of.may_dial(&peer.identity));
+        let others = peers.iter().filter(|peer| peer.identity != *myself && may_dial(peer));
         let mut chosen: Vec<_> =
             others.filter_map(|peer| Some((std::cmp::Reverse(peer.stake), peer.identity, place(peer)?))).collect();
         let most = self.port.limits.warm_max;
@@ -125,6 +127,12 @@ impl Dialer {
     }
 
     fn offer(self: &Arc<Self>, key: Key, bytes: Bytes, waits: bool) -> Result<(), Unsent> {
+        if let (Some(registry), Some(peer)) = (self.port.turbine_registry(), &key.expect)
+            && !registry.try_send(peer)
+        {
+            return Err(Unsent::LinksFull);
+        }
+
         let sending = lock(&self.links).send(Instant::now(), key, (bytes, waits));
         self.carry_out(sending, waits)
     }
@@ -158,11 +166,15 @@ impl Dialer {
         let port = self.port.clone();
         self.runtime.spawn(async move {
             let mut identity = port.client.subscribe();
-            let connected = connect(&port, &dial.key).await;
-            let Some(connection) = Self::settle(&dialer, &dial, connected) else { return };
+            let (connected, lease) = connect(&port, &dial.key).await.unzip();
+            let Some((connection, lease)) = Self::settle(&dialer, &dial, connected).zip(lease) else { return };
             tokio::select! {
                 _ = connection.closed() => {}
                 _ = identity.changed() => Closing::Shutdown.close(port.protocol, &connection),
+                () = lease.revoked() => {
+                    port.traffic.end(Ended::Pruned);
+                    Closing::Pruned.close(port.protocol, &connection);
+                }
             }
             let why = connection.closed().await;
             if let Some(dialer) = dialer.upgrade() {
@@ -275,7 +287,7 @@ impl Drop for Dialer {
     }
 }
 
-async fn connect(port: &Port, key: &Key) -> Option<Connection> {
+async fn connect(port: &Port, key: &Key) -> Option<(Connection, Lease)> {
     let config = port.client.borrow().clone();
     let connecting = port.endpoint.connect_with(config, key.to, "localhost").ok()?;
     let connection =
@@ -287,5 +299,6 @@ async fn connect(port: &Port, key: &Key) -> Option<Connection> {
         Closing::Identity.close(port.protocol, &connection);
         return None;
     }
-    Some(connection)
+    let lease = port.lease(&peer?, &connection)?;
+    Some((connection, lease))
 }

@@ -24,14 +24,16 @@ pub use transport::Closing;
 
 use crate::{
     faults::QuicSocket,
+    registry::{Lease, PeerRegistry},
     tls::{Credentials, TlsError},
-    traffic::Traffic,
+    traffic::{Refused, Traffic},
 };
-use quinn::Endpoint;
+use quinn::{Connection, Endpoint};
 use std::{
     sync::{Arc, Once},
     time::Duration,
 };
+use sundog_types::Pubkey;
 use tokio::sync::watch;
 
 /// The protocol of shred datagrams (protocol/transport.md#shreds).
@@ -83,6 +85,7 @@ pub struct Port {
     limits: QuicLimits,
     traffic: Arc<Traffic>,
     mtu_warning: Arc<Once>,
+    registry: Option<Arc<PeerRegistry>>,
 }
 
 impl Port {
@@ -99,7 +102,33 @@ impl Port {
     ) -> Result<Self, QuicError> {
         let endpoint = transport::endpoint(protocol, credentials, socket.into(), &limits)?;
         let client = watch::Sender::new(transport::client_config(protocol, credentials)?);
-        Ok(Self { protocol, endpoint, client, limits, traffic, mtu_warning: Arc::new(Once::new()) })
+        Ok(Self { protocol, endpoint, client, limits, traffic, mtu_warning: Arc::new(Once::new()), registry: None })
+    }
+
+    /// Reports connections to a registry, and obeys its limit. Call it before the port is cloned.
+    #[must_use]
+    pub fn with_registry(self, registry: Arc<PeerRegistry>) -> Self {
+        Self { registry: Some(registry), ..self }
+    }
+
+    /// The registry, if this is Turbine's port. Its connections decide which peers count as connected.
+    fn turbine_registry(&self) -> Option<&PeerRegistry> {
+        self.registry.as_deref().filter(|_| self.protocol == Protocol::Turbine)
+    }
+
+    /// Gets a lease for a new connection, or closes the connection if the limit leaves no room for its peer.
+    fn lease(&self, peer: &Pubkey, connection: &Connection) -> Option<Lease> {
+        let lease = match (&self.registry, self.protocol) {
+            (Some(registry), Protocol::Turbine) => registry.admit(registry.now(), peer),
+            (Some(registry), Protocol::Tpu) => Some(registry.follow(peer)),
+            // Alpenglow's votes must reach every validator, and have no other transport.
+            (_, Protocol::Votes) | (None, _) => Some(Lease::default()),
+        };
+        if lease.is_none() {
+            self.traffic.refuse(Refused::Connection);
+            Closing::TooMany.close(self.protocol, connection);
+        }
+        lease
     }
 
     /// Uses another identity from now on, and closes the connections of the old one.

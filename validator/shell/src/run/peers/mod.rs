@@ -2,3 +2,4 @@
 
 pub mod peer_keeper;
 pub mod peer_stake;
+pub mod registry;

@@ -1,12 +1,13 @@
 //! The sockets over which a node talks to its peers.
 
-use crate::run::peers::peer_stake;
+use crate::run::peers::{peer_stake, registry};
 use solana_keypair::Keypair;
 use std::{io, net::UdpSocket, sync::Arc};
 use sundog_handles::shell::Shell;
 use sundog_net::{
     faults::{Flow, QuicSocket},
     quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
+    registry::PeerRegistry,
     sockets::Sockets,
     sync::{SyncLimits, SyncNet},
     tls::Credentials,
@@ -25,6 +26,13 @@ pub struct Transports {
     pub quic: Vec<Port>,
 }
 
+/// What limits a node's connections.
+pub struct Limits {
+    pub sync: SyncLimits,
+    /// Enforces `max-peers`.
+    pub registry: Arc<PeerRegistry>,
+}
+
 impl Transports {
     /// Starts receiving. With `direct_votes`, the port for vote transactions carries consensus messages over QUIC.
     pub fn open(
@@ -32,13 +40,17 @@ impl Transports {
         identity: &Keypair,
         sockets: &Sockets,
         direct_votes: bool,
-        sync_limits: SyncLimits,
+        limits: Limits,
     ) -> anyhow::Result<Self> {
+        let Limits { sync: sync_limits, registry } = limits;
+        tokio::spawn(registry::follow(Arc::clone(&registry), Arc::clone(&shell.view)));
+
         let credentials = Credentials::new(identity)?;
         let mut quic = Vec::new();
         let mut open_quic = |socket: &UdpSocket, protocol, flow, limits| -> anyhow::Result<Arc<Dialer>> {
             let socket = QuicSocket::new(socket.try_clone()?, &shell.faults, flow);
             let port = Port::open(protocol, &credentials, socket, Arc::clone(&shell.traffic), limits)?;
+            let port = port.with_registry(Arc::clone(&registry));
             quic.push(port.clone());
             Ok(accept(port, shell))
         };

@@ -13,7 +13,7 @@ use crate::{
             startup::{Startup, sync_bounds, tower_of},
             stranding,
             supervision::Ended,
-            transports::Transports,
+            transports::{Limits, Transports},
             watch::{Watch, guard},
         },
         telemetry::metrics,
@@ -41,6 +41,7 @@ use sundog_net::{
     faults::{Faults, Rules},
     ip_echo,
     quic::{Dialer, Port},
+    registry::PeerRegistry,
     served::Served,
     sockets::Sockets,
     sync::SyncLimits,
@@ -133,7 +134,8 @@ async fn live(
     let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
     let admin = AdminPort::open_with(ledger_path, Some(service), requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
-    let node = Begun { node, effects, ends, recording, failover, pause_file: options.pause_file.clone() };
+    let registry = Arc::new(PeerRegistry::new(clock, options.extra.max_peers, settings.entrypoints()));
+    let node = Begun { node, effects, ends, recording, failover, registry, pause_file: options.pause_file.clone() };
     let parts = Parts { node, known_peers, recorder };
     let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
@@ -184,6 +186,7 @@ struct Begun {
     ends: Ends,
     recording: Writer,
     failover: Failover,
+    registry: Arc<PeerRegistry>,
     pause_file: Option<PathBuf>,
 }
 
@@ -193,6 +196,7 @@ impl Begun {
             let driver = Driver {
                 world: &world,
                 votes: votes.as_ref(),
+                registry: Some(&self.registry),
                 failover: Some(self.failover),
                 pause_file: self.pause_file,
             };
@@ -247,7 +251,7 @@ impl Parts {
     /// Starts every thread and server. `readers`: the threads that serve RPC clients.
     fn start(
         mut self,
-        startup: Startup<'_>,
+        mut startup: Startup<'_>,
         shell: Shell,
         sockets: Sockets,
         readers: &Handle,
@@ -264,8 +268,9 @@ impl Parts {
         let (writes, storage) =
             storage_thread::start_shared(Arc::clone(&store), tower_file, shell.clone(), disk, watch("storage"))?;
         let direct_votes = startup.genesis.consensus().sends_votes_directly();
+        let limits = Limits { sync: sync_limits(settings), registry: Arc::clone(&self.node.registry) };
         let Transports { udp, turbine, tpu, votes, sync, quic } =
-            Transports::open(&shell, &startup.identity, &sockets, direct_votes, sync_limits(settings))?;
+            Transports::open(&shell, &startup.identity, &sockets, direct_votes, limits)?;
         self.node.failover.quic.clone_from(&quic);
         let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?;
         let recorder = recorder::start(self.recorder, shell.clock, lanes.clone(), watch("Proof of History"))?;
@@ -286,7 +291,8 @@ impl Parts {
         end_on_failure(&store, fail.clone());
 
         // The streams subscribe before the node runs, so that they miss no event.
-        let served = api(startup, &shell, ledger, &feed, readers);
+        let node_chain = open_chain(&mut startup, &shell, ledger, &feed).with_registry(Arc::clone(&self.node.registry));
+        let served = api(startup, &shell, node_chain, &feed, readers);
         let node = self.node.run(world, votes, watch("node"))?;
 
         joining::compare_chains(settings.entrypoints.as_deref().unwrap_or_default(), chain, &fail, &shell.faults);
@@ -302,18 +308,23 @@ impl Parts {
     }
 }
 
+/// The node as RPC clients see it. It takes the faucet's key.
+fn open_chain(startup: &mut Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed) -> NodeChain {
+    let node = NodeHandle::new(shell, feed.new_view());
+    NodeChain::open(node, startup.chain, feed.identity, ledger, startup.faucet.take())
+        .with_snapshots(snapshots::directory(startup.ledger_path))
+        .with_genesis(&startup.genesis)
+        .with_feed(feed)
+        .hiding_forks(startup.options.hides_forks)
+        .with_remote_faucet(startup.options.faucet_address)
+        .with_fork(startup.settings.fork_source.clone())
+}
+
 /// Starts the tasks that follow the node for RPC clients, and returns what those clients are served from.
-fn api(startup: Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed, runtime: &Handle) -> Readers {
+fn api(startup: Startup<'_>, shell: &Shell, chain: NodeChain, feed: &Feed, runtime: &Handle) -> Readers {
     let Startup { settings, ledger_path, genesis, .. } = startup;
     let snapshots = snapshots::directory(ledger_path);
-    let node = NodeHandle::new(shell, feed.new_view());
-    let chain = NodeChain::open(node, startup.chain, feed.identity, ledger.clone(), startup.faucet)
-        .with_snapshots(snapshots.clone())
-        .with_genesis(&genesis)
-        .with_feed(feed)
-        .with_remote_faucet(startup.options.faucet_address)
-        .hiding_forks(startup.options.hides_forks)
-        .with_fork(settings.fork_source.clone());
+    let ledger = chain.ledger_history().ledger.clone();
     let chain = Arc::new(chain);
     let files = Arc::new(Served::new(genesis.encode(), snapshots.clone(), shell.faults.clone()));
     let sources = metrics::Sources::new(shell.clone(), ledger, startup.disk, ledger_path.to_owned());

@@ -235,7 +235,8 @@ impl Sources {
                 let labels = vec![("protocol", protocol), ("transport", transport), ("direction", direction)];
                 Value { labels, count: pick(traffic.counted(*way)) }
             };
-            TrafficKind::ALL.iter().map(value).collect()
+            let labels = vec![("protocol", "tpu"), ("transport", "udp"), ("direction", "out")];
+            TrafficKind::ALL.iter().map(value).chain([Value { labels, count: pick(traffic.tpu_udp_out()) }]).collect()
         };
         let help = "Messages by protocol, transport and direction";
         for name in ["transport_messages", "messages"] {

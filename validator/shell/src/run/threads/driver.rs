@@ -6,13 +6,15 @@ use super::{dispatch::Dispatch, storage_thread::Order};
 pub use crate::compat::run;
 use crate::recording::Writer;
 use crate::run::failover::{Failover, Seat};
-use std::{path::PathBuf, sync::Arc, time::Duration};
+use bytes::Bytes;
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 use sundog_faults::Fault;
 use sundog_handles::{lanes::Ends, notes::Scribe};
-use sundog_net::quic::Dialer;
+use sundog_net::{quic::Dialer, registry::PeerRegistry};
 use sundog_node::{Effect, Event, Node};
 use sundog_runtime::bank::retained;
 use sundog_turbine::sync;
+use sundog_types::Pubkey;
 
 /// The longest sleep of the node's thread.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
@@ -25,6 +27,8 @@ pub(crate) struct Driver<'a> {
     pub world: &'a World,
     /// Sends votes over QUIC, under a protocol that has no vote transactions.
     pub votes: Option<&'a Arc<Dialer>>,
+    /// Knows which peers `max-peers` leaves without a connection.
+    pub registry: Option<&'a PeerRegistry>,
     pub failover: Option<Failover>,
     /// The file that a supervisor creates before it resumes the node from a pause.
     pub pause_file: Option<PathBuf>,
@@ -110,7 +114,7 @@ impl Driver<'_> {
         match effect {
             Effect::SendUdp { socket, to, bytes } => udp.send(socket, to, &bytes),
             Effect::SendShred { to, addresses, shred } => udp.send_shred(turbine, to, addresses, shred),
-            Effect::SendTransactions { to, address, transactions } => tpu.send_all(address, Some(to), transactions),
+            Effect::SendTransactions { to, address, transactions } => self.send_transactions(to, address, transactions),
             Effect::SendVote { to, address, bytes } => match self.votes {
                 Some(votes) => votes.send(address, Some(to), bytes),
                 None => self.carry_out(Effect::Stop { why: NO_VOTE_PORT.to_owned() }),
@@ -149,6 +153,13 @@ impl Driver<'_> {
         }
     }
 
+    fn send_transactions(&self, to: Pubkey, quic: SocketAddr, mut transactions: Vec<Bytes>) {
+        if let Some(udp) = self.registry.and_then(|registry| registry.udp_tpu_of(&to)) {
+            transactions = self.world.udp.send_transactions(udp, transactions);
+        }
+        self.world.tpu.send_all(quic, Some(to), transactions);
+    }
+
     /// Carries out what bulk sync asks of its links. The node itself handles all other effects of bulk sync.
     fn carry_out_sync(&self, order: sync::Effect) {
         match order {
@@ -163,7 +174,11 @@ impl Driver<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::run::{process::transports::Transports, watch::Watch, workers::Workers};
+    use crate::run::{
+        process::transports::{Limits, Transports},
+        watch::Watch,
+        workers::Workers,
+    };
     use sundog_handles::{feed::Feed, lanes::Lanes, shell::Shell};
     use sundog_net::{
         faults::Faults,
@@ -171,15 +186,16 @@ mod tests {
         sync::SyncLimits,
     };
     use sundog_platform::clock::Clock;
-    use sundog_types::Pubkey;
 
     #[tokio::test]
     async fn a_vote_without_a_port_stops_the_node_with_a_reason() {
         let shell = Shell::new(Clock::start(), Lanes::new().0, Faults::off());
         let sockets = Sockets::bind(Ports::default(), [127, 0, 0, 1].into()).unwrap();
         let identity = solana_keypair::Keypair::new();
+        let registry = Arc::new(PeerRegistry::new(shell.clock, None, Vec::new()));
+        let limits = Limits { sync: SyncLimits::default(), registry };
         let Transports { udp, turbine, tpu, votes, sync, .. } =
-            Transports::open(&shell, &identity, &sockets, false, SyncLimits::default()).unwrap();
+            Transports::open(&shell, &identity, &sockets, false, limits).unwrap();
         let feed = Feed::new(Pubkey::default());
         let (fail, _failed) = tokio::sync::mpsc::channel(1);
         let workers = Workers::start(1, &shell, || Watch::new("work", feed.clone(), fail.clone())).unwrap();
@@ -189,7 +205,8 @@ mod tests {
 
         let address = sockets.tpu_vote.local_addr().unwrap();
         let vote = Effect::SendVote { to: Pubkey::default(), address, bytes: Default::default() };
-        Driver { world: &world, votes: votes.as_ref(), failover: None, pause_file: None }.carry_out(vote);
+        Driver { world: &world, votes: votes.as_ref(), registry: None, failover: None, pause_file: None }
+            .carry_out(vote);
         assert_eq!(stopped.try_recv().as_deref(), Ok(NO_VOTE_PORT));
     }
 }

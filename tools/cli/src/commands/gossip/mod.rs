@@ -2,6 +2,7 @@
 
 mod draw;
 mod graph;
+mod registry;
 mod stakes;
 mod svg;
 mod table;
@@ -13,6 +14,7 @@ use crate::query::{
 };
 use anyhow::{Context as _, bail};
 use clap::Args;
+use registry::RegistryQuery;
 use stakes::Stakes;
 use std::{
     io::{self, Write as _},
@@ -38,7 +40,7 @@ const STABLE_PUBLIC: Duration = Duration::from_secs(12);
 /// How long to wait for stakes once the list is complete.
 const STAKES_PATIENCE: Duration = Duration::from_secs(3);
 /// Lines around the rows of a live list.
-const LIVE_FRAME: usize = 5;
+const LIVE_FRAME: usize = 6;
 /// Where a node of a cluster on this machine usually listens.
 const USUAL_ENTRYPOINT: &str = "127.0.0.1:8000";
 
@@ -54,6 +56,10 @@ JSON for a list (--json; with --watch, one object per line every second):
       \"serve_repair_quic\", \"rpc\", \"rpc_pubsub\": \"IP:PORT\" | null },
       \"outset_us\": N, \"last_seen_seconds\": N.N, \"votes_seen\": N, \"last_voted_slot\": N | null,
       \"spy\": true | false } ] }
+The first entrypoint that is a Sundog node adds its peer registry, which gives each of its peers \"connected\": true | false
+and, once it has voted, a \"latest_slot\":
+  \"registry\": { \"identity\": BASE58, \"count\": N, \"connected_count\": N, \"max_peers\": N | null }
+  If that node does not respond, \"error\" replaces the numbers.
 On a localnet, each node also has a \"name\", and the list has the latest messages that the nodes received:
   \"traffic\": { \"totals\": { KIND: N }, \"messages\": [ { \"at\": UNIX_MS, \"kind\": KIND, \"from\", \"to\", \"text\" } ] }
   KIND is \"push\", \"pull_request\", \"pull_response\" or \"prune\".
@@ -120,8 +126,8 @@ pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
         None if spy.is_public() => Some(Duration::from_secs(60)),
         None => Some(Duration::from_secs(15)),
     };
-    let mut search =
-        Search { args, wanted, entrypoints, spy, patience, stakes: Stakes::default(), started: Instant::now() };
+    let (stakes, registry) = Default::default();
+    let mut search = Search { args, wanted, entrypoints, spy, patience, stakes, registry, started: Instant::now() };
     search.run_to_end();
     let seen = search.seen();
     if !args.watch && !seen.nodes.is_empty() {
@@ -186,6 +192,7 @@ struct Search<'a> {
     spy: Spy,
     patience: Option<Duration>,
     stakes: Stakes,
+    registry: RegistryQuery,
     started: Instant,
 }
 
@@ -240,8 +247,11 @@ impl Search<'_> {
         Some(format!("only {} of {few} nodes were seen", known.len()))
     }
 
-    fn seen(&self) -> Seen {
+    fn seen(&mut self) -> Seen {
         let mut seen = Seen::new(&self.spy, &self.entrypoints, &self.stakes, self.started.elapsed());
+        if let Some(registry) = self.registry.ask(&self.entrypoints, &self.spy.sightings()) {
+            seen.add_registry(registry);
+        }
         if let Ok(cluster) = Cluster::read(&Layout::new(&self.args.localnet()).cluster())
             && let Ok(nodes) = Nodes::of(&cluster)
         {

@@ -1,6 +1,7 @@
 //! The nodes that a spy sees, as a page of text and as JSON.
 
-use super::{stakes::Stakes, traffic::Traffic};
+use super::{registry::Registry, stakes::Stakes, traffic::Traffic};
+use crate::printer::printable;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
 use sundog_bootstrap::spy::{Sighting, Spy};
@@ -31,6 +32,9 @@ pub struct Seen {
     pub seconds: f64,
     /// The nodes, those with the most stake first, then by identity.
     pub nodes: Vec<Row>,
+    /// The peer registry of an entrypoint, if one is a Sundog node.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub registry: Option<Registry>,
     /// The latest messages, if the cluster is the localnet.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub traffic: Option<Traffic>,
@@ -74,6 +78,12 @@ pub struct Row {
     pub votes_seen: u64,
     /// The newest slot it voted for.
     pub last_voted_slot: Option<u64>,
+    /// The slot of its latest vote on chain, according to the entrypoint.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub latest_slot: Option<u64>,
+    /// Whether the entrypoint is connected to it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub connected: Option<bool>,
     /// Whether it is a spy, which takes no part in the chain.
     pub spy: bool,
 }
@@ -89,9 +99,27 @@ impl Seen {
             spy: Me { identity: spy.identity().to_string(), gossip: spy.address() },
             seconds: tenths(after),
             nodes,
+            registry: None,
             traffic: None,
             silent: Vec::new(),
         }
+    }
+
+    /// Adds what an entrypoint knows of its peers.
+    pub fn add_registry(&mut self, registry: Registry) {
+        for row in &mut self.nodes {
+            if let Some(peer) = registry.peer(&row.identity) {
+                row.latest_slot = peer.latest_slot;
+                row.connected = Some(peer.connected);
+            }
+        }
+        self.registry = Some(registry);
+    }
+
+    /// The localnet's name for a node, or else the start of its identity.
+    fn name_of(&self, identity: &str) -> String {
+        let name = self.nodes.iter().find(|row| row.identity == identity).and_then(|row| row.name.clone());
+        name.unwrap_or_else(|| format!("{identity:.SHORT$}…"))
     }
 
     /// Adds the localnet's names and messages, unless the entrypoints led to another cluster.
@@ -130,6 +158,8 @@ impl Row {
             last_seen_seconds: tenths(sighting.seen_ago),
             votes_seen: sighting.votes,
             last_voted_slot: sighting.last_vote,
+            latest_slot: None,
+            connected: None,
             spy: sighting.is_spy(),
         }
     }
@@ -161,7 +191,9 @@ impl Row {
             self.shred_version.to_string(),
             format!("{:.0}s", self.last_seen_seconds),
             self.votes_seen.to_string(),
-            self.last_voted_slot.map_or_else(|| NOTHING.to_owned(), |slot| slot.to_string()),
+            // The spy may not have heard a vote yet, and Alpenglow's votes never pass through gossip.
+            self.last_voted_slot.or(self.latest_slot).map_or_else(|| NOTHING.to_owned(), |slot| slot.to_string()),
+            self.connected.map_or(NOTHING, |connected| if connected { "yes" } else { "no" }).to_owned(),
         ]
     }
 }
@@ -212,7 +244,7 @@ fn sol(lamports: u64) -> String {
 }
 
 /// The columns: `voted` is the newest slot that the node voted for.
-const HEAD: [Column; 11] = [
+const HEAD: [Column; 12] = [
     Column::left("identity", 0),
     Column::right("stake", 2),
     Column::left("version", 6),
@@ -224,6 +256,7 @@ const HEAD: [Column; 11] = [
     Column::right("seen", 4),
     Column::right("votes", 7),
     Column::right("voted", 3),
+    Column::left("connected", 5),
 ];
 /// Characters of an identity that are shown on short lines.
 const SHORT: usize = 8;
@@ -256,6 +289,9 @@ pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
     if seen.nodes.iter().any(|row| row.spy) {
         text.push_str("* not participating in the chain: a spy, or a node that is starting\n");
     }
+    if let Some(registry) = &seen.registry {
+        let _ = writeln!(text, "{}", printable(&registry.summary(&seen.name_of(&registry.identity))));
+    }
     if let Some(traffic) = &seen.traffic {
         text.push_str(&traffic.page(rows.saturating_sub(seen.nodes.len())));
     }
@@ -265,6 +301,7 @@ pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
 
     fn row(number: u8, stake: Option<u64>, addresses: Addresses) -> Row {
         let sighting = Sighting {
@@ -295,7 +332,16 @@ mod tests {
         sort(&mut nodes);
         let me = Me { identity: "me".into(), gossip: SocketAddr::from(([127, 0, 0, 1], 9)) };
         let entrypoints = vec![SocketAddr::from(([127, 0, 0, 1], 8_000))];
-        Seen { entrypoints, shred_version: 7_351, spy: me, seconds: 4.2, nodes, traffic: None, silent: Vec::new() }
+        Seen {
+            entrypoints,
+            shred_version: 7_351,
+            spy: me,
+            seconds: 4.2,
+            nodes,
+            registry: None,
+            traffic: None,
+            silent: Vec::new(),
+        }
     }
 
     fn three() -> Seen {
@@ -310,10 +356,10 @@ mod tests {
         let expected = "\
 3 nodes, 1600.5 SOL, shred version 7351; found in 4.2 s from 127.0.0.1:8000
 
-identity                                       stake  version        gossip           rpc   tpu         tvu  shred version  seen  votes  voted
-8qbHbw2BbbTHBW1sbeqakYXVKRQM8Ne7pLK7m6CVfeR     1000  Sundog 3.1.12  127.0.0.1:8000  8001  8002  10.0.0.9:4           7351    1s     12   1002
-4vJ9JU1bJJE96FWSJKvHsmmFADCg4gpZQff4P3bkLKi    600.5  Agave 3.1.12   127.0.0.1:8010  8011  8012  10.0.0.9:4           7351    1s     12   1001
-CktRuQ2mttgRGkXJtyksdKHjUdc2C4TgDzyB98oEzy8 *      0  Sundog 3.1.12  127.0.0.1:9        -     -           -           7351    1s      0      -
+identity                                       stake  version        gossip           rpc   tpu         tvu  shred version  seen  votes  voted  connected
+8qbHbw2BbbTHBW1sbeqakYXVKRQM8Ne7pLK7m6CVfeR     1000  Sundog 3.1.12  127.0.0.1:8000  8001  8002  10.0.0.9:4           7351    1s     12   1002  -
+4vJ9JU1bJJE96FWSJKvHsmmFADCg4gpZQff4P3bkLKi    600.5  Agave 3.1.12   127.0.0.1:8010  8011  8012  10.0.0.9:4           7351    1s     12   1001  -
+CktRuQ2mttgRGkXJtyksdKHjUdc2C4TgDzyB98oEzy8 *      0  Sundog 3.1.12  127.0.0.1:9        -     -           -           7351    1s      0      -  -
 * not participating in the chain: a spy, or a node that is starting
 ";
         let found = page(&three(), usize::MAX, usize::MAX);
@@ -368,6 +414,29 @@ CktRuQ2m… *      0  127.0.0.1:9        -    1s      -
         assert_eq!(json["nodes"][2]["addresses"]["rpc"], serde_json::Value::Null);
         assert_eq!(json["nodes"][0]["stake"], 1_000_000_000_000_u64);
         assert_eq!(json["nodes"][0]["last_seen_seconds"], 1.2);
+    }
+
+    #[test]
+    fn an_entrypoint_adds_its_connections_or_the_reason_why_they_are_unknown() {
+        let with = |reply| {
+            let mut seen = three();
+            seen.add_registry(Registry::new(&[2; 32].into(), reply));
+            (page(&seen, usize::MAX, usize::MAX), serde_json::to_value(seen).expect("facts serialize"))
+        };
+        let peer = json!({"identity": three().nodes[1].identity, "stake": "1", "version": "", "shredVersion": 1, "connected": true});
+        let list = json!({"count": 1, "connectedCount": 1, "maxPeers": 2, "peers": [peer]});
+
+        let (text, json) = with(Ok(serde_json::from_value(list).expect("a list")));
+        assert!(text.contains("1001  yes\n"), "{text}");
+        assert!(
+            text.ends_with("The entrypoint 8qbHbw2B… knows 1 peer, and is connected to 1 (max-peers 2)\n"),
+            "{text}"
+        );
+        assert_eq!((&json["registry"]["max_peers"], &json["nodes"][1]["connected"]), (&json!(2), &json!(true)));
+
+        let (text, json) = with(Err("is paused".to_owned()));
+        assert!(text.ends_with("Connections are unknown, because the entrypoint 8qbHbw2B… is paused\n"), "{text}");
+        assert_eq!((&json["registry"]["error"], json["registry"].get("count")), (&json!("is paused"), None));
     }
 
     #[test]

@@ -172,6 +172,13 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
     );
     let file = args.config.as_deref().map(AllSettings::read).transpose()?.unwrap_or_default();
     let settings = args.settings.resolve()?.over(file.base);
+    if let Some(command) = args.command {
+        if !args.agave_flag.is_empty() {
+            agave::warn("Agave's flags before a command have no effect; they only apply when the validator starts");
+        }
+        return command.run(settings.ledger);
+    }
+
     let Translation { settings, mut options, notices } = Translation::new(&args.agave_flag, settings)?;
     for notice in &notices {
         agave::warn(notice);
@@ -179,9 +186,6 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
 
     let settings = with_sole_shred_limit(settings).with_fixed_defaults();
     let extra = args.extra.over(file.extra).over(ExtraSettings::defaults());
-    if let Some(command) = args.command {
-        return command.run(settings.ledger);
-    }
     if args.print_config {
         let printed = AllSettings::new(settings.with_preferred_ports(), extra)
             .documented()

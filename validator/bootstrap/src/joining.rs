@@ -1,6 +1,7 @@
 //! What a node finds out when it joins a cluster: whether it has the right chain, which address others see it at, and
 //! whether they can reach it. Another node answers the last two over TCP (`ip_echo`).
 
+use crate::reachability::bind_hint;
 use std::{
     net::{IpAddr, SocketAddr},
     sync::{
@@ -163,7 +164,10 @@ pub fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Resu
             Ok(unreached) => {
                 return Err(JoinError::Unreachable { entrypoint: *entrypoint, ports: named(&unreached) });
             }
-            Err(error) => tracing::warn!(%entrypoint, "skipped the port check: {error}"),
+            Err(error) => {
+                let hint = bind_hint(*entrypoint).map(|hint| format!("; {hint}")).unwrap_or_default();
+                tracing::warn!(%entrypoint, "skipped the port check: {error}{hint}");
+            }
         }
     }
     Ok(())

@@ -45,6 +45,13 @@ fn on_loopback(settings: &Settings, is_here: impl Fn(IpAddr) -> bool) -> Option<
     Some(OnLoopback { entrypoint, loopback, flag, own })
 }
 
+/// The likeliest reason why an entrypoint does not respond, if it is on another machine.
+pub(crate) fn bind_hint(entrypoint: SocketAddr) -> Option<String> {
+    let ip = entrypoint.ip();
+    (!is_this_machine(ip))
+        .then(|| format!("a node listens only on loopback unless it is started with --bind-address {ip}"))
+}
+
 /// Only this machine's own addresses can be bound.
 pub(crate) fn is_this_machine(ip: IpAddr) -> bool {
     ip.is_loopback() || UdpSocket::bind((ip, 0)).is_ok()

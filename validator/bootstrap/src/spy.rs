@@ -5,7 +5,7 @@
 //!   one UDP socket <--> Gossip (the same machine as in a node), driven in the caller's thread
 //! ```
 
-use crate::reachability::{advertises_loopback, is_this_machine};
+use crate::reachability::{advertises_loopback, bind_hint, is_this_machine};
 use solana_keypair::Keypair;
 use std::{
     collections::BTreeMap,
@@ -54,7 +54,7 @@ pub enum SpyError {
         source: io::Error,
     },
     /// An entrypoint cannot be reached from here at all.
-    #[error("{entrypoint} cannot be reached from here: {source}")]
+    #[error("{entrypoint} cannot be reached from here")]
     Route { entrypoint: SocketAddr, source: io::Error },
     /// The gossip settings contradict each other.
     #[error(transparent)]
@@ -275,8 +275,7 @@ impl Spy {
 
     /// A hint for an entrypoint on another machine that does not respond at all.
     pub(crate) fn bind_hint(&self) -> Option<String> {
-        let entrypoint = self.remote.keys().next().filter(|_| !self.echoed)?;
-        Some(format!("a node listens only on loopback unless it is started with --bind-address {}", entrypoint.ip()))
+        self.remote.keys().next().filter(|_| !self.echoed).and_then(|entrypoint| bind_hint(*entrypoint))
     }
 
     /// What is known about why no node is seen, as a sentence for people.

@@ -59,7 +59,7 @@ fn spawn_and_poll(command: &mut Command, port: u16) -> Child {
     validator
 }
 
-fn assert_has_the_fault(port: u16) {
+pub fn assert_has_the_fault(port: u16) {
     assert_eq!([0; 2].map(|_| client(port).call("getVersion", &json!([])).is_ok()), [false, true]);
 }
 

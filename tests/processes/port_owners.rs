@@ -1,7 +1,7 @@
 //! Start scripts wait for a validator's output, and end it by signaling the process that `lsof` finds on its port.
 
 use super::{
-    own_validators::under_runner,
+    own_validators::{assert_has_the_fault, under_runner},
     program::{integer, program, until},
 };
 use serde_json::{Value, json};
@@ -169,6 +169,7 @@ fn under_the_runner_a_suite_ends_the_ports_owner_and_goes_on() {
             let hash = genesis_hash(port).unwrap();
             assert!(!hashes.contains(&hash));
             hashes.push(hash);
+            assert_has_the_fault(port);
 
             end_owner(port, ending);
             assert!(validator.wait().unwrap().success());

@@ -10,6 +10,7 @@
 Unlike a reader, the suite takes free ports and longer time limits. Name pages as arguments to follow only those.
 """
 
+import contextlib
 import json
 import os
 import re
@@ -70,6 +71,8 @@ CONSTANTS = [
     "gateway-timeout@sendTransaction:1",
     "0 findings and 0 notes",
     "1 of 1 fault",
+    '"count":0',
+    '"finalizedSlot":0',
 ]
 
 
@@ -100,6 +103,7 @@ class Terminal:
     def __init__(self, home: Path) -> None:
         self.home = home
         self.copied: dict[str, str] = {}
+        self.background_groups: list[int] = []
         self.variables = {**os.environ, "PATH": f"{home / 'bin'}:{os.environ['PATH']}", "PWD": str(home / "project")}
         self.variables["CHECKOUT"] = str(ROOT)
         self.directory.mkdir()
@@ -129,6 +133,8 @@ class Terminal:
                 stderr=output,
                 start_new_session=True,
             )
+        if " & " in command:
+            self.background_groups.append(process.pid)
         try:
             process.wait(COMMAND_TIMEOUT_S)
         finally:
@@ -138,6 +144,13 @@ class Terminal:
 
         self.variables = dict(entry.split("=", 1) for entry in saved.read_text().split("\0") if entry)
         return process.returncode, log.read_text()
+
+    def close(self) -> None:
+        """Ends what a page has left running, as when one of its commands failed."""
+        self.run("sundog localnet stop")
+        for group in self.background_groups:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(group, signal.SIGKILL)
 
     def check(self, line: str, shown: str) -> None:
         """Runs one command of a page, and compares the result with what the page shows."""
@@ -158,7 +171,7 @@ class Terminal:
 
 def follow(page: str) -> None:
     assert "```console\n$ " in page, "the page has no commands in a `console` block"
-    with tempfile.TemporaryDirectory(prefix="sundog-tutorial-") as home:
+    with tempfile.TemporaryDirectory(prefix="sundog-tutorial-", ignore_cleanup_errors=True) as home:
         terminal = Terminal(Path(home))
         try:
             for file, language, text in BLOCK.findall(page):
@@ -169,7 +182,7 @@ def follow(page: str) -> None:
                         command, _, shown = step.partition("\n")
                         terminal.check(command, shown)
         finally:
-            terminal.run("sundog localnet stop")
+            terminal.close()
 
 
 class Checker(unittest.TestCase):

@@ -54,7 +54,7 @@ pub enum SpyError {
         source: io::Error,
     },
     /// An entrypoint cannot be reached from here at all.
-    #[error("{entrypoint} cannot be reached from here")]
+    #[error("{entrypoint} cannot be reached from here: {source}")]
     Route { entrypoint: SocketAddr, source: io::Error },
     /// The gossip settings contradict each other.
     #[error(transparent)]

@@ -6,7 +6,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
 use sundog_bootstrap::{
-    fetch,
+    fetch::{self, FetchError},
     joining::{self, Chain},
     reachability, rejoin,
 };
@@ -46,7 +46,11 @@ impl<'a> Startup<'a> {
         files::make_directory(ledger_path)?;
         let identity = Arc::new(files::read_keypair(settings.identity.as_deref().context("no identity")?)?);
         IdentityFiles::new(ledger_path, identity.pubkey()).check_start()?;
-        let genesis = Arc::new(tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path))?);
+        let genesis = match tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path)) {
+            // Its message already has its cause, which would be printed twice.
+            Err(FetchError::Gossip(error)) => bail!("{error}"),
+            prepared => Arc::new(prepared?),
+        };
         if !options.rejoin_via.is_empty() {
             tokio::task::block_in_place(|| rejoin::run(settings, ledger_path, &genesis, &options.rejoin_via));
         }

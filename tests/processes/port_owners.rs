@@ -121,6 +121,22 @@ fn ending_the_ports_owner_ends_the_localnet_and_the_next_start_works_at_once() {
 }
 
 #[test]
+fn a_start_in_the_background_resumes_a_localnet_whose_port_was_just_ended() {
+    let (project, claim) = (tempfile::tempdir().unwrap(), PortClaim::take(7_000).unwrap());
+    let port = claim.port(0);
+    let line = format!("solana-test-validator --validators 1 --rpc-port {port}");
+    let mut first = Started::new(project.path(), &line);
+    first.wait_for("localnet ready", 1);
+    let hash = genesis_hash(port).expect("it is ready");
+
+    end_owner(port, Signal::KILL);
+    Started::new(project.path(), &format!("{line} --wait 100")).wait_for_end();
+    let resumed = genesis_hash(port);
+    Started::new(project.path(), "solana-test-validator stop").wait_for_end();
+    assert_eq!(resumed, Some(hash));
+}
+
+#[test]
 fn the_test_validators_lines_are_printed_and_its_first_node_can_be_killed_on_request() {
     let (project, claim) = (tempfile::tempdir().unwrap(), PortClaim::take(6_900).unwrap());
     let port = claim.port(0);

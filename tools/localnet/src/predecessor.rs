@@ -33,6 +33,14 @@ pub fn await_end(args: &StartArgs, interrupt: &Interrupt) {
     }
 }
 
+/// The same for a start that reuses a running localnet. It waits only for one that is on its way out.
+pub fn await_if_ending(args: &StartArgs, interrupt: &Interrupt) {
+    let layout = args.layout();
+    if control::answers(&layout) && is_exiting(&layout) {
+        await_end(args, interrupt);
+    }
+}
+
 /// Whether node 0 has stopped serving although its supervisor still lists it as running.
 fn is_exiting(layout: &Layout) -> bool {
     let Ok(cluster) = Cluster::read(&layout.cluster()) else { return false };

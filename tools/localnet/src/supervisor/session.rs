@@ -191,8 +191,9 @@ impl<'a> Session<'a> {
             }
             self.look_after()?;
             if self.has_lost_its_port() {
-                self.terminal
-                    .say("node-0, which owns the RPC port, was ended by a signal, so the localnet is stopping");
+                // The next start then waits for our claim, instead of taking this localnet for a running one.
+                directory::forget(&self.run.layout);
+                self.terminal.warn("a signal ended node-0, which owns the RPC port, so the localnet is stopping");
                 break;
             }
             self.report()?;
@@ -287,16 +288,19 @@ impl<'a> Session<'a> {
             }
         }
 
-        let Localnet { registry, processes, .. } = self.localnet;
-        let news = processes.take_news(registry);
-        self.unwritten |= !news.is_empty();
-        // If a full disk ended a node, there may be no room for this file either; it is written once there is.
-        self.unwritten = self.unwritten && registry.write_cluster().is_err();
-        if news.is_empty() || self.has_lost_its_port() {
+        let news = self.localnet.processes.take_news(&mut self.localnet.registry);
+        if self.has_lost_its_port() {
             return Ok(());
         }
 
-        let registry = &self.localnet.registry;
+        let registry = &mut self.localnet.registry;
+        self.unwritten |= !news.is_empty();
+        // If a full disk ended a node, there may be no room for this file either; it is written once there is.
+        self.unwritten = self.unwritten && registry.write_cluster().is_err();
+        if news.is_empty() {
+            return Ok(());
+        }
+
         news.iter().for_each(|line| self.terminal.warn(line));
         if registry.failed.len() == registry.count() && registry.cluster.network.faults.is_empty() {
             bail!("all nodes exited unexpectedly; fix the causes, then run `sundog localnet` again");

@@ -53,14 +53,8 @@ impl Ports {
         };
         let mut ports = Self { gateway: free_ports(&main)?, main, are_named: named.is_some(), relay: None, directory };
 
-        if named.is_some() {
+        if rpc_port != Some(0) {
             ports.hold_main()?;
-        } else if rpc_port.is_none() && ports.hold_main().is_err() {
-            tell(format_args!(
-                "port {} or {} is in use, so tests that hard-code it will not reach this cluster; stop what uses it, \
-                 or make them read SOLANA_RPC_URL",
-                main[0], main[1]
-            ));
         }
         ports.publish(&ports.held())?;
         Ok(ports)
@@ -124,8 +118,20 @@ impl Ports {
         Ok((listeners, relays))
     }
 
+    /// Fails only for ports that the user named. A suite that reads its environment does not need the usual ones.
     fn hold_main(&mut self) -> anyhow::Result<()> {
-        self.relay = Some(Arc::new(Relay::open(LOCALHOST, &self.main, &self.gateway.ports())?));
+        match Relay::open(LOCALHOST, &self.main, &self.gateway.ports()) {
+            Ok(relay) => self.relay = Some(Arc::new(relay)),
+            Err(error) if self.are_named => return Err(error),
+            Err(_) => {
+                self.relay = None;
+                tell(format_args!(
+                    "port {} or {} is in use, so tests that hard-code it will not reach this cluster; stop what uses it, \
+                     or make them read SOLANA_RPC_URL",
+                    self.main[0], self.main[1]
+                ));
+            }
+        }
         Ok(())
     }
 

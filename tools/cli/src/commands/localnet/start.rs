@@ -37,6 +37,8 @@ pub fn run(args: &StartArgs, environment: &Environment, is_start_command: bool, 
 
     if args.reset {
         predecessor::await_end(args, &interrupt);
+    } else {
+        predecessor::await_if_ending(args, &interrupt);
     }
     let runs = control::answers(layout);
     if runs && args.reset {

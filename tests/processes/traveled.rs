@@ -5,6 +5,7 @@ use super::{
     program::{integer, run, until},
 };
 use serde_json::Value;
+use solana_sdk_ids::sysvar::clock;
 use sundog_net::client::{Client, Commitment};
 
 fn json_of(arguments: &[String]) -> Value {
@@ -28,14 +29,21 @@ fn commands_take_the_slot_that_rpc_shows() {
     let number = number.to_string();
     let ledger_slot = integer(&json_of(&localnet.beside(&["poh", &number]))["ledger_slot"]);
     assert!(ledger_slot < 500_000);
-    for slot in [&number, &ledger_slot.to_string()] {
-        let payee = address(9);
-        for command in [
-            &["ledger", "shreds", slot][..],
-            &["ledger", "diff", slot, "0", "1"],
-            &["light", "balance", &payee, "--slot", slot],
-        ] {
-            assert_eq!(json_of(&localnet.beside(command))["slot"], ledger_slot, "{command:?}");
+
+    // Nodes keep write sets for only 64 blocks, so each command gets a new slot. Every block writes the clock.
+    let client = |node| Client::new(&url(&localnet, node));
+    for (line, commitment) in [
+        ("ledger shreds SLOT", Commitment::Finalized),
+        ("ledger diff SLOT 0 1", Commitment::Finalized),
+        ("light balance CLOCK --slot SLOT", Commitment::Confirmed),
+    ] {
+        for is_rpcs in [true, false] {
+            let slot = (0..2).map(|node| client(node).ledger_slot(commitment).unwrap()).min().unwrap();
+            let typed = if is_rpcs { client(0).numbering().unwrap().number(slot.get()) } else { slot.get() };
+            assert_eq!(typed > 500_000, is_rpcs);
+
+            let line = line.replace("SLOT", &typed.to_string()).replace("CLOCK", &clock::ID.to_string());
+            assert_eq!(json_of(&localnet.beside(&Vec::from_iter(line.split(' '))))["slot"], slot.get(), "{line}");
         }
     }
 

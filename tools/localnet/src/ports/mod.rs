@@ -140,6 +140,8 @@ pub(crate) struct Ports {
     agave_claims: BTreeMap<usize, Vec<PortClaim>>,
     forwarders: Forwarders,
     reservations: Vec<Reservation>,
+    /// Whether the reservations were given up.
+    is_handed_over: bool,
 }
 
 impl Ports {
@@ -164,6 +166,7 @@ impl Ports {
             agave_claims: BTreeMap::new(),
             forwarders: Forwarders::default(),
             reservations,
+            is_handed_over: false,
         })
     }
 
@@ -171,6 +174,7 @@ impl Ports {
     pub fn hand_over(&mut self) {
         if self.spec.is_known_by_port {
             self.reservations.clear();
+            self.is_handed_over = true;
         }
     }
 
@@ -183,7 +187,7 @@ impl Ports {
             let port = match named {
                 Some((flag, port @ 1..)) => {
                     // Without a reservation, another localnet may have begun to forward it while the node was down.
-                    if self.reservations.is_empty() {
+                    if self.is_handed_over {
                         drop(Reservation::take(port));
                     }
                     self.spec.check(flag, port).map(|()| port)?

@@ -27,7 +27,7 @@ const VOTES: usize = 200;
 /// Blocks with other transfers between the root and the measured block: the depth of a tower.
 const UNROOTED: usize = 31;
 
-fn pubkey(kind: u8, number: usize) -> Pubkey {
+pub(super) fn pubkey(kind: u8, number: usize) -> Pubkey {
     let mut bytes = [kind; 32];
     bytes[..8].copy_from_slice(&(number as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes());
     Pubkey::new_from_array(bytes)

@@ -1,7 +1,7 @@
 //! The steps that a block goes through: hashing, verifying, shredding, recovering, Merkle trees, Turbine trees,
 //! signatures.
 
-use super::{Part, keep};
+use super::{Part, execute::pubkey, keep};
 use bytes::Bytes;
 use solana_keypair::Keypair;
 use std::collections::BTreeMap;
@@ -107,11 +107,7 @@ pub fn merkle() -> Vec<Part<'static>> {
 
 /// Finding a node's children in the Turbine trees of a cluster, for every node in turn.
 pub fn tree() -> Vec<Part<'static>> {
-    let key = |number: usize| {
-        let mut bytes = [7; 32];
-        bytes[..8].copy_from_slice(&(number as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes());
-        Pubkey::new_from_array(bytes)
-    };
+    let key = |number| pubkey(7, number);
     let stakes: BTreeMap<Pubkey, u64> =
         (0..STAKED).map(|number| (key(number), 1_000_000_000_000 / (number as u64 + 1))).collect();
     let nodes = ClusterNodes::new(&stakes, (0..NODES).map(|number| (key(number), None)), false);

@@ -21,14 +21,9 @@ pub(super) struct Tip {
 
 impl Tip {
     pub(super) fn ask(client: &Client) -> anyhow::Result<Self> {
-        let tip = Self::without_leaders(client)?;
-        Ok(Self { leaders: leaders(client)?, ..tip })
-    }
-
-    pub(super) fn without_leaders(client: &Client) -> anyhow::Result<Self> {
         let latest = client.latest_blockhash()?;
         let LatestBlockhash { blockhash, last_valid_block_height, .. } = latest.value;
-        Ok(Self { slot: latest.slot(), blockhash, last_valid: last_valid_block_height, leaders: Vec::new() })
+        Ok(Self { slot: latest.slot(), blockhash, last_valid: last_valid_block_height, leaders: leaders(client)? })
     }
 }
 

@@ -1,14 +1,14 @@
 //! `sundog airdrop`: funds a wallet from the localnet's faucet.
 
+use crate::query::member;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use serde_json::json;
 use solana_address::Address;
 use std::{path::PathBuf, time::Duration};
 use sundog_localnet::{
-    Cluster, Layout,
+    Layout,
     genesis::{LAMPORTS_PER_SOL, accounts},
-    nodes::none_awake,
     ports::RPC_PORT,
 };
 use sundog_net::client::{Client, Commitment};
@@ -83,11 +83,7 @@ impl AirdropArgs {
             Some(url) if url.contains("://") => Ok(url.to_owned()),
             Some(address) if address.contains(':') => Ok(format!("http://{address}")),
             Some(_) => bail!("--url takes a node's URL or `localhost`; use `solana airdrop` for a public cluster"),
-            None => {
-                let cluster = Cluster::read(&layout.cluster())?;
-                let node = cluster.own_awake().next();
-                Ok(node.with_context(|| none_awake(&cluster))?.rpc.clone())
-            }
+            None => member::any_rpc(layout),
         }
     }
 }

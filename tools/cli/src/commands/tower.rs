@@ -2,10 +2,8 @@
 
 use crate::query::votes::{Names, View, running, stopped};
 use clap::Args;
-use std::{
-    fmt::Write as _,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::fmt::Write as _;
+use sundog_platform::clock::unix_ms;
 use sundog_rpc::votes::{LastDecision, TowerFacts, TowerVote};
 use sundog_terminal::{
     screen::{Room, folded},
@@ -45,8 +43,7 @@ pub fn run(args: &TowerArgs) -> anyhow::Result<()> {
 
 /// Seconds since the Unix epoch.
 fn now() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_secs()).unwrap_or(i64::MAX)
+    (unix_ms() / 1_000).cast_signed()
 }
 
 /// The tower as text, with the newest vote at the top. If there is little room, older votes are left out, and then

@@ -1,12 +1,13 @@
 //! Finds the node of a localnet that a command asks, and first checks in the localnet's own record whether it can
 //! answer.
 
-use anyhow::{anyhow, bail};
+use anyhow::{Context as _, anyhow, bail};
 use clap::Args;
 use std::path::{Path, PathBuf};
 use sundog_localnet::{
     Cluster, ClusterNode, Layout,
     directory::search::{self, USUAL_DIR},
+    nodes::none_awake,
 };
 use sundog_terminal::invocation::{meant, quoted};
 
@@ -91,6 +92,12 @@ pub fn awake<'a>(cluster: &'a Cluster, dir: &Path, node: &str) -> anyhow::Result
     }
     is_awake(cluster, dir, at)?;
     Ok(found)
+}
+
+/// The JSON-RPC URL for a call that any running Sundog node can take.
+pub(crate) fn any_rpc(layout: &Layout) -> anyhow::Result<String> {
+    let cluster = Cluster::read(&layout.cluster())?;
+    Ok(cluster.own_awake().next().with_context(|| none_awake(&cluster))?.rpc.clone())
 }
 
 /// Checks that the node that serves this URL can answer, as far as the localnet knows it.

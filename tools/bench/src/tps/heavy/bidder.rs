@@ -1,6 +1,6 @@
 //! A wallet that outbids the load with plain transfers, to show how long urgent work waits behind heavy work.
 
-use crate::tps::{confirmations::statuses, latencies::Latencies, tip::Tip};
+use crate::tps::{confirmations::statuses, latencies::Latencies};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
@@ -52,7 +52,7 @@ pub(super) fn run(client: &Client, payer: &Keypair, time: Duration) -> anyhow::R
 fn sign(client: &Client, payer: &Keypair, lamports: u64) -> anyhow::Result<Bid> {
     let [limit, price] = payments::budget(UNITS, PRICE);
     let instructions = [limit, price, transfer(&payer.pubkey(), &payer.pubkey(), lamports)];
-    let transaction = payments::signed(payer, &instructions, Tip::without_leaders(client)?.blockhash);
+    let transaction = payments::signed(payer, &instructions, client.latest_blockhash()?.value.blockhash);
     let unaccepted = Some(encode_transaction(&transaction));
     Ok(Bid { signature: transaction.signatures[0], first_sent: Instant::now(), unaccepted })
 }

@@ -2,7 +2,7 @@
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::Value;
-use std::fmt::Write as _;
+use sundog_cheats::to_hex;
 use sundog_queries::explanation::InstructionDetails;
 
 /// The most characters of one value. `--json` prints all of it.
@@ -19,12 +19,8 @@ pub(super) fn lines(details: &InstructionDetails) -> Vec<String> {
             lines.push(format!("{name} = {}", shortened(&value)));
         }
     } else if let Some(data) = STANDARD.decode(&details.data).ok().filter(|data| !data.is_empty()) {
-        let mut hex = String::new();
-        for byte in data {
-            write!(hex, "{byte:02x}").expect("writing to a string does not fail");
-        }
         let problem = decoded["problem"].as_str().map(|problem| format!(" ({problem})")).unwrap_or_default();
-        lines.push(format!("data = {}{problem}", shortened(&hex)));
+        lines.push(format!("data = {}{problem}", shortened(&to_hex(&data))));
     }
     for (index, account) in details.accounts.iter().enumerate() {
         let name = decoded["account_names"][index].as_str().map_or_else(|| format!("#{}", index + 1), str::to_owned);

@@ -20,7 +20,7 @@ use sundog_terminal::{invocation::meant, tell};
 use sundog_types::Signature;
 use sundog_watch::trace::Journey;
 
-const UNKNOWN: &str = "no running node knows this transaction; it was not sent here, or has been purged";
+pub(super) const UNKNOWN: &str = "no running node knows this transaction; it was not sent here, or has been purged";
 
 /// Arguments of `sundog explain`.
 #[derive(Args)]

@@ -1,6 +1,6 @@
 //! What `sundog explain` prints.
 
-use crate::printer::Printer;
+use crate::printer::{Printer, printable};
 use serde_json::Value;
 use sundog_terminal::{say, say_json};
 use sundog_watch::trace::Step;
@@ -22,7 +22,7 @@ impl Output {
 
         // Logs, IDLs and symbols come from programs, and must not send commands to the terminal.
         for line in &self.lines {
-            say(line.replace(char::is_control, "\u{fffd}"));
+            say(printable(line));
         }
         if !self.path.is_empty() {
             say(format_args!("\n{}", Printer::new().remaining(&self.path).join("\n")));

@@ -1,8 +1,8 @@
 //! Cheatcodes from the command line. They are the RPC calls that a test would make.
 
-use anyhow::{Context as _, bail, ensure};
+use crate::query::member;
+use anyhow::{bail, ensure};
 use clap::Args;
-use serde::Deserialize;
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
-use sundog_localnet::{Cluster, Layout, genesis::accounts::program, nodes::none_awake};
-use sundog_net::client::Client;
+use sundog_localnet::{Layout, genesis::accounts::program};
+use sundog_net::client::{Client, WithContext};
 use sundog_runtime::genesis::check_program_for;
 use sundog_scenario::Cheating;
 use sundog_storage::files;
@@ -36,9 +36,7 @@ pub struct ExportArgs {
 }
 
 fn client(layout: &Layout) -> anyhow::Result<Client> {
-    let cluster = Cluster::read(&layout.cluster())?;
-    let node = cluster.own_awake().next().with_context(|| none_awake(&cluster))?;
-    Ok(Client::patient(&node.rpc, TIMEOUT).as_app())
+    Ok(Client::patient(&member::any_rpc(layout)?, TIMEOUT).as_app())
 }
 
 /// Applies a cheat, and says so once it has had its effect.
@@ -143,7 +141,7 @@ pub fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
     let accounts = settled(|after| {
         let config =
             json!({"filter": filter, "page": {"after": after.map(|key| key.to_string()), "bytes": PAGE_BYTES}});
-        let page: Page = client.request("surfnet_exportSnapshot", &json!([config]))?;
+        let page: WithContext<Accounts> = client.request("surfnet_exportSnapshot", &json!([config]))?;
         Ok(page.value)
     })?;
     files::write_json(&meant(&args.file), &accounts)?;
@@ -154,11 +152,6 @@ pub fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
 
 /// Accounts by address, in the JSON of a snapshot.
 type Accounts = BTreeMap<String, Value>;
-
-#[derive(Deserialize)]
-struct Page {
-    value: Accounts,
-}
 
 /// Reads all pages, and returns their accounts and how many pages had any.
 fn read_pages(page: &mut impl FnMut(Option<Pubkey>) -> anyhow::Result<Accounts>) -> anyhow::Result<(Accounts, usize)> {

@@ -83,10 +83,7 @@ fn show(args: &TraceArgs, nodes: &Nodes) -> anyhow::Result<()> {
 
     let mut printer = Printer::new();
     let journey = follow(args, nodes, signature, &mut printer)?;
-    ensure!(
-        journey.status != Status::Unknown,
-        "no running node knows this transaction; it was not sent here, or has been purged"
-    );
+    ensure!(journey.status != Status::Unknown, explain::UNKNOWN);
     if target.json {
         let mut facts = json!(journey);
         facts["signature"] = signature.to_string().into();

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_transaction::Transaction;
-use std::process::Command;
-use sundog_net::client::Client;
+use std::{process::Command, time::Duration};
+use sundog_net::client::{Client, Commitment, Preflight};
 use sundog_platform::kernel::process::{Signal, is_running, signal};
 use sundog_storage::files::{read_keypair, write_keypair};
 use sundog_types::transaction::encode_transaction;
@@ -109,6 +109,45 @@ fn a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_d
     let faults = "drop@sendTransaction:1,drop@sendTransaction:2,delay-40@sendTransaction:3";
     let mut test = Command::new(program());
     test.args(["test", "--validators", "2", "--rpc-port=0", "--inject", faults, "--"])
+        .arg(std::env::current_exe().expect("a file"));
+    let output = test.args(["--exact", name]).env(IS_APP, "1").output().expect("it starts");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+}
+
+/// An app whose first transfer fails on chain. Another wallet pays the fee, so only a new owner can stop the sender.
+fn spoiled_app() {
+    const FUNDS: u64 = 1 << 30;
+    const FEE: u64 = 10_000;
+    let client = Client::new(&std::env::var("SOLANA_RPC_URL").expect("the runner sets it"));
+    let error_of = |signature: String| {
+        client.confirm(&signature, Duration::from_secs(120)).expect("a status").expect("it is confirmed").err
+    };
+    let [payer, sender] = [Keypair::new(), Keypair::new()];
+    for wallet in [&payer, &sender] {
+        assert_eq!(error_of(client.request_airdrop(&wallet.pubkey(), FUNDS).expect("funds")), None);
+    }
+    let send = |lamports| {
+        let transfer = [solana_system_interface::instruction::transfer(&sender.pubkey(), &payer.pubkey(), lamports)];
+        let blockhash = client.latest_blockhash().expect("a blockhash").value.blockhash;
+        let signed =
+            Transaction::new_signed_with_payer(&transfer, Some(&payer.pubkey()), &[&payer, &sender], blockhash);
+        let sent = client.send_transaction(&encode_transaction(&signed.into()), Preflight::Confirmed, None);
+        error_of(sent.expect("it passes preflight"))
+    };
+
+    assert_eq!(send(1), Some(json!({"InstructionError": [0, "ExternalAccountLamportSpend"]})));
+    assert_eq!(client.balance(&payer.pubkey(), Commitment::Confirmed).expect("a balance"), FUNDS - FEE);
+    assert_eq!(send(2), None);
+}
+
+#[test]
+fn a_transaction_that_is_made_to_fail_on_chain_costs_only_its_fee() {
+    if std::env::var_os(IS_APP).is_some() {
+        return spoiled_app();
+    }
+    let name = "conditions::a_transaction_that_is_made_to_fail_on_chain_costs_only_its_fee";
+    let mut test = Command::new(program());
+    test.args("test --validators 1 --fast --rpc-port=0 --inject fail-on-chain@sendTransaction:1 --".split(' '))
         .arg(std::env::current_exe().expect("a file"));
     let output = test.args(["--exact", name]).env(IS_APP, "1").output().expect("it starts");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));

@@ -35,6 +35,7 @@ mod idle;
 pub mod journal;
 mod landing;
 mod listeners;
+mod node_message;
 pub mod origin;
 pub mod plan;
 mod pool;

@@ -1,8 +1,10 @@
 //! Finds the accounts that a transaction uses through address lookup tables.
 
-use crate::{Transaction, pool::Pool};
+use crate::{Commitment, Transaction, pool::Pool};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_message::VersionedMessage;
+use sundog_net::client::{Client, WithContext};
 use sundog_types::{
     Pubkey,
     bounded::{BoundedMap, Evict},
@@ -10,6 +12,15 @@ use sundog_types::{
 
 /// Tables that are remembered. A forgotten one is fetched again.
 pub(crate) const TABLES_MAX: usize = 256;
+
+/// A table in the `jsonParsed` encoding, which has slots as text.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Table {
+    pub addresses: Vec<String>,
+    pub last_extended_slot: String,
+    pub last_extended_slot_start_index: usize,
+}
 
 /// Tables as the primary node has them. Tables only grow, so a copy is good until an index is beyond it.
 pub(crate) struct Tables(BoundedMap<String, Vec<String>>);
@@ -48,9 +59,16 @@ pub(crate) fn account_keys(pool: &Pool, message: &VersionedMessage) -> Option<Ve
     Some([keys, readonly].concat())
 }
 
+/// A table's newest addresses.
 pub(crate) fn fetch(pool: &Pool, table: &str) -> Option<Vec<String>> {
-    let params = json!([table, {"commitment": "processed", "encoding": "jsonParsed"}]);
-    let account: Value = pool.client(pool.primary).request("getAccountInfo", &params).ok()?;
-    let addresses = account["value"]["data"]["parsed"]["info"]["addresses"].as_array()?;
-    Some(addresses.iter().filter_map(|address| address.as_str().map(str::to_owned)).collect())
+    let (_, table) = read(pool.client(pool.primary), table, Commitment::Processed)?;
+    Some(table?.addresses)
+}
+
+/// The slot of a node's bank, and the table if that bank has it. `None` if the node does not respond.
+pub(crate) fn read(client: &Client, table: &str, commitment: Commitment) -> Option<(u64, Option<Table>)> {
+    let params = json!([table, {"commitment": commitment.name(), "encoding": "jsonParsed"}]);
+    let account: WithContext<Option<Value>> = client.request("getAccountInfo", &params).ok()?;
+    let info = account.value.as_ref().and_then(|account| account.pointer("/data/parsed/info"));
+    Some((account.slot(), info.and_then(|info| Table::deserialize(info).ok())))
 }

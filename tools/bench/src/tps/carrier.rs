@@ -1,5 +1,6 @@
 //! How transactions are sent: over QUIC to the leaders, or to JSON-RPC on several connections at once.
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use flume::{Receiver, Sender, bounded};
 use serde_json::json;
@@ -10,7 +11,7 @@ use std::{
     time::Instant,
 };
 use sundog_net::{
-    client::Client,
+    client::{Client, Preflight},
     quic::{Dialer, Port, Protocol, QuicLimits},
     tls::Credentials,
     traffic::Traffic,
@@ -70,20 +71,8 @@ impl Carrier {
         for _ in 0..if preflight { PREFLIGHT_CONNECTIONS } else { CONNECTIONS } {
             let (client, unsent, answered) = (Client::new(url).as_app(), Receiver::clone(&unsent), answered.clone());
             std::thread::Builder::new().name("sender".into()).spawn(move || {
-                let options =
-                    json!({"encoding": "base64", "skipPreflight": !preflight, "preflightCommitment": "confirmed"});
                 for batch in unsent {
-                    let calls: Vec<_> = batch.iter().map(|(_, bytes)| (base64(bytes), &options)).collect();
-                    let accepted = if preflight {
-                        Some(
-                            calls
-                                .iter()
-                                .map(|call| client.request::<String>("sendTransaction", &json!(call)).is_ok())
-                                .collect(),
-                        )
-                    } else {
-                        client.call_each("sendTransaction", &calls).ok()
-                    };
+                    let accepted = submit(&client, &batch, preflight);
                     let _ = answered.send((batch, accepted));
                 }
             })?;
@@ -121,6 +110,14 @@ impl Carrier {
     }
 }
 
-pub(super) fn base64(bytes: &[u8]) -> String {
-    base64::Engine::encode(&base64::engine::general_purpose::STANDARD, bytes)
+/// Which transactions the node accepted. `None` if it did not respond to a whole batch.
+fn submit(client: &Client, batch: &Batch, preflight: bool) -> Option<Vec<bool>> {
+    if preflight {
+        let is_accepted = |bytes| client.send_transaction(bytes, Preflight::Confirmed, None).is_ok();
+        return Some(batch.iter().map(|(_, bytes)| is_accepted(bytes)).collect());
+    }
+
+    let options = json!({"encoding": "base64", "skipPreflight": true, "preflightCommitment": "confirmed"});
+    let calls = Vec::from_iter(batch.iter().map(|(_, bytes)| (BASE64_STANDARD.encode(bytes), &options)));
+    client.call_each("sendTransaction", &calls).ok()
 }

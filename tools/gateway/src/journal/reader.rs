@@ -6,6 +6,7 @@ use crate::{
     call::Call,
     effect::Contents,
     fault::{BLOCK_ENGINE, Fault},
+    node_message::{NodeMessage, Notification},
 };
 use serde_json::Value;
 use std::{collections::VecDeque, time::Duration};
@@ -95,17 +96,18 @@ impl Reader {
     }
 
     fn message(&mut self, socket: u64, at: Stamp, text: &[u8]) -> Option<Event> {
-        let message: Value = serde_json::from_slice(text).ok()?;
-        if let Some(call) = self.requested.remove(&(socket, shorten(&message["id"].to_string()))) {
-            self.subscriptions.insert((socket, message["result"].as_u64()?), call);
+        let message: NodeMessage = serde_json::from_slice(text).ok()?;
+        let Some(Notification { subscription, result }) = &message.params else {
+            let call = self.requested.remove(&(socket, shorten(&message.id.to_string())))?;
+            self.subscriptions.insert((socket, message.result.as_u64()?), call);
             return None;
-        }
-        let call = self.subscriptions.get(&(socket, message["params"]["subscription"].as_u64()?))?;
-        let result = &message["params"]["result"];
+        };
+
+        let call = self.subscriptions.get(&(socket, *subscription))?;
         let (slot, commitment) = (result["context"]["slot"].as_u64()?, call.commitment());
         let mut event = event_of(call, at, at);
         let subject = event.subject.clone()?;
-        (event.method, event.response) = (shorten(message["method"].as_str()?), summarize_result(result));
+        (event.method, event.response) = (shorten(&message.method), summarize_result(result));
         if call.method != "signatureSubscribe" {
             event.facts.push(Fact::Notified { address: subject, slot, commitment });
         } else if result["value"].is_object() {

@@ -4,8 +4,7 @@
 //! leaders would take it, so the gateway keeps it from them, and plays the part of the node's retries.
 
 use super::{preflight, submit};
-use crate::{call::Call, pool::Pool, shared::Shared, tables};
-use serde_json::{Value, json};
+use crate::{Commitment, call::Call, pool::Pool, shared::Shared, tables};
 use solana_message::VersionedMessage;
 use std::sync::Arc;
 use sundog_types::Signature;
@@ -28,14 +27,10 @@ pub(crate) fn unrooted_table(pool: &Pool, message: &VersionedMessage) -> Option<
 }
 
 fn rooted_entries(pool: &Pool, table: &str) -> Option<usize> {
-    let params = json!([table, {"commitment": "finalized", "encoding": "jsonParsed"}]);
-    let account: Value = pool.ledger().request("getAccountInfo", &params).ok()?;
-    let (root, info) = (account["context"]["slot"].as_u64()?.to_string(), &account["value"]["data"]["parsed"]["info"]);
+    let (root, Some(table)) = tables::read(pool.ledger(), table, Commitment::Finalized)? else { return Some(0) };
     // Entries cannot be used in the slot that added them.
-    if info["lastExtendedSlot"] == root {
-        return info["lastExtendedSlotStartIndex"].as_u64().map(|entries| entries as usize);
-    }
-    Some(info["addresses"].as_array().map_or(0, Vec::len))
+    let is_new = table.last_extended_slot == root.to_string();
+    Some(if is_new { table.last_extended_slot_start_index } else { table.addresses.len() })
 }
 
 /// Accepts a transaction that leaders would discard now, and retries it as often as the call allows. Returns its

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use solana_message::VersionedMessage;
 use solana_sdk_ids::{bpf_loader_upgradeable, stake, system_program, vote};
 use std::sync::Arc;
-use sundog_net::client::WithContext;
+use sundog_net::client::{Commitment, WithContext};
 use sundog_types::Pubkey;
 
 /// The most accounts that change their owner. Further ones stay as they are.
@@ -23,10 +23,10 @@ const SPARED_OWNERS: [Pubkey; 3] = [stake::ID, vote::ID, bpf_loader_upgradeable:
 const QUIET_BLOCKS: u32 = 3;
 
 /// A new value for one field of an account.
-struct Change {
-    address: String,
-    field: &'static str,
-    value: Value,
+#[derive(Clone, Copy, PartialEq)]
+enum Change {
+    Owner(Pubkey),
+    Lamports(u64),
 }
 
 /// Lands a send as a failed transaction, and returns its signature and its error. `None` if the chain has no cheatcodes,
@@ -40,15 +40,12 @@ pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String
     let mut transaction = call.transaction()?;
     Tables::default().resolve(pool, &mut transaction);
     let mut originals = owners(pool, &transaction, message.header().num_required_signatures.into());
-    let mut changes = Vec::new();
-    for Change { address, field, .. } in &originals {
-        changes.push(Change { address: address.clone(), field, value: NOBODY.to_string().into() });
-    }
+    let mut changes = Vec::from_iter(originals.iter().map(|(address, _)| (address.clone(), Change::Owner(NOBODY))));
 
     let payer = message.static_account_keys()[0];
     let funds = balance(pool, &payer)?;
     let reserve = fee_and_rent(pool, &message)?.min(funds);
-    let set_funds = |lamports: u64| Change { address: payer.to_string(), field: "lamports", value: lamports.into() };
+    let set_funds = |lamports| (payer.to_string(), Change::Lamports(lamports));
     changes.push(set_funds(reserve));
     let is_drained = apply(shared, &changes).last() == Some(&true);
 
@@ -65,16 +62,17 @@ pub(crate) fn fail_on_chain(shared: &Arc<Shared>, call: &Call) -> Option<(String
 }
 
 /// The present owners of the accounts that a transaction may debit or whose data it may write, apart from its payer.
-fn owners(pool: &Pool, transaction: &Transaction, signers: usize) -> Vec<Change> {
+fn owners(pool: &Pool, transaction: &Transaction, signers: usize) -> Vec<(String, Change)> {
     let mut owners = Vec::new();
     for (index, address) in transaction.writes.iter().enumerate().skip(1) {
-        let account = account(pool, address);
-        let Some(owner) = account["owner"].as_str().and_then(|owner| owner.parse::<Pubkey>().ok()) else { continue };
+        // One byte tells whether the account has any data.
+        let head = pool.client(pool.primary).account_slice(address, Commitment::Confirmed, Some(0..1));
+        let Ok(Some(account)) = head else { continue };
 
         // Anyone can credit a wallet, and without its nonce account a transaction would not land at all.
-        let is_needed = owner != system_program::ID || index < signers && account["space"] == 0;
-        if is_needed && !SPARED_OWNERS.contains(&owner) && owners.len() < ACCOUNTS_MAX {
-            owners.push(Change { address: address.clone(), field: "owner", value: owner.to_string().into() });
+        let is_needed = account.owner != system_program::ID || index < signers && account.data.is_empty();
+        if is_needed && !SPARED_OWNERS.contains(&account.owner) && owners.len() < ACCOUNTS_MAX {
+            owners.push((address.clone(), Change::Owner(account.owner)));
         }
     }
     owners
@@ -92,26 +90,27 @@ fn fee_and_rent(pool: &Pool, message: &VersionedMessage) -> Option<u64> {
     fee.checked_add(rent)
 }
 
-/// Null if the account does not exist.
-fn account(pool: &Pool, address: &str) -> Value {
-    let config = json!({"commitment": "confirmed", "encoding": "base64", "dataSlice": {"offset": 0, "length": 0}});
-    pool.client(pool.primary).request::<Value>("getAccountInfo", &json!([address, config])).unwrap_or_default()["value"]
-        .take()
+fn is_confirmed(pool: &Pool, address: &str, change: Change) -> bool {
+    let account = pool.client(pool.primary).account_slice(&address, Commitment::Confirmed, Some(0..0)).ok().flatten();
+    account.is_some_and(|account| [Change::Owner(account.owner), Change::Lamports(account.lamports)].contains(&change))
 }
 
 /// Makes all changes at once, and waits until they are confirmed. Returns whether each one took effect.
-fn apply(shared: &Arc<Shared>, changes: &[Change]) -> Vec<bool> {
+fn apply(shared: &Arc<Shared>, changes: &[(String, Change)]) -> Vec<bool> {
     // A cheat's call returns only once it is finalized, and the app cannot be kept waiting for that long.
     let mut calls = Vec::new();
-    for Change { address, field, value } in changes {
+    for (address, change) in changes {
         let client = shared.pool.client(shared.pool.primary).clone();
-        let params = json!([address, {*field: value}]);
+        let params = match change {
+            Change::Owner(owner) => json!([address, {"owner": owner.to_string()}]),
+            Change::Lamports(lamports) => json!([address, {"lamports": lamports}]),
+        };
         calls.push(std::thread::spawn(move || client.request::<Value>("surfnet_setAccount", &params).is_ok()));
     }
 
     let mut applied = Vec::new();
-    for (change, call) in changes.iter().zip(calls) {
-        let is_visible = || account(&shared.pool, &change.address)[change.field] == change.value;
+    for ((address, change), call) in changes.iter().zip(calls) {
+        let is_visible = || is_confirmed(&shared.pool, address, *change);
         shared.clock.wait_until(CONFIRM_WAIT_BLOCKS, || call.is_finished() || is_visible());
         applied.push(is_visible() || call.join().unwrap_or_default());
     }

@@ -3,7 +3,7 @@
 //! An app that is notified of a slot by one node and then reads from another would get stale data. That is the job of
 //! the `stale` fault, and must not happen by chance.
 
-use crate::{Commitment, call::Call, shared::Shared};
+use crate::{Commitment, call::Call, node_message::NodeMessage, shared::Shared};
 use serde_json::Value;
 use std::sync::Arc;
 use sundog_types::bounded::{BoundedMap, Evict};
@@ -47,21 +47,24 @@ impl LeadLimit {
         }
         *reached = slot;
         let wait = move |shared: &Arc<Shared>| {
-            let primary = shared.pool.client(shared.pool.primary);
-            shared.clock.wait_until(WAIT_BLOCKS, || primary.slot(commitment.name()).ok().is_none_or(|at| at >= slot))
+            let primary_slot = || shared.pool.client(shared.pool.primary).rpc_slot(commitment.into()).ok();
+            shared.clock.wait_until(WAIT_BLOCKS, || primary_slot().is_none_or(|at| at.get() >= slot))
         };
         shared.blocking(wait).await;
     }
 
     /// The commitment and slot of the state that a message reports, if any.
     fn subject(&mut self, text: &[u8]) -> Option<(Commitment, u64)> {
-        let message: Value = serde_json::from_slice(text).ok()?;
-        if let Some(commitment) = message.get("id").and_then(|id| self.requested.remove(&key(id))) {
-            self.subscriptions.insert(message["result"].as_u64()?, commitment);
-        }
-        let (params, result) = (&message["params"], &message["params"]["result"]);
+        let message: NodeMessage = serde_json::from_slice(text).ok()?;
+        let Some(notification) = message.params else {
+            let commitment = self.requested.remove(&key(&message.id))?;
+            self.subscriptions.insert(message.result.as_u64()?, commitment);
+            return None;
+        };
+
+        let result = notification.result;
         let slot = result["context"]["slot"].as_u64().filter(|_| result["value"] != "receivedSignature")?;
-        let commitment = self.subscriptions.get(&params["subscription"].as_u64()?).copied();
+        let commitment = self.subscriptions.get(&notification.subscription).copied();
         Some((commitment.unwrap_or(Commitment::Processed), slot))
     }
 }

@@ -11,6 +11,7 @@ use crate::{
     fault::{Fault, Kind},
     journal::{Exchange, RECORDED_BYTES_MAX, Traffic},
     landing,
+    node_message::NodeMessage,
     origin::Origin,
     shared::Shared,
 };
@@ -153,7 +154,7 @@ impl SocketRelay {
         if let Some(lead) = &mut self.lead {
             lead.admit(&self.shared, &text).await;
         }
-        let is_reply_to = |id: &Value| serde_json::from_slice::<Value>(&text).is_ok_and(|reply| reply["id"] == *id);
+        let is_reply_to = |id: &Value| serde_json::from_slice::<NodeMessage>(&text).is_ok_and(|reply| reply.id == *id);
         if let Some((_, fault)) = self.due.take_if(|(id, _)| is_reply_to(id)) {
             self.shared.sockets.break_all(fault.kind, self.shared.clock.deadline(fault.length));
         }

@@ -1,8 +1,7 @@
 //! Tells test code's messages from the product's, on a WebSocket that both use.
 
 use super::lead::{SUBSCRIPTIONS_MAX, key};
-use crate::{call::Call, origin::Origin, scope::Scope};
-use serde_json::Value;
+use crate::{call::Call, node_message::NodeMessage, origin::Origin, scope::Scope};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// Whether faults leave a call alone, because test code or another test made it.
@@ -34,13 +33,13 @@ impl Spared {
         if self.calls.is_empty() && self.subscriptions.is_empty() {
             return false;
         }
-        let message: Value = serde_json::from_slice(text).unwrap_or_default();
-        if let Some(subscription) = message["params"]["subscription"].as_u64() {
-            return self.subscriptions.contains_key(&subscription);
+        let message: NodeMessage = serde_json::from_slice(text).unwrap_or_default();
+        if let Some(notification) = message.params {
+            return self.subscriptions.contains_key(&notification.subscription);
         }
 
-        let is_reply = self.calls.remove(&key(&message["id"])).is_some();
-        if let Some(subscription) = message["result"].as_u64().filter(|_| is_reply) {
+        let is_reply = self.calls.remove(&key(&message.id)).is_some();
+        if let Some(subscription) = message.result.as_u64().filter(|_| is_reply) {
             self.subscriptions.insert(subscription, ());
         }
         is_reply

@@ -12,7 +12,7 @@ use sundog_net::client::{Client, SignatureStatus};
 use sundog_types::Signature;
 
 /// Number of signatures asked about in one request (protocol/rpc.md#methods).
-pub(super) const STATUSES_MAX: usize = 256;
+const STATUSES_MAX: usize = 256;
 /// Requests that are under way at once.
 const ASKERS: usize = 3;
 /// Older transactions are asked about less often: when they have become older by a quarter.

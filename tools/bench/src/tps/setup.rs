@@ -1,16 +1,13 @@
 //! Creates the accounts of a load.
 
-use super::{
-    accounts::Rounds,
-    confirmations::{STATUSES_MAX, statuses},
-    tip::Tip,
-};
-use anyhow::{bail, ensure};
+use super::{accounts::Rounds, confirmations::statuses};
+use anyhow::{anyhow, ensure};
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
+use std::fmt::Display;
 use std::time::{Duration, Instant};
 use sundog_net::client::{Client, Commitment, PREFLIGHT_FAILURE, Preflight};
-use sundog_types::{Signature, payments::signed};
+use sundog_types::payments::signed;
 
 /// How long the transactions that are sent together may take.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -23,50 +20,42 @@ pub(super) fn create(client: &Client, faucet: &Keypair, rounds: &Rounds) -> anyh
     rounds.iter().flat_map(|round| round.chunks(TOGETHER)).try_for_each(|some| land(client, faucet, some))?;
     // Preflight can call a new program only from the next slot on.
     let deployed = client.rpc_slot(Commitment::Confirmed)?;
-    let deadline = Instant::now() + PATIENCE;
-    while client.rpc_slot(Commitment::Confirmed)? == deployed {
-        ensure!(
-            Instant::now() < deadline,
-            "no block was confirmed for {} s; is the cluster healthy?",
-            PATIENCE.as_secs()
-        );
-        std::thread::sleep(ASK_EVERY);
-    }
-    Ok(())
+    let is_later = || Ok(client.rpc_slot(Commitment::Confirmed)? != deployed);
+    wait_until(Instant::now() + PATIENCE, "no block was confirmed for", is_later)
 }
 
 fn land(client: &Client, faucet: &Keypair, transactions: &[Vec<Instruction>]) -> anyhow::Result<()> {
-    let (deadline, blockhash) = (Instant::now() + PATIENCE, Tip::ask(client)?.blockhash);
+    let (deadline, blockhash) = (Instant::now() + PATIENCE, client.latest_blockhash()?.value.blockhash);
     let mut signatures = Vec::new();
     for instructions in transactions {
         let transaction = signed(faucet, instructions, blockhash);
         let bytes = bincode::serialize(&transaction)?;
         // A node that is busy or briefly behind refuses, and is asked again.
         while let Err(error) = client.send_transaction(&bytes, Preflight::Confirmed, None) {
-            if Instant::now() > deadline || error.code() == Some(PREFLIGHT_FAILURE) {
-                bail!(
-                    "cannot create the workload's accounts ({error}); does --faucet have enough SOL on this cluster?"
-                );
-            }
+            ensure!(Instant::now() <= deadline && error.code() != Some(PREFLIGHT_FAILURE), unfunded(&error));
             std::thread::sleep(ASK_EVERY);
         }
         signatures.push(transaction.signatures[0]);
     }
-    signatures.chunks(STATUSES_MAX).try_for_each(|some| wait(client, some, deadline))
+
+    wait_until(deadline, "the faucet's transfers were not confirmed within", || {
+        let statuses = statuses(client, signatures.iter())?;
+        match statuses.iter().flatten().find_map(|status| status.as_ref().err()) {
+            Some(error) => Err(unfunded(error)),
+            None => Ok(statuses.iter().all(Option::is_some)),
+        }
+    })
 }
 
-fn wait(client: &Client, signatures: &[Signature], deadline: Instant) -> anyhow::Result<()> {
-    loop {
-        let statuses = statuses(client, signatures.iter())?;
-        if let Some(error) = statuses.iter().flatten().find_map(|status| status.as_ref().err()) {
-            bail!("cannot create the workload's accounts ({error}); does --faucet have enough SOL on this cluster?");
-        }
-        if statuses.iter().all(Option::is_some) {
-            return Ok(());
-        }
-        if Instant::now() > deadline {
-            bail!("the faucet's transfers were not confirmed within {} s; is the cluster healthy?", PATIENCE.as_secs());
-        }
+/// The error at the deadline starts with `overdue`, and goes on with the time.
+fn wait_until(deadline: Instant, overdue: &str, holds: impl Fn() -> anyhow::Result<bool>) -> anyhow::Result<()> {
+    while !holds()? {
+        ensure!(Instant::now() < deadline, "{overdue} {} s; is the cluster healthy?", PATIENCE.as_secs());
         std::thread::sleep(ASK_EVERY);
     }
+    Ok(())
+}
+
+fn unfunded(error: &dyn Display) -> anyhow::Error {
+    anyhow!("cannot create the workload's accounts ({error}); does --faucet have enough SOL on this cluster?")
 }

@@ -51,6 +51,11 @@ pub trait Progress {
     /// Reports a failed call, and waits before its retry.
     fn back_off(&self, line: &str, delay: Duration);
     fn is_interrupted(&self) -> bool;
+
+    /// The error of a call that was interrupted.
+    fn interruption(&self) -> &'static str {
+        "cloning was interrupted"
+    }
 }
 
 /// Progress on standard error.
@@ -196,7 +201,7 @@ impl<'a> Remote<'a> {
         let request = request(method, params);
         let mut retries = 0;
         loop {
-            ensure!(!self.progress.is_interrupted(), "cloning was interrupted");
+            ensure!(!self.progress.is_interrupted(), self.progress.interruption());
             let failure = match self.attempt(&request) {
                 Ok(result) => return Ok(result),
                 Err(failure) => failure,
@@ -256,9 +261,10 @@ impl<'a> Remote<'a> {
     }
 
     fn refusal(&self, status: StatusCode, error: &Value, delay: Option<Duration>) -> Failure {
-        let is_transient = error["code"].as_i64().is_some_and(|code| TRANSIENT_CODES.contains(&code));
-        let is_large_scan = mentions(error["message"].as_str().unwrap_or_default(), &LARGE_SCAN_PHRASES);
-        let knows_method = error["code"].as_i64().is_some_and(|code| code != METHOD_NOT_FOUND);
+        let (code, message) = (error["code"].as_i64(), error["message"].as_str());
+        let is_transient = code.is_some_and(|code| TRANSIENT_CODES.contains(&code));
+        let is_large_scan = message.is_some_and(|message| mentions(message, &LARGE_SCAN_PHRASES));
+        let knows_method = code.is_some_and(|code| code != METHOD_NOT_FOUND);
         let (recovery, remedy) = match status.as_u16() {
             _ if is_large_scan => (Recovery::Nothing, "; use another --url"),
             429 | 500..=599 => (Recovery::Retry(delay), ""),
@@ -269,18 +275,14 @@ impl<'a> Remote<'a> {
             _ if knows_method => (Recovery::Nothing, "; check the provider's limits, or use another --url"),
             _ => (Recovery::Nothing, "; check that --url is a Solana JSON-RPC endpoint"),
         };
-        let detail = match error["message"].as_str() {
-            Some(message) => format!(" ({})", self.quote(message)),
+        let reason = self.quote(message.unwrap_or_default());
+        let detail = match message {
+            Some(_) => format!(" ({reason})"),
             None if status.is_success() => " without a JSON-RPC result".to_owned(),
             None => String::new(),
         };
-        Failure {
-            message: format!("{} returned HTTP {status}{detail}{remedy}", self.endpoint),
-            recovery,
-            status: Some(status.as_u16()),
-            code: error["code"].as_i64(),
-            reason: self.quote(error["message"].as_str().unwrap_or_default()),
-        }
+        let message = format!("{} returned HTTP {status}{detail}{remedy}", self.endpoint);
+        Failure { message, recovery, status: Some(status.as_u16()), code, reason }
     }
 
     fn transport_failure(&self, error: &ureq::Error) -> Failure {

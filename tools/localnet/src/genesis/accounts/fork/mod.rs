@@ -139,7 +139,7 @@ impl Fork {
 
 /// A message of the cloning code, in the words of a fork.
 fn reworded(error: &anyhow::Error) -> String {
-    format!("{error:#}").replace("--url", "--fork").replace("cloning was interrupted", "it kept failing or is too slow")
+    format!("{error:#}").replace("--url", "--fork")
 }
 
 /// Retries silently until a deadline.
@@ -160,5 +160,23 @@ impl Progress for Deadline {
 
     fn is_interrupted(&self) -> bool {
         Instant::now() >= self.0
+    }
+
+    fn interruption(&self) -> &'static str {
+        "it kept failing or is too slow"
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::genesis::accounts::remote::Remote;
+
+    #[test]
+    fn a_call_after_the_deadline_blames_the_source_and_not_the_user() {
+        let source = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let connection = Connection::new(&format!("http://{}", source.local_addr().unwrap()), ATTEMPT_TIMEOUT).unwrap();
+        let result = Remote::over(&connection, &Deadline(Instant::now())).call("getSlot", &serde_json::json!([]));
+        assert_eq!(reworded(&result.unwrap_err()), "it kept failing or is too slow");
     }
 }

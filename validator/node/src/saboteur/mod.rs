@@ -72,7 +72,7 @@ impl Saboteur {
 
     pub(crate) fn set_conduct(&mut self, conduct: Conduct, now: Now, slot_time: Duration) {
         self.members = conduct.identities.iter().map(|identity| identity.parse().unwrap_or_default()).collect();
-        self.lag.delay = slot_time * conduct.lag().unwrap_or_default();
+        self.lag.set(conduct.lag().unwrap_or_default(), slot_time);
         self.flooder.set(now, &conduct);
         self.conduct = conduct;
     }

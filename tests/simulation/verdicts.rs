@@ -28,6 +28,8 @@ enum Defect {
     NoRoots,
     /// The stage claims to be a localnet.
     RealTime,
+    /// The same, and the cluster goes on for 30 slots while a command runs.
+    SlowCommands,
 }
 
 /// The simulator, seen through a defect.
@@ -50,7 +52,7 @@ impl Stage for Defective {
         Ok(batch)
     }
     fn runs_in_real_time(&self) -> bool {
-        self.1 == Defect::RealTime
+        matches!(self.1, Defect::RealTime | Defect::SlowCommands)
     }
     fn life(&self, node: usize) -> Life {
         if self.1 == Defect::Crash { Life::Failed("a panic".to_owned()) } else { self.0.life(node) }
@@ -73,6 +75,9 @@ impl Stage for Defective {
         self.0.now()
     }
     fn act(&mut self, verb: &Verb) -> Result<(), Refusal> {
+        if self.1 == Defect::SlowCommands {
+            self.0.world.run_until(Duration::from_secs(3), |_| false);
+        }
         self.0.act(verb)
     }
     fn undo(&mut self, verb: &Verb) -> Result<(), Refusal> {
@@ -149,6 +154,20 @@ fn a_short_run_on_a_localnet_waits_for_its_first_root() {
     let file = "slots = 4\ncluster.nodes = 1";
     let [simulated, real] = [Defect::None, Defect::RealTime].map(|defect| play(file, defect));
     assert!(simulated.slot < 32 && real.slot >= 32 && real.broken.is_none(), "{simulated:?} {real:?}");
+}
+
+#[test]
+fn a_deadline_on_a_localnet_starts_when_its_command_has_ended() {
+    let file = "cluster.nodes = 1\nstep = [{ do = 'heal', expect = 'node-0 is down within 8 slots' }]";
+    let [quick, slow] = [Defect::RealTime, Defect::SlowCommands].map(|defect| play(file, defect));
+    assert!(slow.broken.is_some() && slow.slot >= quick.slot + 29, "{quick:?} {slow:?}");
+}
+
+#[test]
+fn a_lagging_node_is_as_far_behind_when_the_leaders_are_slow() {
+    let file = "cluster.nodes = 1\nstep = [{ do = 'add', expect = 'confirmed on node-1' }, { do = 'pace 0 50' }, \
+                { do = 'lag 1 16', expect = 'node-1 is 14 slots behind within 24 slots' }]";
+    assert_eq!(play(file, Defect::None).broken, None);
 }
 
 #[test]

@@ -8,7 +8,8 @@ use crate::{
     rule::{Fact, Fate, Finding},
     scan,
 };
-use sundog_faults::notation::word;
+use std::collections::BTreeSet;
+use sundog_faults::{Fault, Network, notation::word};
 
 /// The moment at which a rule began to be checked.
 #[derive(Clone)]
@@ -24,6 +25,8 @@ pub struct Facts<'a> {
     pub stage: &'a mut dyn Stage,
     pub picture: Picture,
     pub client: Client,
+    /// The nodes that lag on purpose. Without blocks their clocks follow the time, and so outrun a slow chain.
+    pub lagging: BTreeSet<usize>,
 }
 
 fn furthest(nodes: &[Seen], level: Level) -> u64 {
@@ -52,9 +55,19 @@ impl Facts<'_> {
             .unwrap_or_default()
     }
 
-    /// The slot that the furthest running node is in.
+    /// The slot that the furthest running node is in, unless that node lags.
     pub fn clock(&self) -> u64 {
-        self.running().into_iter().map(|node| self.picture.nodes[node].state.clock).max().unwrap_or_default()
+        let nodes = self.running().into_iter().filter(|node| !self.lagging.contains(node));
+        nodes.map(|node| self.picture.nodes[node].state.clock).max().unwrap_or_default()
+    }
+
+    /// Notes which nodes lag. A healed node counts again once its clock is no longer ahead.
+    pub fn track_lags(&mut self, network: &Network) {
+        let clock = self.clock();
+        self.lagging.retain(|node| clock > 0 && self.picture.nodes[*node].state.clock > clock);
+
+        let lags = network.faults.iter().filter(|set| matches!(set.fault, Fault::Lag { .. }));
+        self.lagging.extend(lags.map(|set| set.node));
     }
 
     fn asked(&self, rule: &Rule) -> Vec<usize> {

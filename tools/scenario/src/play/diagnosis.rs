@@ -10,6 +10,7 @@ impl Run<'_> {
         batch.notes.iter().for_each(|note| self.gauge.take(note));
         let first_event = self.facts.picture.events;
         self.facts.picture.take(batch.clone())?;
+        self.facts.track_lags(&self.faults);
         self.narrate(first_event);
         // The simulator lists the nodes that a later `add` starts.
         let reported = self.facts.picture.nodes.iter().rposition(|node| node.state.clock > 0);

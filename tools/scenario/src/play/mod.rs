@@ -35,10 +35,15 @@ impl Clock {
     fn advance(&mut self, chain: u64, now: Duration, slot: Duration) {
         let (highest, since, counted) = self.mark;
         let still = (now - since).saturating_sub(slot * STILL_SLOTS).as_micros() / slot.as_micros();
-        self.slot = counted + chain.saturating_sub(highest).max(still as u64);
-        if chain > highest {
-            self.mark = (chain, now, self.slot);
+        let by_time = counted + still as u64;
+        if chain <= highest {
+            self.slot = by_time;
+            return;
         }
+
+        // A chain that has moved since the last look did not stand still, however long ago that look was.
+        self.slot = (counted + chain - highest).max(by_time.min(self.slot + 1));
+        self.mark = (chain, now, self.slot);
     }
 }
 
@@ -91,7 +96,8 @@ fn play_for(
     tell: &dyn Fn(u64, &str),
     period_min_ms: Option<u64>,
 ) -> (Report, Measures) {
-    let facts = Facts { picture: Picture::new(scenario.nodes()), client: Client::new(stage.faucet()), stage };
+    let client = Client::new(stage.faucet());
+    let facts = Facts { picture: Picture::new(scenario.nodes()), client, stage, lagging: BTreeSet::new() };
     let mut run = Run {
         scenario,
         facts,
@@ -167,7 +173,13 @@ impl Run<'_> {
             self.event = self.facts.picture.events;
             self.narrated.clear();
             self.log(narration);
+            let began = self.facts.stage.now();
             self.carry_out(deed, step.span.map(|span| span.slots(self.scenario.slot())))?;
+
+            // A localnet goes on while a command runs. Those slots must not come off the next deadline.
+            if self.facts.stage.runs_in_real_time() && self.facts.stage.now() > began + self.scenario.slot() {
+                self.look()?;
+            }
         }
         step.expect.iter().try_for_each(|rule| self.expect(rule))
     }
@@ -372,5 +384,13 @@ mod tests {
             clock.slot
         });
         assert_eq!(slots, [5, 5, 6, 6, 16, 17, 18]);
+    }
+
+    #[test]
+    fn a_slow_chain_is_not_counted_by_time_after_a_long_pause_between_looks() {
+        let mut clock = Clock::default();
+        clock.advance(42, Duration::from_secs(4), Duration::from_millis(100));
+        clock.advance(145, Duration::from_secs(35), Duration::from_millis(100));
+        assert_eq!(clock.slot, 145);
     }
 }

@@ -24,6 +24,10 @@ const SETTLE: Duration = Duration::from_secs(1);
 const ASKED_MAX: usize = 16;
 /// How long one of them may take to begin its answer.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// How long a node that responds may take to compress its genesis, which it does before it answers the first request
+/// for it. The largest genesis needs minutes of CPU time, on a thread that yields to consensus.
+const COMPRESSION_TIMEOUT: Duration = Duration::from_secs(600);
+
 /// Why one node's answer is of no use.
 #[derive(Debug, thiserror::Error)]
 enum Useless {
@@ -109,8 +113,11 @@ impl Nodes {
     }
 
     fn genesis_of(&self, node: SocketAddr, expected: Option<&str>) -> Result<GenesisConfig, Useless> {
+        // Only a request that costs nothing tells a silent node from one that is compressing. Any status will do.
+        self.request(node, "/health")?;
+
         let mut packed = Vec::new();
-        let body = self.get(node, "/genesis.tar.bz2")?;
+        let body = self.genesis_archive(node)?;
         // Compressed, it is at least as small as it is unpacked.
         body.take(MAX_GENESIS_BYTES as u64).read_to_end(&mut packed)?;
         let genesis = GenesisConfig::decode(&archive::unpack_genesis(&packed)?)?;
@@ -120,13 +127,14 @@ impl Nodes {
         }
     }
 
+    fn genesis_archive(&self, node: SocketAddr) -> Result<impl Read + use<>, Useless> {
+        let request = sundog_net::proxy::get(&self.agent, &format!("http://{node}/genesis.tar.bz2"));
+        content(request.config().timeout_recv_response(Some(COMPRESSION_TIMEOUT)).build().call()?)
+    }
+
     /// The content at an address.
     fn get(&self, node: SocketAddr, path: &str) -> Result<impl Read + use<>, Useless> {
-        let response = self.request(node, path)?;
-        match response.status().as_u16() {
-            200 => Ok(response.into_body().into_reader()),
-            status => Err(Useless::Status(status)),
-        }
+        content(self.request(node, path)?)
     }
 
     /// Where a node has its newest archive of a kind. `None` if it has none.
@@ -172,6 +180,13 @@ impl Nodes {
     }
 }
 
+fn content(response: ureq::http::Response<ureq::Body>) -> Result<impl Read + use<>, Useless> {
+    match response.status().as_u16() {
+        200 => Ok(response.into_body().into_reader()),
+        status => Err(Useless::Status(status)),
+    }
+}
+
 /// The newest snapshot of a node.
 struct Offer {
     node: SocketAddr,
@@ -198,6 +213,38 @@ fn builds_on(incremental: &str, full: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::{
+        io::{BufRead as _, BufReader, Write as _},
+        net::TcpListener,
+    };
+
+    /// A listener, and a client that gives an ordinary response ten milliseconds.
+    fn impatient() -> (TcpListener, SocketAddr, Nodes) {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let node = listener.local_addr().unwrap();
+        let agent = ureq::Agent::config_builder().timeout_recv_response(Some(Duration::from_millis(10))).build().into();
+        (listener, node, Nodes { agent, found: vec![node], own: Vec::new(), shred_version: 0 })
+    }
+
+    #[test]
+    fn a_node_may_compress_its_genesis_for_longer_than_other_responses_may_take() {
+        let (listener, node, nodes) = impatient();
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            BufReader::new(&stream).lines().map_while(Result::ok).find(String::is_empty);
+            std::thread::sleep(Duration::from_millis(200));
+            stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 7\r\n\r\narchive").unwrap();
+        });
+        assert_eq!(io::read_to_string(nodes.genesis_archive(node).unwrap()).unwrap(), "archive");
+    }
+
+    #[test]
+    fn a_silent_node_is_not_given_time_to_compress() {
+        let (_listener, node, nodes) = impatient();
+        let started = Instant::now();
+        assert!(matches!(nodes.genesis_of(node, None), Err(Useless::Unreachable(ureq::Error::Timeout(_)))));
+        assert!(started.elapsed() < COMPRESSION_TIMEOUT);
+    }
 
     #[test]
     fn an_incremental_snapshot_is_used_with_the_full_one_that_it_builds_on() {

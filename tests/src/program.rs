@@ -172,11 +172,26 @@ impl Validator {
         let path = directory.join("validator.log");
         let log = std::fs::File::create(&path).expect("a file");
         let process = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(log).spawn();
-        let process = process.expect("the program starts");
-        let read = || std::fs::read(directory.join("addresses.json")).ok();
-        until("it has bound its ports", || read().is_some());
-        let bound = serde_json::from_slice(&read().expect("it is there")).expect("it is whole when it appears");
-        Self { process, bound, log: path }
+        let mut process = process.expect("the program starts");
+
+        let deadline = Instant::now() + PATIENCE;
+        let failure = loop {
+            // The exit is checked first, so that a validator that binds its ports and then exits counts as started.
+            let exit = process.try_wait().expect("it is ours");
+            if let Ok(addresses) = std::fs::read(directory.join("addresses.json")) {
+                let bound = serde_json::from_slice(&addresses).expect("it is whole when it appears");
+                return Self { process, bound, log: path };
+            }
+            match exit {
+                Some(status) => break format!("ended ({status}) before it bound its ports"),
+                None if Instant::now() >= deadline => break format!("did not bind its ports within {PATIENCE:?}"),
+                None => std::thread::sleep(LOOK_EVERY),
+            }
+        };
+
+        let _ = process.kill();
+        let _ = process.wait();
+        panic!("the validator {failure}:\n{}", std::fs::read_to_string(&path).expect("it has a log"));
     }
 
     /// The lines of its log.

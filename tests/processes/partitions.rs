@@ -116,11 +116,14 @@ fn a_node_that_is_restarted_in_a_partition_is_cut_from_its_first_packet_on_and_a
     localnet.wait_until_ready();
     until("all root blocks", || finalized(&localnet).iter().all(|slot| *slot > 8));
     localnet.ask(&["partition", "2"]);
+    let newest = [0, 1, 2].map(|node| localnet.slot(node, "processed")).into_iter().max().expect("three");
     localnet.ask(&["kill", "2"]);
     localnet.ask(&["restart", "2"]);
-    let before = localnet.slot(0, "finalized");
+    let before = localnet.slot(0, "finalized").max(newest);
     until("the others finalize on", || localnet.slot(0, "finalized") > before + 20);
-    assert!(localnet.slot(2, "finalized") <= before, "it hears nobody");
+    // Its own last block may hold votes that the others have yet to land, so its finalized slot can be ahead of theirs.
+    // But it can confirm a block made after the cut only by hearing from them.
+    assert!(localnet.slot(2, "confirmed") <= newest, "it hears nobody");
     assert!(
         localnet
             .call(2, "getClusterNodes", &json!([]))

@@ -12,6 +12,7 @@ use std::{
     process::{Child, Command, Stdio},
 };
 use sundog_net::{bound::Bound, client::Client, port_claim::PortClaim};
+use sundog_platform::kernel::process::is_running;
 use sundog_runtime::{GenesisConfig, Rules, genesis::ALPENGLOW_GATE};
 use sundog_storage::{files, tower_file::TowerFile};
 use sundog_types::{Hash, Pubkey, payments::transfer};
@@ -79,7 +80,7 @@ impl Drop for Host {
     }
 }
 
-/// Gives each host a genesis like that of `solana-genesis`: identities vote, and all gates but Alpenglow are active.
+/// Gives the first host a genesis like that of `solana-genesis`: identities vote, and all gates but Alpenglow are active.
 fn share_genesis(top: &Path, hosts: &[Host], faucet: &Keypair) -> GenesisConfig {
     let text = |path: PathBuf| path.to_str().expect("UTF-8").to_owned();
     files::write_keypair(&top.join("faucet.json"), faucet, false).expect("a file");
@@ -98,9 +99,7 @@ fn share_genesis(top: &Path, hosts: &[Host], faucet: &Keypair) -> GenesisConfig 
     for gate in Rules::V4_4.gates().iter().filter(|gate| gate.id != ALPENGLOW_GATE) {
         genesis.accounts.insert(gate.id, active.clone());
     }
-    for host in hosts {
-        fs::write(host.directory.join("ledger/genesis.bin"), genesis.encode()).expect("a file");
-    }
+    fs::write(hosts[0].directory.join("ledger/genesis.bin"), genesis.encode()).expect("a file");
     genesis
 }
 
@@ -166,6 +165,13 @@ fn two_validators_finalize_with_agaves_flags_and_a_ledger_of_solana_genesis() {
     assert!(!hosts[0].directory.join("-").exists() && hosts[1].read("node.log").contains("validator started"));
 
     // `--require-tower` let it start for the first time, but it has voted since.
+    let exit = Command::new(hosts[1].directory.join("agave-validator"))
+        .args(["--ledger", "ledger", "exit", "--force"])
+        .current_dir(&hosts[1].directory)
+        .output()
+        .expect("the program starts");
+    assert!(exit.status.success(), "{exit:?}");
+    assert!(!is_running(hosts[1].process.as_ref().expect("it was started").id()), "`exit` waits for it");
     hosts[1].stop();
     for (_, tower) in TowerFile::in_directory(&hosts[1].directory.join("ledger")).expect("a ledger") {
         fs::remove_file(tower).expect("removed");

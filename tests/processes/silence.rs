@@ -47,6 +47,7 @@ const READERS: &[&str] = &[
     "localnet time-travel --slot 9000",
     "localnet pause-clock",
     "localnet resume-clock",
+    "validator exit --force --ledger LEDGER",
     "validator monitor --ledger LEDGER",
     "validator wait-for-restart-window --ledger LEDGER",
     "validator set-identity --ledger LEDGER KEYPAIR",

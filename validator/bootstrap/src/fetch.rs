@@ -65,6 +65,14 @@ pub fn prepare(settings: &Settings, ledger: &Path) -> Result<GenesisConfig, Fetc
     Ok(genesis)
 }
 
+/// The genesis of the first node that serves one. The caller must verify it.
+///
+/// # Errors
+/// If no node does.
+pub fn unverified_genesis(settings: &Settings) -> Result<GenesisConfig, FetchError> {
+    Nodes::find(&settings.entrypoints(), SEARCH)?.genesis(None)
+}
+
 /// Fills the ledger with a proven state. Leaves it empty if there is none, and the blocks since genesis can be had.
 fn sync_state(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, mut nodes: Nodes) -> Result<(), FetchError> {
     let mut sync = StateSync::new(settings, ledger, genesis)?;

@@ -1,6 +1,7 @@
 //! `sundog validator`.
 
 pub(crate) mod agave;
+mod exit;
 mod restart_window;
 
 use super::{
@@ -11,6 +12,7 @@ use crate::entrypoints::UnresolvedSettings;
 use agave::Translation;
 use anyhow::{Context as _, ensure};
 use clap::{Args, FromArgMatches as _, Subcommand};
+use exit::ExitArgs;
 use restart_window::RestartWindowArgs;
 use std::{
     net::SocketAddr,
@@ -19,6 +21,7 @@ use std::{
     time::Duration,
 };
 use sundog_config::{AllSettings, ExtraSettings, Settings};
+use sundog_localnet::Layout;
 use sundog_net::sockets::PortTaken;
 use sundog_net::{
     admin::{AdminClient, RpcService},
@@ -116,6 +119,15 @@ enum Control {
         #[command(flatten)]
         args: RestartWindowArgs,
     },
+    /// Stop the running validator at its next restart window.
+    #[command(after_help = "Examples:
+  sundog validator -l ledger exit --force")]
+    Exit {
+        #[command(flatten)]
+        target: Target,
+        #[command(flatten)]
+        args: ExitArgs,
+    },
     /// Watch the running validator in the terminal.
     #[command(after_help = "Examples:
   sundog validator -l ledger monitor")]
@@ -140,6 +152,10 @@ impl Control {
         match self {
             Self::SetIdentity { target, args } => args.apply_to_ledger(&ledger(target)?).map(say),
             Self::WaitForRestartWindow { target, args } => args.wait(rpc_service(&ledger(target)?)?),
+            Self::Exit { target, args } => {
+                let ledger = ledger(target)?;
+                args.run(&ledger, || rpc_service(&ledger))
+            }
             Self::Monitor { target } => {
                 let address = rpc_service(&ledger(target)?)?.address.to_string();
                 let command = MonitorArgs::augment_args(clap::Command::new("monitor"));
@@ -150,6 +166,10 @@ impl Control {
 }
 
 fn rpc_service(ledger: &Path) -> anyhow::Result<RpcService> {
+    // Scripts pass the test validator's directory, where node 0 stands for the whole localnet.
+    let localnet = Layout::new(ledger);
+    let first_node = localnet.of_node(0, "ledger");
+    let ledger = if localnet.plan().exists() { &first_node } else { ledger };
     if let Some(service) = AdminClient::connect(ledger)?.service {
         return Ok(service);
     }

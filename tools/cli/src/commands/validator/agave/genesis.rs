@@ -6,16 +6,83 @@
 
 use anyhow::ensure;
 use std::path::{Path, PathBuf};
+use sundog_bootstrap::fetch;
 use sundog_config::{Settings, genesis_in};
-use sundog_runtime::{Rules, rules::Support};
+use sundog_runtime::{
+    GenesisConfig, Rules,
+    rules::{KnownGate, Support},
+};
 use sundog_storage::files;
 
 /// The copy's name in the ledger directory. The original stays as it is.
 const COPY: &str = "genesis-sundog.bin";
+/// This gate works only with `block_revenue_sharing`, which we lack. `solana create-vote-account` checks it alone, and would
+/// then send an instruction that fails.
+const DEPENDENT_GATES: [&str; 1] = ["vote_account_initialize_v2"];
+/// Each further gate doubles the time that it takes to refuse a foreign genesis.
+const RESTORED_GATES_MAX: usize = 12;
 
 /// The genesis in a ledger directory. A script may have copied only the archive there.
 pub(super) fn find(ledger: &Path) -> Option<PathBuf> {
     [genesis_in(ledger), ledger.join("genesis.tar.bz2")].into_iter().find(|file| file.exists())
+}
+
+/// The gates that a copy of this genesis must not have.
+fn unusable_gates(genesis: &GenesisConfig) -> Vec<&'static KnownGate> {
+    // The one unsupported gate of the 3.1 rules selects another consensus protocol, which must not be dropped quietly.
+    let rules = Rules::of(genesis);
+    if rules == Rules::V3_1 {
+        return Vec::new();
+    }
+
+    let is_unusable = |gate: &&KnownGate| gate.support == Support::Unsupported || DEPENDENT_GATES.contains(&gate.name);
+    rules.gates().iter().filter(is_unusable).collect()
+}
+
+/// Stores the original genesis for a joiner that knows only its hash or shred version, while the cluster serves the copy.
+pub(super) fn fetch_original(settings: &Settings) -> anyhow::Result<()> {
+    let Some(ledger) = settings.ledger.as_ref().filter(|ledger| find(ledger).is_none()) else { return Ok(()) };
+    let has_expectation = settings.expected_genesis_hash.is_some() || settings.expected_shred_version.is_some();
+    if settings.genesis.is_some() || settings.entrypoints().is_empty() || !has_expectation {
+        return Ok(());
+    }
+
+    if let Some(original) = original_of(fetch::unverified_genesis(settings)?, settings) {
+        files::make_directory(ledger)?;
+        files::write_whole(&genesis_in(ledger), &original.encode())?;
+    }
+    Ok(())
+}
+
+/// Puts dropped gates back until the genesis is the expected one, which also proves the copy.
+pub(super) fn original_of(mut genesis: GenesisConfig, settings: &Settings) -> Option<GenesisConfig> {
+    let is_expected = |genesis: &GenesisConfig| match &settings.expected_genesis_hash {
+        Some(hash) => genesis.hash().to_string() == *hash,
+        None => settings.expected_shred_version == Some(genesis.shred_version()),
+    };
+    if is_expected(&genesis) {
+        return None;
+    }
+
+    let active = genesis.accounts.get(&Rules::MARKER)?.clone();
+    let mut gates = unusable_gates(&genesis);
+    gates.retain(|gate| !genesis.accounts.contains_key(&gate.id));
+    assert!(gates.len() <= RESTORED_GATES_MAX, "there are too many combinations of gates to try");
+
+    // The usual original has them all, so that comes first.
+    for combination in (1..1_u32 << gates.len()).rev() {
+        for (bit, gate) in gates.iter().enumerate() {
+            if combination >> bit & 1 == 1 {
+                genesis.accounts.insert(gate.id, active.clone());
+            } else {
+                genesis.accounts.remove(&gate.id);
+            }
+        }
+        if is_expected(&genesis) {
+            return Some(genesis);
+        }
+    }
+    None
 }
 
 /// Points the settings at a copy of the genesis if the original has unsupported gates, and returns a notice of that.
@@ -25,14 +92,8 @@ pub(super) fn drop_unsupported_gates(settings: &mut Settings) -> anyhow::Result<
     let mut genesis = files::read_genesis(&original)?;
     let (old_hash, old_version) = (genesis.hash().to_string(), genesis.shred_version());
 
-    // The one unsupported gate of the 3.1 rules selects another consensus protocol, which must not be dropped quietly.
-    let rules = Rules::of(&genesis);
-    let mut dropped = Vec::new();
-    for gate in rules.gates() {
-        if rules != Rules::V3_1 && gate.support == Support::Unsupported && genesis.accounts.remove(&gate.id).is_some() {
-            dropped.push(gate);
-        }
-    }
+    let mut dropped = unusable_gates(&genesis);
+    dropped.retain(|gate| genesis.accounts.remove(&gate.id).is_some());
     if dropped.is_empty() {
         return Ok(None);
     }

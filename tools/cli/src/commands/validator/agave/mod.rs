@@ -45,9 +45,12 @@ pub fn rewritten(arguments: Vec<OsString>) -> Vec<OsString> {
 
 /// Lets the node start from a genesis that `solana-genesis` made, if it was called by Agave's name.
 pub(super) fn accept_genesis(settings: &mut Settings) -> anyhow::Result<()> {
-    if sundog_localnet::is_called_as(NAME)
-        && let Some(notice) = genesis::drop_unsupported_gates(settings)?
-    {
+    if !sundog_localnet::is_called_as(NAME) {
+        return Ok(());
+    }
+
+    genesis::fetch_original(settings)?;
+    if let Some(notice) = genesis::drop_unsupported_gates(settings)? {
         warn(&notice);
     }
     Ok(())

@@ -169,8 +169,10 @@ fn unsupported_gates_are_dropped_from_a_copy_and_expectations_follow_it() {
     let supported = plan.build().expect("a genesis");
     let mut original = supported.clone();
     let active = supported.accounts[&Rules::MARKER].clone();
-    for gate in Rules::V4_4.gates().iter().filter(|gate| gate.support == Support::Unsupported) {
-        original.accounts.insert(gate.id, active.clone());
+    for gate in Rules::V4_4.gates() {
+        if gate.support == Support::Unsupported || gate.name == "vote_account_initialize_v2" {
+            assert!(original.accounts.insert(gate.id, active.clone()).is_none());
+        }
     }
 
     let directory = tempfile::tempdir().expect("a directory");
@@ -194,4 +196,15 @@ fn unsupported_gates_are_dropped_from_a_copy_and_expectations_follow_it() {
     }
     assert!(genesis::drop_unsupported_gates(&mut expecting("1".repeat(32))).is_err());
     assert_eq!(files::read_genesis(&file).expect("it is kept").hash(), original.hash());
+
+    // A joiner gets the copy, and knows only what `solana-genesis` printed.
+    let restored = |settings: Settings| genesis::original_of(supported.clone(), &settings).map(|found| found.hash());
+    assert_eq!(restored(expecting(original.hash().to_string())), Some(original.hash()));
+    assert_eq!(restored(Settings { expected_genesis_hash: None, ..expecting(String::new()) }), Some(original.hash()));
+    assert_eq!(restored(expecting(supported.hash().to_string())), None);
+
+    let omitted = Rules::V4_4.gates().iter().find(|gate| gate.support == Support::Unsupported).expect("a gate");
+    let mut fewer = original.clone();
+    fewer.accounts.remove(&omitted.id);
+    assert_eq!(restored(expecting(fewer.hash().to_string())), Some(fewer.hash()));
 }

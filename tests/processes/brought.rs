@@ -88,10 +88,21 @@ fn programs_and_accounts_are_there_on_every_node_from_the_start_and_after_a_rest
 
     let (keypair, elf, dump, mint_text) =
         (file("memo-keypair.json"), file("memo.so"), file("someone.json"), mint.to_string());
-    let flags = ["--fast", "--bpf-program", &keypair, &elf, "--account", "-", &dump, "--mint", &mint_text, "--log"];
+    let flags = [
+        "--fast",
+        "--bpf-program",
+        &keypair,
+        &elf,
+        "--account",
+        "-",
+        &dump,
+        "--mint",
+        &mint_text,
+        "--enable-scheduler-bindings",
+    ];
     let at = directory.path().join("net");
     let mut localnet = Localnet::start(&at, &flags);
-    localnet.wait_for_line("--log has no effect here");
+    localnet.wait_for_line("--enable-scheduler-bindings has no effect here");
     localnet.wait_until_ready();
     holds(&localnet, &program, (&someone, mint));
     copies(&localnet, &directory.path().join("copy"), (&program.pubkey().to_string(), &someone));

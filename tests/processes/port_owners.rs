@@ -107,7 +107,7 @@ fn ending_the_ports_owner_ends_the_localnet_and_the_next_start_works_at_once() {
     for (line, ending) in [(&test_validator, Signal::TERM), (&test_validator, Signal::KILL), (&surfpool, Signal::TERM)]
     {
         let mut started = Started::new(project.path(), line);
-        started.wait_for("localnet ready", 1);
+        started.wait_for(if *line == surfpool { "Datasource connection successful." } else { "JSON RPC URL:" }, 1);
         let hash = genesis_hash(port).expect("it is ready");
         if let Some((mut previous, previous_hash)) = last.take() {
             previous.wait_for_end();
@@ -125,8 +125,9 @@ fn a_start_in_the_background_resumes_a_localnet_whose_port_was_just_ended() {
     let (project, claim) = (tempfile::tempdir().unwrap(), PortClaim::take(7_000).unwrap());
     let port = claim.port(0);
     let line = format!("solana-test-validator --validators 1 --rpc-port {port}");
-    let mut first = Started::new(project.path(), &line);
+    let mut first = Started::new(project.path(), &format!("{line} --log"));
     first.wait_for("localnet ready", 1);
+    first.wait_for("validator started", 1);
     let hash = genesis_hash(port).expect("it is ready");
 
     end_owner(port, Signal::KILL);
@@ -168,6 +169,9 @@ fn the_test_validators_lines_are_printed_and_its_first_node_can_be_killed_on_req
     }
     let before = started.printed().matches(" | Processed Slot: ").count();
     started.wait_for(" | Processed Slot: ", before + 2);
+
+    Started::new(project.path(), "agave-validator --ledger test-ledger exit --force").wait_for_end();
+    started.wait_for_end();
 }
 
 #[test]

@@ -65,3 +65,6 @@ pub use rpc::{Caller, Metrics, Reply, Rpc, Work};
 pub use subscriptions::{ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions};
 pub use sundog_types::consensus_report as votes;
 pub use text::Text;
+
+/// The Surfpool release whose responses the cheatcodes match.
+pub const SURFNET_VERSION: &str = "1.7.0";

@@ -34,7 +34,7 @@ use sundog_localnet::{
     events::{self, Event, Problem},
     ports::relay,
 };
-use sundog_terminal::{invocation::Invocation, tell};
+use sundog_terminal::{invocation::Invocation, say, tell};
 use sundog_types::kernel::Cpu;
 
 /// A real Solana cluster on your laptop that you can break, replay from a seed, and watch recover.
@@ -144,7 +144,10 @@ fn parse_or_exit(version: &'static str) -> Cli {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             help::for_arguments(Cli::command(), &arguments).unwrap_or(error).exit()
         }
-        ErrorKind::DisplayVersion => error.exit(),
+        ErrorKind::DisplayVersion => {
+            say(spellings::version_line(error.to_string().trim_end()));
+            std::process::exit(0)
+        }
         _ => {
             let error = hints::added(error, &arguments);
             let code = error.exit_code();

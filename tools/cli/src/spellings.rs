@@ -4,6 +4,8 @@ use super::Command;
 use crate::commands::{localnet::LocalnetArgs, surfpool, validator::agave};
 use clap::{Args as _, Subcommand as _};
 use std::ffi::OsString;
+use sundog_localnet::flags::test_validator;
+use sundog_runtime::Rules;
 
 const LOCALNET: &str = "localnet";
 /// These commands of `sundog localnet` also work without that word.
@@ -30,6 +32,21 @@ pub fn of_this_process() -> Vec<OsString> {
         arguments.extend(agave::rewritten(rest));
     }
     normalized(arguments)
+}
+
+/// What `--version` prints. Under another program's name it begins as that program's does, because scripts compare
+/// the second word with a version that they need.
+pub fn version_line(own: &str) -> String {
+    let [major, minor, patch] = Rules::default().version();
+    let agave = format!("{major}.{minor}.{patch}");
+    for (name, version) in
+        [(test_validator::NAME, agave.as_str()), (agave::NAME, &agave), (surfpool::NAME, sundog_rpc::SURFNET_VERSION)]
+    {
+        if sundog_localnet::is_called_as(name) {
+            return format!("{name} {version} ({own})");
+        }
+    }
+    own.to_owned()
 }
 
 /// Rewrites arguments, which begin with the program's name, into the form that the parser knows.

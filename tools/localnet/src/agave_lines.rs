@@ -1,4 +1,4 @@
-//! The lines that Agave's test validator prints to a file or a pipe. Start scripts wait for them, and parse them.
+//! The lines that Agave's test validator and Surfpool print to a file or a pipe. Start scripts wait for them, and parse them.
 
 use crate::genesis::LAMPORTS_PER_SOL;
 use serde_json::json;
@@ -12,6 +12,13 @@ pub const STATUS_EVERY: Duration = Duration::from_secs(1);
 /// The lines that come before the validator starts.
 pub fn opening(ledger: impl Display) -> [String; 3] {
     [format!("Ledger location: {ledger}"), format!("Log: {ledger}/validator.log"), "Initializing...".to_owned()]
+}
+
+/// The line that Surfpool prints once it has started, even if it is offline.
+pub fn surfpool_ready(client: &Client) -> Result<String, RequestError> {
+    let now = client.epoch_info(Commitment::Processed)?;
+    let (epoch, index, slot) = (now.epoch, now.slot_index, now.absolute_slot);
+    Ok(format!("Datasource connection successful. Epoch {epoch} / Slot index {index} / Slot {slot}."))
 }
 
 /// What a running node says about itself.

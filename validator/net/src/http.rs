@@ -110,7 +110,7 @@ fn preflight(asked: &HeaderMap) -> Response {
         ),
         (header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("86400")),
     ];
-    (StatusCode::NO_CONTENT, headers).into_response()
+    (StatusCode::OK, headers).into_response()
 }
 
 async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Response {

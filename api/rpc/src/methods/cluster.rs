@@ -14,9 +14,6 @@ use sundog_types::{
     read::{ReadError, Reader},
 };
 
-/// The Surfpool release whose responses the cheatcodes match.
-const SURFNET_VERSION: &str = "1.7.0";
-
 /// The most performance samples returned.
 const PERFORMANCE_SAMPLES_MAX: usize = 720;
 /// The clients that have an assigned id, in the order of their ids.
@@ -63,7 +60,7 @@ pub(crate) fn get_version(chain: &dyn Chain, mut params: Params) -> Result<Value
         to_json(RpcVersionInfo { solana_core: node.version.clone(), feature_set: Some(node.feature_set) })?;
     if chain.cheater().is_some() {
         // Test suites look for this key before they use cheatcodes.
-        version["surfnet-version"] = SURFNET_VERSION.into();
+        version["surfnet-version"] = crate::SURFNET_VERSION.into();
     }
     Ok(version)
 }

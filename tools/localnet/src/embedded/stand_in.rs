@@ -131,11 +131,14 @@ pub fn start(args: &StartArgs, ledger: Option<&Path>, is_start_command: bool) ->
             && !args.quiet
         {
             say(format_args!("localnet ready after {:.1} s", started.elapsed().as_secs_f64()));
-            if let Some(ledger) = ledger {
-                agave_lines::opening(ledger.display()).into_iter().for_each(say);
+            let client = Client::new(node).as_app();
+            match ledger {
+                Some(ledger) => agave_lines::opening(ledger.display()).into_iter().for_each(say),
+                // If the node is silent, the warning below says so.
+                None => agave_lines::surfpool_ready(&client).into_iter().for_each(say),
             }
             let repeats = ledger.is_some() && !is_daemon;
-            if let Err(error) = announce(Client::new(node).as_app(), [rpc, websocket], repeats.then_some(started)) {
+            if let Err(error) = announce(client, [rpc, websocket], repeats.then_some(started)) {
                 tell(format_args!("warning: the validator's addresses and status cannot be shown: {error:#}"));
             }
         }

@@ -143,6 +143,9 @@ pub struct StartArgs {
     /// Print only warnings and errors.
     #[arg(long, short)]
     pub quiet: bool,
+    /// Print plain lines, and copy node 0's log to standard error.
+    #[arg(long)]
+    pub(crate) log: bool,
     /// The Solana CLI config file. Its wallet starts with 500,000,000 SOL unless --mint is set. Default:
     /// ~/.config/solana/cli/config.yml, falling back to the wallet ~/.config/solana/id.json.
     #[arg(long = "config", short = 'C', value_name = "FILE")]

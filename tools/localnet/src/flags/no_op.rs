@@ -33,6 +33,10 @@ pub(crate) fn warnings(given: &FlagLine) -> Vec<String> {
     if given.sets(Flag::Config) && given.sets(Flag::Mint) {
         problems.push(Problem::ignored(Flag::Config, " has no effect with --mint, which names the wallet to fund"));
     }
+    if given.sets(Flag::Log) && given.sets(Flag::Awaited) {
+        let why = " has no effect in the background; `sundog localnet logs 0` prints the log";
+        problems.push(Problem::ignored(Flag::Log, why));
+    }
     problems.iter().map(events::warning).collect()
 }
 

@@ -119,7 +119,6 @@ const ALWAYS_ON: &str = "blockSubscribe and voteSubscribe are always on";
 const BIGTABLE: &str = "each node stores blocks in its own ledger";
 const GEYSER: &str = "Geyser plugins are not supported; each node serves Yellowstone gRPC, node-0 on 8903";
 const INDEXES: &str = "lookups by program, owner and mint work without an index";
-const LOGS: &str = "each node has its own log; `sundog localnet logs 0` prints it";
 const PUBSUB: &str = "docs/reference/compatibility.md lists the subscriptions and their limits";
 const RULES: &str = "all nodes must follow the protocol's rules, or they would diverge";
 const SCHEDULER: &str = "external schedulers are not supported";
@@ -134,6 +133,7 @@ flags! {
     Awaited "awaited" Plain,  Command, Refused, Own;
     NoTui   "no-tui"  Plain,  Command, Implied, Own;
     Quiet   "quiet"   Plain,  Command, Implied, Own;
+    Log     "log"     Plain,  Command, Dropped, Dropped;
     Url     "url"     Secret, Command, Passed,  Passed;
 
     RpcPort              "rpc-port"               Plain, OneRun, Own,     Own;
@@ -219,7 +219,6 @@ flags! {
     FaucetPerTimeSolCap         "faucet-per-time-sol-cap"              Unused(0, 1, AIRDROPS),  Command, Passed, Passed;
     FaucetTimeSliceSecs         "faucet-time-slice-secs"               Unused(1, 1, AIRDROPS),  Command, Passed, Passed;
     GeyserPluginConfig          "geyser-plugin-config"                 Unused(1, 99, GEYSER),   Command, Passed, Passed;
-    Log                         "log"                                  Unused(0, 0, LOGS),      Command, Passed, Passed;
     BlockSubscription           "rpc-pubsub-enable-block-subscription" Unused(0, 0, ALWAYS_ON), Command, Passed, Passed;
     VoteSubscription            "rpc-pubsub-enable-vote-subscription"  Unused(0, 0, ALWAYS_ON), Command, Passed, Passed;
     MaxActiveSubscriptions      "rpc-pubsub-max-active-subscriptions"  Unused(1, 1, PUBSUB),    Command, Passed, Passed;

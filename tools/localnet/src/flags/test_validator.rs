@@ -8,6 +8,8 @@ pub const NAME: &str = "solana-test-validator";
 pub const DIR: &str = "test-ledger";
 /// The stake of its one validator.
 pub const STAKE_SOL: u64 = 1_000_000;
+/// Where its faucet listens without `--faucet-port`.
+pub const FAUCET_PORT: u16 = 9_900;
 
 const LOG: &str = "validator.log";
 /// Its files, and their counterparts in a localnet. Links stay correct across resets and log rotation.

@@ -20,7 +20,7 @@ pub(crate) use convention::Service;
 
 use crate::{
     events::{Code, Problem},
-    flags::Flag,
+    flags::{Flag, Persona, test_validator::FAUCET_PORT},
     supervisor::agave::AgavePorts,
 };
 use anyhow::Context as _;
@@ -78,6 +78,18 @@ impl PortSpec {
                 listen(DASHBOARD_PORT).or_else(|_| listen(0))
             }
             None => listen(0),
+        }
+    }
+
+    /// Opens the faucet's port, if it is named. The test validator's scripts may also wait for its default one.
+    pub fn faucet(&self, persona: Persona) -> Result<Option<TcpListener>, Problem> {
+        let listen = |port| self.listen(Flag::FaucetPort, port);
+        match self.named.get(&Flag::FaucetPort) {
+            Some(port) => listen(*port).map(Some),
+            None if persona == Persona::TestValidator && self.rpc() == RPC_PORT && self.is_spare(FAUCET_PORT) => {
+                Ok(listen(FAUCET_PORT).ok())
+            }
+            None => Ok(None),
         }
     }
 
@@ -170,7 +182,7 @@ impl Ports {
         })
     }
 
-    /// Leaves the named ports to the nodes that have bound them, so that a search by port finds only one process.
+    /// Leaves the named ports to the nodes, so that a search by port finds only one process.
     pub fn hand_over(&mut self) {
         if self.spec.is_known_by_port {
             self.reservations.clear();

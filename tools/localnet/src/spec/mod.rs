@@ -50,6 +50,8 @@ pub(crate) struct RunSpec {
     pub started: Instant,
     pub time_limit: Option<Duration>,
     pub output: Output,
+    /// Whether node 0's log is copied to standard error.
+    pub streams_log: bool,
     pub ports: PortSpec,
     pub has_faults: bool,
     /// Whether apps see only confirmed blocks, because they expect a single validator.
@@ -86,7 +88,7 @@ impl Output {
             Self::Background
         } else if args.quiet {
             Self::Quiet
-        } else if args.no_tui || !environment.can_show_live_view {
+        } else if args.no_tui || args.log || !environment.can_show_live_view {
             Self::Lines
         } else {
             Self::LiveView
@@ -145,6 +147,7 @@ impl RunSpec {
             started: Instant::now(),
             time_limit: args.seconds.map(Duration::from_secs),
             output,
+            streams_log: args.log && !args.awaited,
             ports,
             has_faults,
             hides_forks: args.persona != Persona::Sundog && !settings.faults && conditions.is_none(),

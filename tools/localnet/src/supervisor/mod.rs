@@ -29,6 +29,7 @@ pub(crate) mod lagging;
 pub(crate) mod launcher;
 pub(crate) mod ledgers;
 pub(crate) mod localnet;
+mod log_stream;
 pub mod node_process;
 mod orders;
 mod power_cut;

@@ -12,6 +12,7 @@ use super::{
     interrupt::Interrupt,
     launcher::Boot,
     localnet::Localnet,
+    log_stream::LogStream,
     rejoins::Rejoins,
     reload::Reloads,
     rollback,
@@ -20,12 +21,12 @@ use super::{
     watch::Watch,
 };
 use crate::{
-    Cluster, Ledgers, agave_lines,
+    Cluster, Ledgers,
     collecting::{self, Collecting},
     directory::{self, urls::Urls},
     embedded::conditions::Conditions,
     events::{self, Event},
-    flags::{Flag, Persona},
+    flags::Flag,
     spec::{Output, RunSpec},
     staking::Registrar,
 };
@@ -56,7 +57,7 @@ pub struct Session<'a> {
     terminal: &'a Terminal,
     hub: &'a Arc<Hub>,
     watch: Watch,
-    /// Prints the lines that scripts for Agave's test validator wait for.
+    /// Prints the lines that other validators' start scripts wait for.
     ticker: Option<Ticker>,
     /// Whether `cluster.json` is out of date.
     unwritten: bool,
@@ -80,9 +81,8 @@ impl<'a> Session<'a> {
         ledgers: &'a dyn Ledgers,
     ) -> anyhow::Result<Self> {
         localnet.registry.cluster.page = frontend.serve_dashboard(run)?;
-        if let Some(&port) = run.ports.named.get(&Flag::FaucetPort) {
-            let listener = run.ports.listen(Flag::FaucetPort, port)?;
-            if port == 0 {
+        if let Some(listener) = run.ports.faucet(run.persona)? {
+            if run.ports.named.get(&Flag::FaucetPort) == Some(&0) {
                 frontend.terminal.warn(&format!("the faucet listens on {}", listener.local_addr()?));
             }
             faucet::serve(listener, files::read_keypair(&run.layout.faucet())?)?;
@@ -96,7 +96,7 @@ impl<'a> Session<'a> {
             terminal: &frontend.terminal,
             hub: &frontend.hub,
             watch: Watch::of(&run.layout, run.started)?.for_supervisor(),
-            ticker: (run.persona == Persona::TestValidator && run.output == Output::Lines).then(Ticker::default),
+            ticker: Ticker::of(run.persona).filter(|_| run.output == Output::Lines),
             unwritten: false,
             owes_ready: run.output != Output::Background,
             advisories: Advisories::new(localnet.registry.settings.clock_catches_up),
@@ -149,12 +149,17 @@ impl<'a> Session<'a> {
     }
 
     fn supervise(&mut self) -> anyhow::Result<()> {
-        if self.ticker.is_some() {
-            agave_lines::opening(self.run.layout.dir.display()).iter().for_each(|line| self.terminal.say(line));
+        if let Some(ticker) = &self.ticker {
+            ticker.open(&self.localnet.registry, self.terminal);
         }
+        if self.run.streams_log {
+            LogStream::at_end_of(self.run.layout.of_node(0, "validator.log"))?.start()?;
+        }
+
         self.terminal.waits_for("starting the validators");
-        self.localnet.start(self.localnet.registry.nodes(), Boot::Normal)?;
+        // Node 0 may respond, and a script may search by its port, before the other nodes are up.
         self.localnet.launcher.ports.hand_over();
+        self.localnet.start(self.localnet.registry.nodes(), Boot::Normal)?;
         self.localnet.registry.write_cluster()?;
         self.terminal.waits_for("waiting for the first confirmed block");
 

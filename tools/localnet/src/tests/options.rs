@@ -43,6 +43,7 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::Awaited => ["", "", "Background"],
         Flag::NoTui => ["", "", "Lines"],
         Flag::Quiet => ["", "", "Quiet"],
+        Flag::Log => ["", "", "streams true"],
         Flag::Url => ["$SOURCE", "--warp-slot", "first_slot: 77"],
 
         Flag::RpcPort => ["$PORT", "", "--rpc-port $PORT"],
@@ -127,7 +128,6 @@ fn example(flag: Flag) -> [&'static str; 3] {
         | Flag::FaucetPerTimeSolCap
         | Flag::FaucetTimeSliceSecs
         | Flag::GeyserPluginConfig
-        | Flag::Log
         | Flag::BlockSubscription
         | Flag::VoteSubscription
         | Flag::MaxActiveSubscriptions
@@ -240,6 +240,7 @@ impl Rig {
         shown += &format!("{:?}", (genesis, registry.settings, &registry.cluster, registry.overview.lines()));
         shown += &format!("{:?}", (launcher.command(&registry, 0, Boot::Normal)?, &launcher.fork_cache));
         shown += &format!("dashboard {} waits {waits:?}", run.ports.dashboard()?.local_addr()?);
+        shown += &format!("streams {}", run.streams_log);
         shown += &format!("{:?}", (run.output, run.time_limit, &run.ports, &run.watched));
         self.run = Some(run);
         Ok(shown.replace('"', ""))
@@ -294,7 +295,8 @@ fn every_option_has_an_effect() {
 fn every_other_option_says_that_it_has_none() {
     let mut rig = Rig::new();
     let mut lines = Vec::from(
-        ["--dynamic-port-range 100", "--url $SOURCE", "--config $DIR/config.yml --mint $KEY"].map(String::from),
+        ["--dynamic-port-range 100", "--url $SOURCE", "--config $DIR/config.yml --mint $KEY", "--log --awaited"]
+            .map(String::from),
     );
     for flag in Flag::all() {
         if let Kind::Unused(fewest, ..) = flag.row().value {

@@ -108,5 +108,5 @@ async fn pipelined_requests_are_answered_in_order_and_http_1_0_closes_the_connec
     let response = exchange(address, "PUT / HTTP/1.1\r\n\r\nOPTIONS / HTTP/1.0\r\n\r\n").await;
     let (first, second) = response.split_once("\r\n\r\n").expect("two responses");
     assert!(first.starts_with("HTTP/1.1 405") && first.contains("allow: GET, HEAD, POST, OPTIONS"), "{first}");
-    assert!(second.starts_with("HTTP/1.0 204"), "{second}");
+    assert!(second.starts_with("HTTP/1.0 200"), "{second}");
 }

@@ -9,6 +9,7 @@ pub const SEND_BUNDLE: &str = "sendBundle";
 pub(crate) const FEES: &str = "getRecentPrioritizationFees";
 pub(crate) const QUICKNODE_FEES: &str = "qn_estimatePriorityFees";
 pub(crate) const HISTORY: &str = "getSignaturesForAddress";
+pub(crate) const SIGNATURE_SUBSCRIBE: &str = "signatureSubscribe";
 /// Stands for the method of a whole JSON-RPC batch.
 pub const BATCH: &str = "batch";
 /// Stands for the method of a gRPC connection.
@@ -164,6 +165,11 @@ impl Kind {
     /// Whether the gateway turns the request away, so that no node sees it.
     pub const fn is_refusal(self) -> bool {
         matches!(self, Self::RateLimit | Self::Quota | Self::BadGateway | Self::Hang)
+    }
+
+    /// Whether it loses nothing, and only makes the app wait.
+    pub const fn is_lateness(self) -> bool {
+        matches!(self, Self::Delay | Self::Slow)
     }
 
     /// Whether it can happen at random. A correct app may give up after a failed transaction, which would end its run.

@@ -30,6 +30,7 @@ mod dealer;
 pub mod effect;
 pub mod fault;
 mod grpc;
+mod holdback;
 mod http;
 mod idle;
 pub mod journal;

@@ -2,7 +2,7 @@
 
 use crate::{
     Profile, Trigger,
-    fault::{Fault, Kind},
+    fault::{Fault, Kind, SIGNATURE_SUBSCRIBE},
     origin::Origin,
     scope::Scope,
 };
@@ -156,6 +156,13 @@ impl Plan {
         }
     }
 
+    /// Whether its faults only try the timeouts of a test's product. Those count seconds, and the faults count blocks, so
+    /// short slots would let an impatient product pass.
+    pub fn needs_mainnet_pace(&self) -> bool {
+        let Source::Exactly(faults) = &self.source else { return false };
+        self.scope.counts_by_test() && !faults.is_empty() && faults.iter().all(|fault| fault.kind.is_lateness())
+    }
+
     /// How many slots behind each lagging node must be.
     pub fn lags(&self) -> BTreeSet<u32> {
         match &self.source {
@@ -176,6 +183,19 @@ impl Plan {
         }
         let kind = self.opening_at(trigger).or_else(|| self.drawn_at(trigger, |kind| kind.applies_to(trigger)))?;
         self.fault_of(kind, trigger)
+    }
+
+    /// Whether a request first sends a transaction whose subscription is going to break. A seed decides that only once
+    /// the app subscribes.
+    pub(crate) fn loses_notification_of(&self, send: &Trigger) -> bool {
+        let Source::Exactly(faults) = &self.source else { return false };
+        let is_next = |Trigger { transaction, method, nth }: &Trigger| {
+            // In a script, position 0.1 also stands for a first subscription that follows a transaction.
+            let after = if self.scope == Scope::Everything { 1.max(*transaction) } else { *transaction };
+            method == SIGNATURE_SUBSCRIBE && *nth == 1 && after == send.transaction
+        };
+        let breaks = |fault: &Fault| matches!(fault.kind, Kind::Silence | Kind::Disconnect) && is_next(&fault.trigger);
+        send.is_first_send() && faults.iter().any(breaks)
     }
 
     pub(crate) fn opening_at(&self, trigger: &Trigger) -> Option<Kind> {

@@ -36,7 +36,7 @@ impl Scope {
         }
     }
 
-    const fn counts_by_test(&self) -> bool {
+    pub(crate) const fn counts_by_test(&self) -> bool {
         matches!(self, Self::Test(_) | Self::Tests(_))
     }
 

@@ -6,6 +6,7 @@ use crate::{
     clock::Clock,
     dealer::{Dealer, Target},
     fault::Fault,
+    holdback::Holdback,
     idle::Idle,
     journal::{Exchange, Journal},
     landing::{Leaders, Market, Stranger},
@@ -39,6 +40,7 @@ pub(crate) struct Shared {
     pub setup: Setup,
     pub idle: Idle,
     pub sockets: Sockets,
+    pub holdback: Holdback,
     pub leaders: Leaders,
     pub market: Market,
     pub stranger: Stranger,
@@ -58,7 +60,13 @@ impl Shared {
 
         let origin = exchange.origin.as_deref();
         let plan = self.plan.for_origin(origin);
-        let fault = position.in_scope.and_then(|trigger| lock(&self.dealer).deal(&plan, &trigger, target));
+        let fault = position.in_scope.as_ref().and_then(|trigger| lock(&self.dealer).deal(&plan, trigger, target));
+        if fault.is_none()
+            && position.in_scope.is_some_and(|trigger| plan.loses_notification_of(&trigger))
+            && let Some(signature) = signature
+        {
+            self.holdback.begin(signature, &self.clock);
+        }
         self.idle.note_call(&call.method, origin, fault.is_some());
         fault
     }

@@ -135,7 +135,34 @@ impl<'a> Injection<'a> {
                 return self.relay.acknowledge(self.call, &signature);
             }
         }
-        self.relay.forward(self.shared.pool.primary).await
+
+        let held = self.hold_back().await;
+        let response = self.relay.forward(self.shared.pool.primary).await;
+        if let Some(signature) = held.filter(|signature| !self.was_accepted(signature)) {
+            order_diversion(&self.shared, &signature, DiversionStep::Cancel).await;
+        }
+        response
+    }
+
+    /// Delays the copies of a send or a resend for as long as its transaction is held back. Returns its signature.
+    async fn hold_back(&mut self) -> Option<String> {
+        let shared = Arc::clone(&self.shared);
+        let (signature, permit) = (shared.holdback.held_in(self.call, &shared.clock)?, shared.hold()?);
+        order_diversion(&shared, &signature, DiversionStep::Delay).await?;
+
+        let held = signature.clone();
+        tokio::spawn(async move {
+            shared.holdback.released(&held, &shared.clock).await;
+            order_diversion(&shared, &held, DiversionStep::Deliver).await;
+            drop(permit);
+        });
+        Some(signature)
+    }
+
+    /// Whether the node accepted the call's transaction or bundle.
+    fn was_accepted(&self, signature: &str) -> bool {
+        let reply = self.relay.exchange.outcome.replies(std::slice::from_ref(self.call)).remove(0);
+        reply["result"] == signature || self.call.bundle_id().is_some_and(|id| reply["result"] == id)
     }
 
     async fn read_stale(&mut self, slots: u32) -> Option<Response> {
@@ -171,8 +198,7 @@ impl<'a> Injection<'a> {
             // With `--confirm-sends`, the node would keep the record waiting until a dropped transaction expires.
             () = shared.clock.released(), if delay.is_none() => return Some(provider::cut()),
         };
-        let reply = self.relay.exchange.outcome.replies(std::slice::from_ref(self.call)).remove(0);
-        if reply["result"] != signature.as_str() && self.call.bundle_id().is_none_or(|id| reply["result"] != id) {
+        if !self.was_accepted(&signature) {
             order_diversion(shared, &signature, DiversionStep::Cancel).await;
             self.relay.exchange.fault = None;
         }

@@ -199,10 +199,14 @@ impl Parsed {
             self.relay.exchange.request = request.into();
         }
 
-        match fault {
+        let response = match fault {
             Some(fault @ Fault { member: Some(_), .. }) => injection::serve_batch(&mut self.relay, Some(fault)).await,
             fault => Injection::serve(&mut self.relay, call, fault).await,
+        };
+        for call in &self.calls {
+            self.shared.holdback.note_response(call);
         }
+        response
     }
 
     async fn target(&self, call: &Call) -> Target {

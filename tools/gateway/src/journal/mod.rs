@@ -3,6 +3,7 @@
 mod bundles;
 mod follower;
 mod keeper;
+mod met;
 mod reader;
 
 pub use crate::clock::Stamp;

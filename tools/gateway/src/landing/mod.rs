@@ -37,6 +37,8 @@ use sundog_types::{Hash, Pubkey};
 
 /// The longest wait for one of the gateway's own transactions, in blocks.
 const CONFIRM_WAIT_BLOCKS: u32 = 40;
+/// The longest wait for a change of the chain to be finalized, in blocks.
+const FINALITY_WAIT_BLOCKS: u32 = 40;
 
 /// Changes the chain around a call, with `skip`, `congestion` or `strangers`. Returns the leader or account involved.
 pub(crate) fn disturb(shared: &Arc<Shared>, call: &Call, kind: Kind, length: u32) -> Option<String> {

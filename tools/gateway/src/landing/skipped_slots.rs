@@ -1,11 +1,8 @@
 //! The `skip` fault: leaders miss their slots, so that an app finds gaps between blocks.
 
-use super::leaders::ORDER_SLOTS;
+use super::{FINALITY_WAIT_BLOCKS, leaders::ORDER_SLOTS};
 use crate::{Commitment, call::Call, fault::SEND, shared::Shared};
 use std::sync::atomic::Ordering;
-
-/// The longest wait for skipped slots to be finalized, in blocks.
-const FINALITY_WAIT_BLOCKS: u32 = 40;
 
 /// Makes leaders skip slots just before and soon after the slot that a call is about to learn. Returns one of them.
 pub(super) fn skip_around(shared: &Shared, call: &Call, slots: u32) -> Option<usize> {

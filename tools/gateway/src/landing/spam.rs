@@ -1,10 +1,10 @@
 //! The `strangers` fault: somebody else's transactions show up in an app's blocks and account histories.
 
 use super::{
-    confirm,
+    FINALITY_WAIT_BLOCKS, confirm,
     stranger::{FUNDS_LAMPORTS, Manner},
 };
-use crate::{call::Call, shared::Shared};
+use crate::{Commitment, call::Call, fault::HISTORY, shared::Shared};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::transfer;
@@ -37,7 +37,14 @@ pub(super) fn visit(shared: &Shared, accounts: &[String]) -> Option<String> {
 pub(super) fn visit_reader(shared: &Arc<Shared>, call: &Call) -> Option<String> {
     let mut subjects = call.subjects().into_iter().chain(call.param(0)["mentionsAccountOrProgram"].as_str());
     if let Some(account) = subjects.find(|subject| subject.parse::<Pubkey>().is_ok()) {
-        return visit(shared, &[account.to_owned()]);
+        let account = visit(shared, &[account.to_owned()])?;
+        if call.method == HISTORY && call.commitment() == Commitment::Finalized {
+            // Otherwise only an instant chain would list them.
+            let slot = shared.pool.ledger_slot(shared.pool.primary, Commitment::Confirmed);
+            let is_listed = || shared.pool.ledger_slot(shared.pool.primary, Commitment::Finalized) >= slot;
+            shared.clock.wait_until(FINALITY_WAIT_BLOCKS, is_listed);
+        }
+        return Some(account);
     }
 
     let shared = Arc::clone(shared);
@@ -52,11 +59,13 @@ pub(super) fn visit_reader(shared: &Arc<Shared>, call: &Call) -> Option<String> 
     Some(account)
 }
 
-/// Sends these accounts dust in both encodings, and a transfer that fails. None of it moves a lamport.
+/// Sends these accounts dust in every version that the chain allows, and a transfer that fails. None of it moves a lamport.
 fn spam(Shared { stranger, pool, clock, market, .. }: &Shared, accounts: &[Pubkey]) -> Option<Vec<String>> {
     let address = stranger.funded(pool, clock)?;
     let mut signatures = Vec::new();
-    for (lamports, manner) in [(0, Manner::Versioned), (UNCOVERED_LAMPORTS, Manner::Legacy), (0, Manner::Legacy)] {
+    let sends =
+        [(0, Manner::Version0), (0, Manner::Version1), (UNCOVERED_LAMPORTS, Manner::Legacy), (0, Manner::Legacy)];
+    for (lamports, manner) in sends {
         let transfers = accounts.iter().map(|account| transfer(&address, account, lamports)).collect();
         signatures.extend(stranger.send(pool, market, transfers, manner));
     }

@@ -6,7 +6,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
-use solana_message::{Message, VersionedMessage, v0};
+use solana_message::{Message, VersionedMessage, v0, v1};
 use solana_sdk_ids::compute_budget;
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
@@ -20,6 +20,8 @@ use sundog_types::{Pubkey, transaction::encode_transaction};
 pub(super) const FUNDS_LAMPORTS: u64 = 1_000_000_000;
 /// Enough to create a token account.
 const COMPUTE_UNITS: u32 = 100_000;
+/// What earlier versions may load by default. In version 1, an absent limit is zero.
+const LOADED_BYTES: u32 = 64 << 20;
 
 pub(crate) struct Stranger {
     key: Keypair,
@@ -35,7 +37,9 @@ pub(crate) struct Stranger {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Manner {
     Legacy,
-    Versioned,
+    Version0,
+    /// Only if it passes preflight, which it does not under rules that lack this version.
+    Version1,
     /// Legacy, and only if it passes preflight.
     Checked,
 }
@@ -70,18 +74,35 @@ impl Stranger {
         manner: Manner,
     ) -> Option<String> {
         let units = COMPUTE_UNITS + u32::from(self.sent.fetch_add(1, Ordering::Relaxed));
-        for data in [[&[2], &units.to_le_bytes()[..]], [&[3], &market.price().to_le_bytes()[..]]] {
-            instructions.push(Instruction::new_with_bytes(compute_budget::ID, &data.concat(), Vec::new()));
+        let price = market.price();
+        if manner != Manner::Version1 {
+            for data in [[&[2], &units.to_le_bytes()[..]], [&[3], &price.to_le_bytes()[..]]] {
+                instructions.push(Instruction::new_with_bytes(compute_budget::ID, &data.concat(), Vec::new()));
+            }
         }
 
         let (payer, blockhash) = (self.key.pubkey(), latest_blockhash(pool)?);
-        let message = if manner == Manner::Versioned {
-            VersionedMessage::V0(v0::Message::try_compile(&payer, &instructions, &[], blockhash).ok()?)
-        } else {
-            VersionedMessage::Legacy(Message::new_with_blockhash(&instructions, Some(&payer), &blockhash))
+        let message = match manner {
+            Manner::Legacy | Manner::Checked => {
+                VersionedMessage::Legacy(Message::new_with_blockhash(&instructions, Some(&payer), &blockhash))
+            }
+            Manner::Version0 => {
+                VersionedMessage::V0(v0::Message::try_compile(&payer, &instructions, &[], blockhash).ok()?)
+            }
+            Manner::Version1 => {
+                let Message { header, account_keys, instructions, .. } = Message::new(&instructions, Some(&payer));
+                let config = v1::TransactionConfig::empty()
+                    .with_compute_unit_limit(units)
+                    .with_loaded_accounts_data_size_limit(LOADED_BYTES)
+                    .with_priority_fee((price * u64::from(units)).div_ceil(1_000_000));
+                let lifetime_specifier = blockhash;
+                VersionedMessage::V1(v1::Message { header, config, lifetime_specifier, account_keys, instructions })
+            }
         };
+
+        let is_checked = matches!(manner, Manner::Checked | Manner::Version1);
         let signed = encode_transaction(&VersionedTransaction::try_new(message, &[&self.key]).ok()?);
-        let config = json!({"encoding": "base64", "skipPreflight": manner != Manner::Checked, "preflightCommitment": "processed"});
+        let config = json!({"encoding": "base64", "skipPreflight": !is_checked, "preflightCommitment": "processed"});
         submit(pool, pool.primary, &json!([BASE64_STANDARD.encode(signed), config]))
     }
 }

@@ -41,12 +41,17 @@ fn a_stranger_reaches_a_history_before_the_app_does_and_moves_no_lamports() {
     {
         rig.call(method, &params).expect("served");
         let mut seen = Vec::new();
-        for message in &take_messages(&rig)[..3] {
+        for message in &take_messages(&rig)[..4] {
             assert_eq!(message.static_account_keys().contains(&ACCOUNT), method != "getBlock");
             let lamports = u64::from_le_bytes(message.instructions()[0].data[4..].try_into().expect("a transfer"));
-            seen.push((matches!(message, VersionedMessage::V0(_)), lamports));
+            let version = match message {
+                VersionedMessage::Legacy(_) => "legacy",
+                VersionedMessage::V0(_) => "0",
+                VersionedMessage::V1(_) => "1",
+            };
+            seen.push((version, lamports));
         }
-        assert_eq!(seen, [(true, 0), (false, 5_000_000_000), (false, 0)]);
+        assert_eq!(seen, [("0", 0), ("1", 0), ("legacy", 5_000_000_000), ("legacy", 0)]);
     }
     assert_eq!(rig.gateway.finish().faults().len(), 3);
 }

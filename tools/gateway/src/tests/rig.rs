@@ -31,6 +31,8 @@ pub(super) struct Chain {
     pub fails_preflight: bool,
     /// Whether transactions stay unconfirmed.
     pub is_stalled: bool,
+    /// Whether no more blocks pass.
+    pub is_halted: bool,
     height: u64,
 }
 
@@ -47,7 +49,7 @@ impl Chain {
         let Some(call) = Call::parse_all(request.to_string().as_bytes()).pop() else { return Value::Null };
         let mut result = match call.method.as_str() {
             "getEpochInfo" => {
-                self.height += 1;
+                self.height += u64::from(!self.is_halted);
                 let slot = self.height + 4 * self.orders.len() as u64;
                 json!({
                     "absoluteSlot": slot, "blockHeight": self.height, "epoch": 0, "slotIndex": slot,

@@ -1,12 +1,13 @@
 //! Faults of WebSockets and of gRPC connections.
 
 use super::{Rig, rig::connect, transaction};
-use crate::{fault::SEND, grpc::CONNECTIONS_MAX, scope::Scope};
+use crate::{call::Call, fault::SEND, grpc::CONNECTIONS_MAX, scope::Scope};
 use serde_json::{Value, json};
 use std::{
     io::{Read as _, Write as _},
     net::TcpStream,
 };
+use sundog_faults::DiversionStep::{Delay, Deliver};
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 struct Socket(WebSocket<TcpStream>);
@@ -76,6 +77,45 @@ fn a_disconnect_spares_test_codes_old_and_new_sockets() {
     old.subscribe(3, "test").receives(&["reply 3"]);
     Socket::open(&rig).subscribe(4, "test").receives(&["reply 4"]);
     assert!(!rig.gateway.shared.clock.has_reached(reopening));
+}
+
+#[test]
+fn a_transaction_and_its_resends_wait_for_the_status_check_that_follows_a_doomed_subscription() {
+    let rig = Rig::new(&["silence@signatureSubscribe:2.1"]);
+    rig.call(SEND, &transaction(1, None).0).expect("accepted");
+    assert_eq!(rig.take_log(), [None], "another transaction is not held");
+
+    // The mock's blocks must not end the wait.
+    rig.chain().is_halted = true;
+    let (params, signature) = transaction(2, None);
+    let is_held = || {
+        let call =
+            Call { id: Value::Null, method: SEND.to_owned(), params: params.as_array().expect("a list").clone() };
+        rig.gateway.shared.holdback.held_in(&call, &rig.gateway.shared.clock).is_some()
+    };
+    let check = || rig.call("getSignatureStatuses", &json!([[signature]])).expect("a status");
+    for _ in 0..2 {
+        rig.call(SEND, &params).expect("accepted");
+        check();
+        assert_eq!(rig.take_log(), [Some(Delay), None]);
+    }
+
+    let mut socket = Socket::open(&rig);
+    let subscribe = json!({"id": 1, "method": "signatureSubscribe", "params": [signature]});
+    socket.0.send(subscribe.to_string().into()).expect("sent");
+    socket.receives(&["reply 1"]);
+    assert!(is_held());
+    check();
+    assert!(!is_held());
+    rig.chain().is_halted = false;
+    rig.until(|| rig.take_log().contains(&Some(Deliver)));
+}
+
+#[test]
+fn a_held_transaction_goes_on_if_the_app_never_subscribes() {
+    let rig = Rig::new(&["disconnect-1@signatureSubscribe:0.1"]);
+    rig.call(SEND, &transaction(1, None).0).expect("accepted");
+    rig.until(|| rig.take_log().contains(&Some(Deliver)));
 }
 
 #[test]

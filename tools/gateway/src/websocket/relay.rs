@@ -157,6 +157,7 @@ impl SocketRelay {
         let is_reply_to = |id: &Value| serde_json::from_slice::<NodeMessage>(&text).is_ok_and(|reply| reply.id == *id);
         if let Some((_, fault)) = self.due.take_if(|(id, _)| is_reply_to(id)) {
             self.shared.sockets.break_all(fault.kind, self.shared.clock.deadline(fault.length));
+            self.shared.holdback.note_breakage(&self.shared.clock);
         }
 
         // The app may exit as soon as it has the message, so the journal comes first.

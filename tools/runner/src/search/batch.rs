@@ -20,6 +20,8 @@ const LASTING: [Kind; 6] =
 const PATIENCE: Duration = Duration::from_secs(65);
 
 const PYTHON_PATIENCE: Duration = Duration::from_secs(95);
+/// How many times as long as the shortest slots mainnet's can be.
+const MAINNET_SLOWDOWN_MAX: u32 = 8;
 
 /// Experiments in different tests, the most promising first.
 pub(super) struct Batch {
@@ -47,6 +49,9 @@ impl Batch {
         if is_taken || first.needs_own_run() || next.needs_own_run() || next.is_costly() {
             return false;
         }
+        if first.needs_mainnet_pace() != next.needs_mainnet_pace() {
+            return false;
+        }
 
         // The others are along for the ride, so they must not need another node or wait for a real chain.
         let adds_node = next.has_any(&[Kind::Stale]) && !first.has_any(&[Kind::Stale]);
@@ -67,14 +72,16 @@ impl Batch {
     /// The run that carries out these experiments.
     pub fn setup(&self, suite: &Suite<'_>, trials: &Trials<'_>) -> Setup {
         let patience = if suite.calm.results.runner.as_deref() == Some("pytest") { PYTHON_PATIENCE } else { PATIENCE };
+        let slowdown = if self.experiments[0].needs_mainnet_pace() { MAINNET_SLOWDOWN_MAX } else { 1 };
         let mut ids = BTreeSet::new();
         let mut watched = Vec::new();
         for Experiment { test, after, faults, .. } in &self.experiments {
             ids.extend(after.iter().chain([test]).map(String::as_str));
             ids.extend(suite.dependencies.needed_by(test));
 
-            let expiry = trials.time_to_expire(faults.iter().map(|fault| fault.length).sum());
-            watched.push((test.clone(), patience.max(expiry) + 2 * suite.calm_time(test)));
+            let blocks = slowdown * faults.iter().map(|fault| fault.length).sum::<u32>();
+            let limit = patience.max(trials.time_to_expire(blocks)) + 2 * slowdown * suite.calm_time(test);
+            watched.push((test.clone(), limit));
         }
 
         let plan = self.plan().with_fee_history(suite.calm.record.reads_fees());

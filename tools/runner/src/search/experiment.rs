@@ -3,7 +3,7 @@
 use crate::report::coverage::Site;
 use sundog_gateway::{
     fault::{Fault, Kind},
-    journal::Record,
+    journal::{Event, Record},
 };
 
 /// The longest lag that is used to reach back before a write, in slots. A node that is 128 behind is unhealthy.
@@ -20,6 +20,8 @@ pub(crate) enum Priority {
     OwnWrite,
     /// The product cannot tell whether its send took effect.
     UnknownOutcome,
+    /// Its WebSocket stays open, and never tells it what has happened.
+    LostNotification,
     /// Its transaction is lost, and an old state suggests otherwise.
     FalseEvidence,
     LostTransaction,
@@ -81,13 +83,25 @@ impl Experiment {
     /// The same with the longest lag, if this run was so slow that the lagging node already had the call's write.
     pub fn with_longer_lag(&self, record: &Record) -> Option<Self> {
         let read = record.events.iter().rfind(|event| event.fault.is_some())?;
-        if !read.lag_hid_nothing || !matches!(self.priority, Priority::OwnWrite | Priority::FalseEvidence) {
+        if !self.has_failed_to_hide(read) {
             return None;
         }
 
         let mut longer = Self { alternatives: Vec::new(), ..self.clone() };
         longer.faults.last_mut().filter(|lag| lag.length < LAG_MAX)?.length = LAG_MAX;
         Some(longer)
+    }
+
+    /// Whether the app really experienced every fault. Only then does a run without a finding count as coverage.
+    pub fn was_met(&self, record: &Record) -> bool {
+        let met = record.events.iter().filter(|event| record.has_met(event) && !self.has_failed_to_hide(event));
+        met.count() >= self.faults.len()
+    }
+
+    /// Whether a lag was meant to hide the product's write from this read, and did not.
+    const fn has_failed_to_hide(&self, read: &Event) -> bool {
+        read.lag_hid_nothing
+            && matches!(self.priority, Priority::OwnWrite | Priority::FalseEvidence | Priority::ReadAfterWrite)
     }
 
     pub fn has_any(&self, kinds: &[Kind]) -> bool {
@@ -104,16 +118,19 @@ impl Experiment {
         self.has_any(&[Kind::Fork, Kind::Skip, Kind::Congestion, Kind::UnrootedTable])
     }
 
+    /// Whether its run gets mainnet's slot time, so that its faults last as many seconds as they would there.
+    pub fn needs_mainnet_pace(&self) -> bool {
+        self.faults.iter().all(|fault| fault.kind.is_lateness())
+    }
+
     /// A gRPC stream belongs to no test, and a lag reaches an earlier test's write only if little comes between.
     pub fn needs_own_run(&self) -> bool {
         self.needs_real_time() || self.after.is_some() || self.has_any(&[Kind::StreamDrop])
     }
 
-    /// A client with a broken WebSocket often spins, and then no time can be skipped.
+    /// A client whose WebSocket has closed often spins, and then no time can be skipped.
     pub fn is_costly(&self) -> bool {
-        self.needs_real_time()
-            || self.needs_usual_cluster()
-            || self.has_any(&[Kind::Hang, Kind::Disconnect, Kind::Silence])
+        self.needs_real_time() || self.needs_usual_cluster() || self.has_any(&[Kind::Hang, Kind::Disconnect])
     }
 
     /// The names of its faults.
@@ -121,5 +138,26 @@ impl Experiment {
         let name =
             |fault: &Fault| format!("{}{}", fault.kind.name(), if fault.member.is_some() { "/member" } else { "" });
         self.faults.iter().map(name).collect::<Vec<_>>().join("+")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::{read, record};
+    use sundog_gateway::Commitment::Confirmed;
+
+    #[test]
+    fn a_lag_that_aims_at_a_write_counts_only_if_it_hid_something() {
+        let mut record = record(&[read(1, Confirmed)], &[]);
+        let fault: Fault = "stale-24@getBalance:1.1".parse().expect("a fault");
+        let of = |priority| Experiment { priority, faults: vec![fault.clone()], ..Experiment::default() };
+        let met = |record: &Record| [Priority::OwnWrite, Priority::Transport].map(|aim| of(aim).was_met(record));
+        assert_eq!(met(&record), [false, false]);
+
+        record.events[0].fault = Some(fault.clone());
+        assert_eq!(met(&record), [true, true]);
+        record.events[0].lag_hid_nothing = true;
+        assert_eq!(met(&record), [false, true]);
     }
 }

@@ -162,7 +162,8 @@ impl<'a> Planner<'a> {
             self.push(target, vec![drop, write.hidden_by(stale)], Priority::FalseEvidence, after);
         }
 
-        for kind in [Kind::Strangers, Kind::Skip, Kind::Disconnect, Kind::Silence] {
+        self.add(target, Kind::Silence, Priority::LostNotification);
+        for kind in [Kind::Strangers, Kind::Skip, Kind::Disconnect] {
             self.add(target, kind, Priority::ChainCondition);
         }
         self.plan_variants(target);

@@ -94,3 +94,38 @@ impl Queue {
         (self.round(experiment), experiment.is_costly(), experiment.priority, self.times_taken(experiment), is_on_read)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        samples::{asked, read, record, sent},
+        search::planner::Planner,
+        trial::Trial,
+    };
+    use serde_json::json;
+    use std::{path::Path, sync::Arc};
+    use sundog_gateway::{Commitment::Confirmed, Profile, Trigger};
+
+    #[test]
+    fn a_lost_notification_is_among_the_first_five_faults_and_is_not_put_off_as_costly() {
+        let record = record(&[sent("a", true), asked("a"), read(3, Confirmed)], &[("a", 1)]);
+        let mut calm = Trial { record, ..Trial::default() };
+        let methods = ["sendTransaction", "signatureSubscribe", "getBalance"];
+        for (event, method) in calm.record.events.iter_mut().zip(methods) {
+            let origin = json!({"test": "t", "role": "product", "site": "pay.js:1", "call": "1"});
+            event.origin = serde_json::from_value(origin).ok().map(Arc::new);
+            event.position = Some(Trigger { transaction: 1, method: method.to_owned(), nth: 1 });
+            event.method = method.to_owned();
+        }
+        for line in [json!({"event": "start", "test": "t"}), json!({"event": "end", "test": "t", "status": "passed"})] {
+            calm.results.read(format!("{line}\n").as_bytes()).expect("in memory");
+        }
+
+        let profile = Profile::load("production", Path::new("")).expect("built in");
+        let mut queue = Queue::default();
+        queue.extend(Planner::new(&profile, true).plan(&calm, |_| true));
+        let first = [(); 5].map(|()| queue.take(|next| !next.is_costly()).expect("planned").label());
+        assert!(first.contains(&"silence".to_owned()), "{first:?}");
+    }
+}

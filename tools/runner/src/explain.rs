@@ -92,7 +92,7 @@ pub(crate) fn truth(record: &Record, event: &Event, fault: &Fault) -> String {
             format!("the Yellowstone stream dropped at slot {}, and the chain went on", event.ended.slot)
         }
         Kind::Strangers => {
-            format!("a stranger sent {} a version 0 transaction, a failed transfer and dust", short(detail))
+            format!("a stranger sent {} versioned transactions, a failed transfer and dust", short(detail))
         }
         Kind::FrontRun => format!("a stranger {detail} between preflight and execution"),
         Kind::FailOnChain => format!("its accounts changed after preflight, which caused {detail}"),
@@ -144,7 +144,7 @@ pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
         Kind::Silence => "replace a WebSocket that stays quiet or misses a pong, and poll over HTTP as well",
         Kind::StreamDrop => "subscribe again with from_slot set to the last slot you saw, and ignore duplicates",
         Kind::Strangers => {
-            "pass maxSupportedTransactionVersion when you fetch transactions or blocks, and check `err` and amounts"
+            "pass maxSupportedTransactionVersion: 1, with a client that reads version 1, and check `err` and amounts"
         }
         Kind::FailOnChain => "a confirmed transaction may have failed; read the `err` of its status or notification",
         Kind::FrontRun if event.was_prefunded => {

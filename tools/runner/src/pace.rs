@@ -14,6 +14,10 @@ const LONGEST_SLOT_MS: u64 = 400;
 const WATCHED_SLOTS: u64 = 24;
 const BLOCKS_MIN: u64 = 20;
 
+/// How long a running cluster may stall before that is noticed. Forks and skipped slots stall it on purpose.
+const STALL_TIME: Duration = Duration::from_secs(10);
+const FAULTED_STALL_TIME: Duration = Duration::from_secs(45);
+
 /// The slot time of all runs, unless the user chose one.
 #[derive(Clone)]
 pub(crate) struct Pace {
@@ -44,9 +48,13 @@ impl Pace {
         is_accepted
     }
 
+    pub fn can_slow_down(&self) -> bool {
+        self.slot_ms.is_some_and(|slot_ms| slot_ms < LONGEST_SLOT_MS)
+    }
+
     /// Doubles the slot time, if it can grow.
     pub fn slow_down(&mut self) -> bool {
-        let Some(slot_ms) = self.slot_ms.filter(|ms| *ms < LONGEST_SLOT_MS) else { return false };
+        let Some(slot_ms) = self.slot_ms.filter(|_| self.can_slow_down()) else { return false };
         tell(format_args!("this machine does not keep up with {slot_ms} ms slots; trying {} ms", 2 * slot_ms));
         self.slot_ms = Some(2 * slot_ms);
         self.is_settled = 2 * slot_ms >= LONGEST_SLOT_MS;
@@ -69,6 +77,33 @@ impl Progress {
             expected = expected.saturating_sub(fault.length.into());
         }
         expected >= WATCHED_SLOTS && 2 * self.blocks < expected
+    }
+}
+
+/// Watches a running cluster one period at a time, so that a good start does not hide a later stall.
+pub(crate) struct StallWatch {
+    slot_ms: u64,
+    period: Duration,
+    last: Progress,
+}
+
+impl StallWatch {
+    pub fn new(slot_ms: u64, faults: impl IntoIterator<Item = Kind>) -> Self {
+        let stalls = faults.into_iter().any(|kind| matches!(kind, Kind::Skip | Kind::Fork));
+        let period = if stalls { FAULTED_STALL_TIME } else { STALL_TIME };
+        Self { slot_ms, period, last: Progress { blocks: 0, time: Duration::ZERO } }
+    }
+
+    /// Whether a period has just ended with under a quarter of its blocks. A cluster that makes more may still let the
+    /// tests pass, so it is judged only if they fail.
+    pub fn has_stalled(&mut self, meter: &Meter) -> bool {
+        meter.started.elapsed() >= self.last.time + self.period && self.end_period(meter.read())
+    }
+
+    fn end_period(&mut self, total: Progress) -> bool {
+        let last = std::mem::replace(&mut self.last, total);
+        let expected = total.time.saturating_sub(last.time).as_millis() as u64 / self.slot_ms;
+        4 * total.blocks.saturating_sub(last.blocks) < expected
     }
 }
 
@@ -122,6 +157,15 @@ mod tests {
         let mut starved = Pace::new(false);
         assert_eq!([0; 4].map(|blocks| starved.note(blocks)), [false, false, false, true]);
         assert_eq!(Pace::new(true).slot_ms(), None);
+    }
+
+    #[test]
+    fn a_stall_shows_in_its_own_period_however_well_the_run_began() {
+        let mut watch = StallWatch::new(SHORTEST_SLOT_MS, [Kind::Drop]);
+        let totals = [(1, 200), (2, 400), (3, 450), (4, 499), (5, 699)];
+        let stalls = totals.map(|(periods, blocks)| watch.end_period(Progress { blocks, time: periods * STALL_TIME }));
+        assert_eq!(stalls, [false, false, false, true, false]);
+        assert!(StallWatch::new(SHORTEST_SLOT_MS, [Kind::Fork]).period > watch.period);
     }
 
     #[test]

@@ -2,11 +2,14 @@
 
 use crate::{
     TestArgs, aimed,
-    attach::results::Status,
+    attach::{first_test, results::Status},
     explain::explain,
     logbook::{Logbook, print_details, print_result, show_progress, warning_lines},
     report::Run,
-    search::{Search, judge::first_line},
+    search::{
+        Search,
+        judge::{first_line, second_calm},
+    },
     seeds::Seeds,
     trial::{Setup, Trial, Trials},
 };
@@ -26,6 +29,7 @@ pub(crate) const BROKEN: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
 const RUNNERS: &str = "node:test, mocha, jest, vitest, AVA, tape or pytest";
+const NOTHING_TO_ACCEPT: &str = "only a suite's findings can be accepted; remove --accept";
 
 /// Runs `sundog test`.
 pub fn run(args: &TestArgs) -> ExitCode {
@@ -88,6 +92,7 @@ impl<'a> Session<'a> {
 
     /// The single run of `--inject` without `--test`. Every request counts, and the exit code judges it.
     fn inject(&mut self) -> anyhow::Result<u8> {
+        ensure!(!self.args.acceptance.accept, NOTHING_TO_ACCEPT);
         ensure!(self.args.product.is_empty(), "--inject alone hits any code; add --test NAME, or remove --product");
         let trial = self.trial("inject", Plan::exactly(self.args.inject.clone()))?;
         let happened = trial.record.faults();
@@ -165,10 +170,10 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    fn try_faults(&mut self, calm: Trial) -> anyhow::Result<()> {
+    fn try_faults(&mut self, mut calm: Trial) -> anyhow::Result<()> {
         ensure!(
             !calm.record.events.is_empty(),
-            "the tests sent no request to the cluster; make them use SOLANA_RPC_URL, or name their port with --rpc-port"
+            first_test::advice(&meant(Path::new(".")), calm.results.runner.as_deref())
         );
         if !calm.can_fork && self.profile.longest(Kind::Fork).is_some() && self.args.inject.is_empty() {
             tell("no block will be abandoned: that needs a validator with less than a third of the stake");
@@ -177,8 +182,12 @@ impl<'a> Session<'a> {
         let is_suite = self.is_suite(&calm)?;
         let Self { args, trials, logbook, profile } = self;
         trials.attachment.is_enabled = is_suite || !args.test.is_empty();
+        if is_suite {
+            second_calm::mark_random_fields(&mut calm, trials)?;
+        }
         if !is_suite || args.seeds.is_some() {
             ensure!(args.min_coverage.is_none(), "a script has no call sites to cover; remove --min-coverage");
+            ensure!(!args.acceptance.accept, NOTHING_TO_ACCEPT);
             let is_last_shard = args.shard.is_none_or(|shard| shard.index == shard.count);
             let aimed =
                 if args.seeds.is_none() && is_last_shard { aimed::faults(profile, &calm.record) } else { Vec::new() };

@@ -6,7 +6,7 @@ use crate::{
         Attachment, Settings,
         results::{ONLY_TEST, Results, Status, Test},
     },
-    clusters::{Clusters, Lifetime, Speed},
+    clusters::{Clusters, Difference, Lifetime, Speed},
     scratch::Scratch,
     transports::Transports,
     warnings::Warning,
@@ -74,6 +74,10 @@ impl Trial {
     /// Whether everything that a verdict rests on was recorded.
     pub const fn is_complete(&self) -> bool {
         self.record.is_complete && !self.results.has_overflowed
+    }
+
+    pub fn has_passed(&self, test: &str) -> bool {
+        self.results.test(test).is_some_and(|test| test.status == Status::Passed)
     }
 
     /// The run as one of the `tests` that met faults in it saw it, with an equal share of its time.
@@ -245,6 +249,14 @@ impl<'a> Trials<'a> {
         } else {
             Lifetime { blocks: 0, time: BLOCKHASH_TIME }
         }
+    }
+
+    /// Makes a run on clusters that are like mainnet in these ways.
+    pub fn run_with(&mut self, setup: &Setup, differences: &[Difference]) -> anyhow::Result<Trial> {
+        self.clusters.differences = differences.to_vec();
+        let trial = self.run(setup);
+        self.clusters.differences.clear();
+        trial
     }
 
     pub fn run(&mut self, setup: &Setup) -> anyhow::Result<Trial> {

@@ -1,11 +1,20 @@
 //! What a new localnet takes from the cluster that it forks or imitates: its rent and its genesis hash.
 
-use crate::{flags::feature_choice::rent_of, genesis::LAMPORTS_PER_BYTE};
+use crate::{
+    flags::{
+        Flag, FlagLine,
+        feature_choice::{Like, rent_of},
+    },
+    genesis::LAMPORTS_PER_BYTE,
+};
 use clap::Args;
 use solana_account::Account;
 use solana_sdk_ids::sysvar;
 use sundog_rpc::genesis_alias;
-use sundog_runtime::genesis::{GenesisConfig, minimum_lamports};
+use sundog_runtime::{
+    Rules,
+    genesis::{GenesisConfig, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, minimum_lamports},
+};
 use sundog_types::Hash;
 
 #[derive(Args, Clone, Debug, Default)]
@@ -33,6 +42,30 @@ impl LikenessArgs {
             ("--genesis-hash", self.genesis_hash.is_some_and(|asked| alias != Some(&alias_account(asked)))),
         ];
         flags.into_iter().filter(|(_, is_unmet)| *is_unmet).map(|(flag, _)| flag.to_owned())
+    }
+}
+
+/// The facts behind `--like`, for a tool that tries them one at a time.
+impl Like {
+    /// The cluster's rent in lamports per byte, and the month in which that was checked.
+    pub const fn dated_rent(self) -> (u64, &'static str) {
+        match self {
+            Self::Mainnet => (MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE),
+        }
+    }
+
+    /// Whether the cluster runs Alpenglow, which `--like` alone does not turn on.
+    pub const fn runs_alpenglow(self) -> bool {
+        match self {
+            Self::Mainnet => true,
+        }
+    }
+}
+
+impl FlagLine {
+    /// Whether `--rules` is absent or names the default.
+    pub fn has_default_rules(&self) -> bool {
+        self.values(Flag::Rules).iter().all(|text| text.parse() == Ok(Rules::default()))
     }
 }
 

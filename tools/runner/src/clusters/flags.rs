@@ -8,7 +8,7 @@ use sundog_localnet::{
 };
 
 /// A blockhash's usual lifetime.
-const BLOCKHASH_BLOCKS: u64 = 150;
+pub(super) const BLOCKHASH_BLOCKS: u64 = 150;
 /// A suite that asks for shorter epochs than this default waits for them, and times its work within them.
 const EPOCH_SLOTS: u64 = 8_192;
 

@@ -8,12 +8,13 @@
 mod flags;
 mod leases;
 mod ledgers;
+mod mainnet;
 mod ports;
 mod run;
 mod shortcuts;
 mod stand_ins;
 
-pub(crate) use shortcuts::Speed;
+pub(crate) use {mainnet::Difference, shortcuts::Speed};
 
 use crate::{app::Ending, args::LocalnetFlags, pace::Pace, scratch, warnings::Warning};
 use ports::Ports;
@@ -76,6 +77,8 @@ pub(crate) struct Clusters<'a> {
     slot_time: Duration,
     /// The first job's ports that a suite may hard-code, and this job's own.
     pub redirects: BTreeMap<u16, u16>,
+    /// What the next run's clusters take from mainnet.
+    pub differences: Vec<Difference>,
 }
 
 impl<'a> Clusters<'a> {
@@ -156,6 +159,7 @@ impl<'a> Clusters<'a> {
             collector: collecting::trace_dir()?.map(|path| Arc::new(Collector::new(None, Some(path)).into())),
             is_collector_quiet: false,
             redirects: BTreeMap::new(),
+            differences: Vec::new(),
             habits: Habits::default(),
         })
     }

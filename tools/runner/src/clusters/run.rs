@@ -4,12 +4,12 @@ use super::{
     App, Clusters, Lifetime, POLL_INTERVAL, flags,
     leases::{Held, Lease, Leases},
     ledgers::Ledgers,
-    lock, ports,
+    lock, mainnet, ports,
     shortcuts::{self, Speed},
 };
 use crate::{
     app::{self, Ending},
-    pace::Meter,
+    pace::{Meter, StallWatch},
     scratch,
     warnings::{self, Warning},
 };
@@ -50,6 +50,8 @@ pub(super) struct Seen {
     pub habits: Habits,
     /// Whether a cluster did not keep up with the runner's short slots.
     pub has_starved: bool,
+    /// Whether it stalled so badly that the app is stopped, and the run is repeated with longer slots.
+    has_stalled: bool,
     /// The longest slot time of a cluster that got requests.
     pub slot_time: Option<Duration>,
     /// A failure that must not be blamed on the app.
@@ -131,8 +133,8 @@ impl<'a> Run<'a> {
             }
             scope.spawn(|| run.listen(scope));
             app(&run.clusters.environment, &|| {
-                let seen = lock(&run.seen).habits;
-                seen.replaces_default && seen.uses_default && !habits.replaces_default
+                let seen = lock(&run.seen);
+                seen.has_stalled || seen.habits.replaces_default && seen.habits.uses_default && !habits.replaces_default
             })
         });
 
@@ -204,9 +206,8 @@ impl<'a> Run<'a> {
     fn try_default(&self, lease: &Arc<Lease>, on_ready: &dyn Fn(&Cluster)) -> anyhow::Result<()> {
         loop {
             let mut flags = self.clusters.default_flags.clone();
-            let slot_ms = self.speed.slot_ms(lock(&self.clusters.pace).slot_ms());
-            flags::complete(&mut flags, slot_ms, self.lifetime)?;
-            let instant_slot = shortcuts::add_flags(&mut flags, self.speed, self.plan)?;
+            let slot_ms = self.slot_ms()?;
+            let instant_slot = self.complete(&mut flags, slot_ms)?;
             let ledger = lock(&self.ledgers).create()?;
             let mut localnet = self.start(&flags, ledger.path(), None, lease)?;
 
@@ -220,6 +221,21 @@ impl<'a> Run<'a> {
                 );
             }
         }
+    }
+
+    /// The runner's slot time for this run, unless the user chose one.
+    fn slot_ms(&self) -> anyhow::Result<Option<u64>> {
+        let least = if self.plan.needs_mainnet_pace() { mainnet::slot_time()?.as_millis() as u64 } else { 0 };
+        Ok(self.speed.slot_ms(lock(&self.clusters.pace).slot_ms()).map(|slot_ms| slot_ms.max(least)))
+    }
+
+    /// Adds this run's choices for a new genesis. If blocks are made on demand, returns the time that each stands for.
+    fn complete(&self, flags: &mut FlagLine, slot_ms: Option<u64>) -> anyhow::Result<Option<Duration>> {
+        let differences = &self.clusters.differences;
+        flags::complete(flags, slot_ms, mainnet::lifetime(differences)?.unwrap_or(self.lifetime))?;
+        let instant_slot = shortcuts::add_flags(flags, self.speed, self.plan)?;
+        mainnet::add_flags(flags, differences, instant_slot)?;
+        Ok(instant_slot)
     }
 
     fn respond(&self, stream: &UnixStream) -> anyhow::Result<()> {
@@ -273,11 +289,10 @@ impl<'a> Run<'a> {
         let mut instant_slot = None;
         if !continues(&Layout::new(ledger.path())) {
             if flags::allows_short_slots(&flags)? {
-                slot_ms = self.speed.slot_ms(lock(&self.clusters.pace).slot_ms());
+                slot_ms = self.slot_ms()?;
             }
             flags::fit_cluster_to_slots(&mut flags, &mut notify)?;
-            flags::complete(&mut flags, slot_ms, self.lifetime)?;
-            instant_slot = shortcuts::add_flags(&mut flags, self.speed, self.plan)?;
+            instant_slot = self.complete(&mut flags, slot_ms)?;
         }
         let mut localnet = self.start(&flags, ledger.path(), Some(spawn), lease)?;
 
@@ -351,9 +366,7 @@ impl<'a> Run<'a> {
         let collecting = self.clusters.start_collecting(&localnet.layout)?;
         let meter = Meter::start(&cluster);
         on_ready(&cluster);
-        while !lease.is_over() && !self.end.is_asked() {
-            std::thread::sleep(POLL_INTERVAL);
-        }
+        self.wait_for_end(lease, &meter, slot_ms.filter(|_| is_real_time));
         lease.close_ports();
         if self.clusters.interrupt.is_asked() {
             return Ok(());
@@ -371,10 +384,32 @@ impl<'a> Run<'a> {
         if !record.events.is_empty() {
             seen.can_fork |= can_fork;
             seen.habits.uses_default |= lease.is_default;
-            seen.slot_time = seen.slot_time.max(localnet.slot_time().filter(|_| is_real_time));
+            // Slots that only this run's faults need must not lengthen the time limits of later runs.
+            let is_usual = is_real_time && !self.plan.needs_mainnet_pace();
+            seen.slot_time = seen.slot_time.max(localnet.slot_time().filter(|_| is_usual));
         }
         seen.add(record);
         Ok(())
+    }
+
+    /// Meanwhile watches a cluster with the runner's slots, since an app would wait for a stalled one until `--timeout`.
+    fn wait_for_end(&self, lease: &Lease, meter: &Meter, slot_ms: Option<u64>) {
+        let mut watch = slot_ms.map(|slot_ms| StallWatch::new(slot_ms, self.plan.kinds()));
+        while !lease.is_over() && !self.end.is_asked() {
+            std::thread::sleep(POLL_INTERVAL);
+            if !watch.as_mut().is_some_and(|watch| watch.has_stalled(meter)) {
+                continue;
+            }
+
+            if lock(&self.clusters.pace).can_slow_down() {
+                let mut seen = lock(&self.seen);
+                (seen.has_starved, seen.has_stalled) = (true, true);
+            } else {
+                let notice =
+                    "the cluster makes few blocks even with the longest slots, so tests may time out; free some CPU";
+                self.clusters.notify(notice.to_owned());
+            }
+        }
     }
 }
 

@@ -29,7 +29,7 @@ impl Speed {
 /// Adds to the flags of a new genesis. If the gateway can make blocks on demand, returns the time that each stands for.
 pub(super) fn add_flags(flags: &mut FlagLine, speed: Speed, plan: &Plan) -> anyhow::Result<Option<Duration>> {
     // Such chains may refuse cheatcodes.
-    if flags.has("agave") || flags.has("rules") {
+    if flags.has("agave") || !flags.has_default_rules() {
         return Ok(None);
     }
 
@@ -80,5 +80,14 @@ mod tests {
         assert_eq!(added("--fast", Speed::Skipping, "fork-24"), [false; 3]);
         assert_eq!(added("--fast", Speed::Instant, "drop"), [true; 3]);
         assert_eq!(added("--stakes=2,1", Speed::Instant, "drop"), [true, true, false]);
+    }
+
+    #[test]
+    fn only_older_rules_turn_the_shortcuts_off() {
+        for rules in ["--rules=4.4", "--rules=4.4.0"] {
+            assert_eq!(added(rules, Speed::Instant, "drop"), [true; 3]);
+            assert_eq!(added(rules, Speed::RealTime, "fail-on-chain"), [true, false, false]);
+        }
+        assert_eq!(added("--rules=3.1", Speed::Instant, "fail-on-chain"), [false; 3]);
     }
 }

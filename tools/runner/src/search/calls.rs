@@ -42,6 +42,18 @@ impl<'a> Call<'a> {
         tests
     }
 
+    /// The same call in another run of its test. Concurrent calls start in any order, so each function counts its own.
+    pub fn counterpart<'b, 'c>(calls: &[Self], index: usize, others: &'b [Call<'c>]) -> Option<&'b Call<'c>> {
+        let entry = calls[index].entry();
+        let earlier = calls[..index].iter().filter(|call| call.entry() == entry).count();
+        others.iter().filter(|other| other.entry() == entry).nth(earlier).or(others.get(index))
+    }
+
+    /// The line of the function that the test called, from which its first request came.
+    fn entry(&self) -> Option<&'a str> {
+        self.requests.first().copied()?.origin.as_deref()?.entry.as_deref()
+    }
+
     pub fn has_failed(&self) -> bool {
         self.result.is_some_and(|result| result.has_failed)
     }

@@ -1,10 +1,30 @@
 //! What a call's result claims, judging by its structure and by how it differs from the calm run's.
+//!
+//! A field's name says whether it states the outcome, only keeps the books, or is unknown. An unknown field speaks for a
+//! call only if a fault changes it and a second calm run does not, since the product may use another language.
 
 use crate::attach::results::CallResult;
+use std::collections::BTreeSet;
 
 /// The stock clients' errors that name a transaction, and state that it has not landed and never will.
 const DENIALS: [&str; 3] =
     ["TransactionExpiredBlockheightExceededError", "TransactionExpiredNonceInvalidError", "SendTransactionError"];
+
+/// The names of fields whose label is the outcome.
+const STATUS_WORDS: &str = "status state outcome result stage phase estado statut stato zustand";
+const DONE_WORDS: &str = "success successful succeeded ok confirmed finalized final landed settled paid complete completed \
+    done executed included verified";
+const OPEN_WORDS: &str = "pending unconfirmed unknown uncertain unsettled submitted sent broadcast broadcasted queued \
+    accepted processing progress flight waiting awaiting confirming may might";
+const FAILURE_WORDS: &str =
+    "fail failed failure expired dropped rejected declined canceled cancelled unpaid reverted timeout";
+/// The last words of names that identify a call or describe its effort.
+const BOOKKEEPING_WORDS: &str = "id uuid order ref reference nonce attempt attempts retries retried tries polls resends \
+    resent cached elapsed duration latency ms preflight";
+
+/// Stands for the value of a field that differs between calm runs.
+const VARIES: &str = "varying";
+const ROOT: &str = "result";
 
 /// How a returned value differs from the calm run's, from the least telling way to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -14,25 +34,24 @@ pub(super) enum Change {
     /// A field has come or gone, or has another type or length.
     Structure,
     Wording,
-    /// The result has become null, or one of its flags has become false.
+    /// The result has become null, or a flag that states success has become false.
     Withdrawn,
 }
 
 /// The most telling change, and a description that quotes it.
 pub(super) fn change(result: &CallResult, calm: &CallResult) -> Option<(Change, String)> {
-    if result.shape.is_empty() || calm.shape.is_empty() {
-        return None;
-    }
-
     let is_digit = |token: &str| token.parse::<u8>().is_ok();
     let mut most: Option<(Change, String)> = None;
-    for path in calm.shape.keys().chain(result.shape.keys()) {
-        let [now, before] = [result, calm].map(|each| each.shape.get(path).map_or("null", String::as_str));
+    for path in changed_paths(result, calm) {
+        let (now, before) = (token(result, path), token(calm, path));
+        let is_noise = before == VARIES || is_bookkeeping(path);
         let change = match (before, now) {
-            _ if before == now => continue,
-            ("true", "false") => Change::Withdrawn,
-            (_, "null") if path == "result" => Change::Withdrawn,
-            _ if now.starts_with('\'') => Change::Wording,
+            // A missing identifier or a plain word can still be the product's way to say that nothing was paid.
+            _ if is_noise && !matches!(now, "null" | "''") && !is_reservation(path, now) => continue,
+            ("true", "false") if path == ROOT || has_word(name(path), DONE_WORDS) => Change::Withdrawn,
+            (_, "null") if path == ROOT => Change::Withdrawn,
+            ("true", "false") => Change::Wording,
+            _ if is_label(now) => Change::Wording,
             ("number", "0") => Change::Count,
             // A slot or a duration can have any size.
             ("number", other) | (other, "number") if is_digit(other) => continue,
@@ -46,15 +65,77 @@ pub(super) fn change(result: &CallResult, calm: &CallResult) -> Option<(Change, 
     most
 }
 
-/// A label or a false flag, with which a call that only submits may be saying so.
+/// The fields that differ, apart from those of a list whose items have only changed places.
+fn changed_paths<'a>(result: &'a CallResult, calm: &'a CallResult) -> BTreeSet<&'a str> {
+    if result.shape.is_empty() || calm.shape.is_empty() {
+        return BTreeSet::new();
+    }
+
+    let in_every_item = |of: &'a CallResult, path: &str| {
+        let fields = of.shape.iter().filter(|(other, _)| names(other).eq(names(path)));
+        let mut tokens = Vec::from_iter(fields.map(|(_, token)| token));
+        tokens.sort();
+        tokens
+    };
+    let paths = calm.shape.keys().chain(result.shape.keys()).map(String::as_str);
+    paths
+        .filter(|path| token(result, path) != token(calm, path))
+        .filter(|path| in_every_item(result, path) != in_every_item(calm, path))
+        .collect()
+}
+
+/// Whether only a second calm run can tell if one of its labels is random.
+pub(super) fn has_unknown_label(calm: &CallResult) -> bool {
+    calm.shape.iter().any(|(path, token)| is_label(token) && !states_outcome(path) && !is_bookkeeping(path))
+}
+
+/// Marks the labels and flags that differ in another calm run, so that no verdict rests on them.
+pub(super) fn mark_varying(calm: &mut CallResult, again: &CallResult) {
+    let is_scalar = |token: &str| is_label(token) || matches!(token, "text" | "true" | "false");
+    let mut paths = changed_paths(again, calm);
+    paths.retain(|path| !states_outcome(path) && is_scalar(token(calm, path)) && is_scalar(token(again, path)));
+    for path in Vec::from_iter(paths.into_iter().map(str::to_owned)) {
+        calm.shape.insert(path, VARIES.to_owned());
+    }
+}
+
+/// A field with which a call that only submits may be saying so, such as `status: 'pending'` or `confirmed: false`.
 pub(super) fn reservation(result: &CallResult) -> Option<String> {
-    let (path, token) = result.shape.iter().find(|(_, token)| *token == "false" || token.starts_with('\''))?;
+    let (path, token) = result.shape.iter().find(|(path, token)| is_reservation(path, token))?;
     Some(format!("{path} was {token}"))
+}
+
+fn is_reservation(path: &str, token: &str) -> bool {
+    let is_doubt = |text| has_word(text, OPEN_WORDS) || has_word(text, FAILURE_WORDS);
+    match token {
+        "false" => path == ROOT || has_word(name(path), DONE_WORDS) || has_word(name(path), STATUS_WORDS),
+        "true" => is_doubt(name(path)),
+        _ if !is_label(token) => false,
+        // Any status counts, unless it is one word that plainly means success.
+        _ if has_word(name(path), STATUS_WORDS) => words(token).len() != 1 || !has_word(token, DONE_WORDS),
+        _ => is_doubt(token),
+    }
+}
+
+/// The words of a failure that has the signature as a field, unless they leave the outcome open.
+pub(super) fn signed_denial(result: &CallResult, error: &str) -> Option<String> {
+    let labels = Vec::from_iter(result.shape.iter().filter(|(path, token)| is_label(token) && !is_bookkeeping(path)));
+    let is_flagged_open = result.shape.iter().any(|(path, token)| token == "true" && has_word(name(path), OPEN_WORDS));
+    if is_flagged_open || has_word(error, OPEN_WORDS) || labels.iter().any(|(_, token)| has_word(token, OPEN_WORDS)) {
+        return None;
+    }
+
+    // A thrown error has no shape, and need not be about the payment. A returned failure is the call's result.
+    if result.shape.is_empty() && !has_word(error, FAILURE_WORDS) {
+        return None;
+    }
+    let fields = labels.iter().map(|(path, token)| format!(", {path} was {token}"));
+    Some(format!("\"{error}\"{}", String::from_iter(fields)))
 }
 
 /// Whether a result hands over a signature, without a flag that says more.
 pub(super) fn is_receipt(result: &CallResult) -> bool {
-    !result.signatures.is_empty() && result.shape.values().all(|token| token != "true")
+    !result.signatures.is_empty() && result.shape.iter().all(|(path, token)| token != "true" || is_bookkeeping(path))
 }
 
 pub(super) fn has_longer_list(result: &CallResult, calm: &CallResult) -> bool {
@@ -64,4 +145,46 @@ pub(super) fn has_longer_list(result: &CallResult, calm: &CallResult) -> bool {
 
 pub(super) fn is_denial(result: &CallResult) -> bool {
     result.error_type.as_deref().is_some_and(|name| DENIALS.contains(&name))
+}
+
+fn token<'a>(result: &'a CallResult, path: &str) -> &'a str {
+    result.shape.get(path).map_or("null", String::as_str)
+}
+
+fn is_label(token: &str) -> bool {
+    token.starts_with('\'')
+}
+
+/// The parts of a path, without the indexes of lists.
+fn names(path: &str) -> impl Iterator<Item = &str> {
+    path.split('.').filter(|part| part.parse::<usize>().is_err())
+}
+
+fn name(path: &str) -> &str {
+    names(path).last().unwrap_or(path)
+}
+
+fn states_outcome(path: &str) -> bool {
+    [STATUS_WORDS, DONE_WORDS, OPEN_WORDS, FAILURE_WORDS].iter().any(|known| has_word(name(path), known))
+}
+
+fn is_bookkeeping(path: &str) -> bool {
+    words(name(path)).last().is_some_and(|last| has_word(last, BOOKKEEPING_WORDS))
+}
+
+fn has_word(text: &str, known: &str) -> bool {
+    words(text).iter().any(|word| known.split(' ').any(|candidate| candidate == word))
+}
+
+/// The words of a sentence, or of a name in camel or snake case, in lowercase.
+fn words(text: &str) -> Vec<String> {
+    let (mut spaced, mut follows_lowercase) = (String::new(), false);
+    for letter in text.chars() {
+        if follows_lowercase && letter.is_uppercase() {
+            spaced.push(' ');
+        }
+        spaced.push(if letter.is_alphanumeric() { letter } else { ' ' });
+        follows_lowercase = letter.is_lowercase();
+    }
+    spaced.split_whitespace().map(str::to_lowercase).collect()
 }

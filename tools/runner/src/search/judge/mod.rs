@@ -1,5 +1,9 @@
 //! Judges a test under faults by what happened on the chain, against the same test's calm run.
 
+#[cfg(test)]
+pub(super) mod properties;
+pub(crate) mod second_calm;
+
 use super::{
     calls::{Call, Tally},
     claim::{self, Change},
@@ -56,7 +60,8 @@ pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<J
     for (index, call) in case.calls.iter().enumerate() {
         let faulted: Vec<&Event> = call.requests.iter().copied().filter(|event| event.fault.is_some()).collect();
         let Some(request) = faulted.last().copied() else { continue };
-        let hit = Hit { case: &case, call, calm: case.calm_calls.get(index).unwrap_or(&absent), faulted, request };
+        let calm = Call::counterpart(&case.calls, index, &case.calm_calls).unwrap_or(&absent);
+        let hit = Hit { case: &case, call, calm, faulted, request };
         judgments.extend(hit.judge());
     }
     judgments.extend(case.wasted_tip());
@@ -126,11 +131,9 @@ impl<'a> Case<'a> {
 
     fn has_new_failures(&self) -> bool {
         let failures = |calls: &[Call<'_>]| calls.iter().filter(|call| call.has_failed()).count();
-        let mut changes = self
-            .calls
-            .iter()
-            .zip(&self.calm_calls)
-            .filter_map(|(call, calm)| claim::change(call.result?, calm.result?));
+        let mut changes = self.calls.iter().enumerate().filter_map(|(index, call)| {
+            claim::change(call.result?, Call::counterpart(&self.calls, index, &self.calm_calls)?.result?)
+        });
         failures(&self.calls) > failures(&self.calm_calls) || changes.any(|(change, _)| change > Change::Count)
     }
 }
@@ -269,8 +272,11 @@ impl<'a> Hit<'a, '_> {
         let rewording = self.change().filter(|(change, _)| *change == Change::Wording && !self.call.has_failed());
         if let Some((_, rewording)) = rewording {
             Some((Verdict::Unclear, rewording))
-        } else if self.call.result.is_some_and(|result| result.signatures.contains(signature)) {
-            Some((Verdict::TruthfulError, format!("the call handed over its signature with: {quoted}")))
+        } else if let Some(result) = self.call.result.filter(|result| result.signatures.contains(signature)) {
+            Some(match claim::signed_denial(result, &quoted) {
+                Some(denial) => (Verdict::Unclear, format!("the call gave its signature and failed with {denial}")),
+                None => (Verdict::TruthfulError, format!("the call handed over its signature with: {quoted}")),
+            })
         } else {
             error.contains(signature).then(|| (Verdict::Unclear, format!("the call failed with \"{quoted}\"")))
         }

@@ -1,0 +1,105 @@
+//! The ways in which today's mainnet differs from the test validator. The facts are those of `--like mainnet`.
+
+use super::{Lifetime, flags::BLOCKHASH_BLOCKS};
+use std::time::Duration;
+use sundog_localnet::{FlagLine, flags::feature_choice::Like};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Difference {
+    Rent,
+    Consensus,
+    BlockhashLifetime,
+}
+
+impl Difference {
+    /// Those that most often break a test come first.
+    pub const ALL: [Self; 3] = [Self::Rent, Self::Consensus, Self::BlockhashLifetime];
+
+    /// Its name among the faults of a finding.
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Rent => "mainnet-rent",
+            Self::Consensus => "mainnet-consensus",
+            Self::BlockhashLifetime => "mainnet-blockhash",
+        }
+    }
+
+    pub fn describe(self) -> anyhow::Result<String> {
+        let (rent, date) = Like::Mainnet.dated_rent();
+        Ok(match self {
+            Self::Rent => format!("mainnet's rent of {rent} lamports per byte (as of {date})"),
+            Self::Consensus => "mainnet's consensus, Alpenglow".to_owned(),
+            Self::BlockhashLifetime => format!("mainnet's blockhash lifetime of {} s", blockhash_time()?.as_secs()),
+        })
+    }
+
+    /// The flags that give a cluster this difference alone.
+    pub fn flags(self) -> anyhow::Result<Vec<String>> {
+        Ok(match self {
+            Self::Rent => vec![format!("--lamports-per-byte={}", Like::Mainnet.dated_rent().0)],
+            Self::Consensus => Vec::from_iter(Like::Mainnet.runs_alpenglow().then(|| "--alpenglow".to_owned())),
+            Self::BlockhashLifetime => {
+                vec![
+                    format!("--slot-ms={}", slot_time()?.as_millis()),
+                    format!("--blockhash-blocks={BLOCKHASH_BLOCKS}"),
+                ]
+            }
+        })
+    }
+}
+
+pub(super) fn slot_time() -> anyhow::Result<Duration> {
+    FlagLine::parse(&["--like=mainnet".to_owned()])?.slot_time()
+}
+
+fn blockhash_time() -> anyhow::Result<Duration> {
+    Ok(slot_time()? * BLOCKHASH_BLOCKS as u32)
+}
+
+/// The runner's slots are shorter than mainnet's, so a blockhash gets the same time in more blocks.
+pub(super) fn lifetime(differences: &[Difference]) -> anyhow::Result<Option<Lifetime>> {
+    let time = differences.contains(&Difference::BlockhashLifetime).then(blockhash_time).transpose()?;
+    Ok(time.map(|time| Lifetime { blocks: 0, time }))
+}
+
+/// Adds to the flags of a new genesis. What the user or the suite chose stays.
+pub(super) fn add_flags(
+    flags: &mut FlagLine,
+    differences: &[Difference],
+    instant_slot: Option<Duration>,
+) -> anyhow::Result<()> {
+    for difference in differences {
+        match (difference, instant_slot) {
+            // A fork's accounts were funded for the rent of its source.
+            (Difference::Rent, _) if flags.has("fork") => {}
+            (Difference::Rent | Difference::Consensus, _) => drop(flags.merge(&FlagLine::parse(&difference.flags()?)?)),
+            // An idle instant chain saves blocks, which would make its blockhashes last longer.
+            (Difference::BlockhashLifetime, Some(slot)) if flags.has("slot-ms") => {
+                flags.set("slot-ms", slot.as_millis() as u64);
+            }
+            (Difference::BlockhashLifetime, _) => {}
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clusters::flags;
+
+    fn like_mainnet(given: &str) -> String {
+        let mut line = FlagLine::parse(&Vec::from_iter(given.split_whitespace().map(str::to_owned))).expect("valid");
+        let lifetime = lifetime(&Difference::ALL).expect("valid").expect("mainnet's");
+        flags::complete(&mut line, Some(50), lifetime).expect("valid");
+        add_flags(&mut line, &Difference::ALL, None).expect("valid");
+        line.words().join(" ")
+    }
+
+    #[test]
+    fn a_cluster_gets_mainnets_rent_consensus_and_thirty_seconds_unless_the_user_chose_otherwise() {
+        assert_eq!(like_mainnet(""), "--slot-ms=50 --blockhash-blocks=600 --lamports-per-byte=2575 --alpenglow");
+        let chosen = like_mainnet("--rules=3.1 --lamports-per-byte=5080 --blockhash-blocks=900");
+        assert!(!chosen.contains("alpenglow") && !chosen.contains("2575") && !chosen.contains("600"), "{chosen}");
+    }
+}

@@ -1,0 +1,239 @@
+//! Properties of the verdicts: nothing irrelevant acquits a bug, or accuses correct code.
+
+use super::{judge, second_calm};
+use crate::{
+    report::findings::Verdict::{self, *},
+    samples::{sent, told},
+    trial::Trial,
+};
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use sundog_gateway::{
+    Commitment, Landing, Stamp, Trigger,
+    effect::Effect,
+    fault::{Fault, Kind},
+    journal::Event,
+};
+
+/// One call into the product, which sends a transfer.
+#[derive(Clone, Debug, Default)]
+pub(in crate::search) struct Payment {
+    /// Tells the product's functions apart, and is the amount.
+    pub function: u64,
+    pub fault: Option<Kind>,
+    /// Whether each transaction that it signs succeeds.
+    pub sends: Vec<bool>,
+    pub polls: bool,
+    /// Its result, as words such as `result.status='paid'`. Empty if it throws.
+    pub fields: String,
+    pub error: Option<&'static str>,
+    pub gives_signature: bool,
+}
+
+impl Payment {
+    pub fn returning(fields: &str) -> Self {
+        Self { sends: vec![true], polls: true, fields: fields.to_owned(), ..Self::default() }
+    }
+
+    fn with(mut self, fields: &str) -> Self {
+        if !self.fields.is_empty() {
+            self.fields = format!("{} {fields}", self.fields);
+        }
+        self
+    }
+
+    fn add_to(&self, trial: &mut Trial) {
+        let (call, mut signature) = (self.function.to_string(), String::new());
+        let origin = json!({"test": "pays", "role": "product", "site": "send.js:1", "entry": call, "call": call});
+        for (attempt, succeeded) in self.sends.iter().copied().enumerate() {
+            let slot = 2 * trial.record.events.len() as u64;
+            signature = format!("s{call}.{attempt}");
+            let mut send = Event::default();
+            (send.method, send.facts) = ("sendTransaction".to_owned(), vec![sent(&signature, true)]);
+            (send.began, send.origin) =
+                (Stamp { micros: slot, slot }, serde_json::from_value(origin.clone()).ok().map(Arc::new));
+            let mut poll = send.clone();
+            poll.method = "getSignatureStatuses".to_owned();
+            (poll.facts, poll.began.micros) = (vec![told(&signature, slot, Commitment::Confirmed)], slot + 1);
+
+            let trigger = Trigger { transaction: 1, method: send.method.clone(), nth: 1 };
+            send.fault = self.fault.filter(|_| attempt == 0).map(|kind| Fault::new(kind, 0, trigger));
+            send.contents.effects.push(Effect::new("SOL transfer", self.function, 100 + self.function));
+            trial.record.events.extend([send].into_iter().chain(self.polls.then_some(poll)));
+            trial.record.landed.insert(signature.clone(), Landing { slot, succeeded });
+        }
+
+        let mut line = json!({"event": "call", "call": call, "failed": self.error.is_some(), "error": self.error});
+        line["signatures"] = json!(Vec::from_iter(self.gives_signature.then_some(signature)));
+        for (path, token) in self.fields.split_whitespace().filter_map(|field| field.split_once('=')) {
+            line["shape"][path] = token.into();
+        }
+        report(trial, &line);
+    }
+}
+
+fn report(trial: &mut Trial, line: &Value) {
+    trial.results.read(format!("{line}\n").as_bytes()).expect("in memory");
+}
+
+/// A run of the test `pays`, which makes these calls.
+pub(in crate::search) fn trial_of(payments: &[Payment], status: &str) -> Trial {
+    let mut trial = Trial::default();
+    for payment in payments {
+        payment.add_to(&mut trial);
+    }
+    report(&mut trial, &json!({"event": "end", "test": "pays", "status": status, "is_assertion": true}));
+    trial
+}
+
+/// A call in the calm run and under a fault, and the verdict that it deserves.
+type Story = (Payment, Payment, Option<Verdict>);
+
+fn lost(calm: &Payment, fields: &str, verdict: Verdict) -> Story {
+    let faulted = Payment { fault: Some(Kind::Drop), sends: vec![false], fields: fields.to_owned(), ..calm.clone() };
+    (calm.clone(), faulted, Some(verdict))
+}
+
+fn bugs() -> Vec<Story> {
+    let paid = Payment::returning("result.success=true");
+    let timed_out = Payment { fault: Some(Kind::GatewayTimeout), ..paid.clone() };
+    vec![
+        lost(&paid, "result.success=true", FalseSuccess),
+        lost(&Payment { polls: false, gives_signature: true, ..paid.clone() }, "result.success=true", FalseSuccess),
+        lost(&Payment::returning("result.status='refunded'"), "result.status='refunded'", FalseSuccess),
+        (paid.clone(), Payment { sends: vec![true, true], ..timed_out.clone() }, Some(PaidTwice)),
+        (
+            paid,
+            Payment { error: Some("no"), fields: "result.success=false".to_owned(), ..timed_out },
+            Some(FalseFailure),
+        ),
+    ]
+}
+
+fn correct_code() -> Vec<Story> {
+    let paid = Payment::returning("result.ok=true result.confirmed=true result.lage='bezahlt'");
+    let submits = |fields| {
+        let calm = Payment { polls: false, gives_signature: true, ..Payment::returning(fields) };
+        lost(&calm, fields, Unclear)
+    };
+    let timed_out = Payment { fault: Some(Kind::GatewayTimeout), ..paid.clone() };
+    let open =
+        Payment { error: Some("it may still land"), gives_signature: true, fields: String::new(), ..timed_out.clone() };
+    vec![
+        lost(&paid, "result.ok=true result.confirmed=false result.lage='bezahlt'", TruthfulError),
+        lost(&paid, "result.ok=true result.confirmed=true result.lage='offen'", Unclear),
+        lost(&Payment::returning("result.txId=text"), "result.txId=null", Unclear),
+        submits("result.ok=true result.status='pending'"),
+        submits("result.ok=true result.isConfirmed=false"),
+        submits("result.pending=true"),
+        submits("result.ok=true result.kind='submitted'"),
+        submits("result.signature=text"),
+        (paid.clone(), Payment { sends: vec![false, true], ..timed_out.clone() }, None),
+        (paid.clone(), timed_out, None),
+        (paid, open, Some(TruthfulError)),
+    ]
+}
+
+fn story() -> impl Strategy<Value = Story> {
+    prop_oneof![prop::sample::select(bugs()), prop::sample::select(correct_code())]
+}
+
+fn verdict(calm: &Trial, faulted: &Trial) -> Option<Verdict> {
+    judge(calm, faulted, "pays").map(|judgment| judgment.verdict)
+}
+
+fn passing(payment: Payment) -> Trial {
+    trial_of(&[payment], "passed")
+}
+
+/// Fields that say nothing about a payment. No word that does has a `q` and a `z`.
+const UNRELATED: &str =
+    "( result\\.(currency|network|isGift|meta\\.tier|qz[a-z]{1,8})=('SOL'|'qz[a-z]{0,8}'|false|null|text|7)){1,4}";
+
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn an_unrelated_field_changes_no_verdict((calm, faulted, expected) in story(), fields in UNRELATED) {
+        prop_assert_eq!(verdict(&passing(calm.with(&fields)), &passing(faulted.with(&fields))), expected);
+    }
+
+    #[test]
+    fn a_record_of_the_calls_effort_changes_no_verdict(
+        (calm, faulted, expected) in story(),
+        before in "(result\\.retried=false|result\\.cached=true|result\\.attempts=1|result\\.orderId=text)",
+        after in "result\\.retried=true result\\.cached=false result\\.attempts=[2-9] result\\.orderId='QZ[A-Z]{4}'",
+    ) {
+        prop_assert_eq!(verdict(&passing(calm.with(&before)), &passing(faulted.with(&after))), expected);
+    }
+
+    #[test]
+    fn a_random_identifier_changes_no_verdict(
+        (calm, faulted, expected) in story(),
+        name in "order|voucher|qz[a-z]{1,8}",
+        codes in ["'AQZ[A-Z]{3}'", "'BQZ[A-Z]{3}'|text", "'[A-Z]{3}QZ'|text"],
+    ) {
+        let [first, second, third] = codes.map(|code| format!("result.{name}={code}"));
+        let mut marked = passing(calm.clone().with(&first));
+        prop_assert!(second_calm::compare(&mut marked, &passing(calm.with(&second)), "pays"));
+        prop_assert_eq!(verdict(&marked, &passing(faulted.with(&third))), expected);
+    }
+
+    #[test]
+    fn reordered_calls_and_list_items_change_no_verdict(
+        (calm, faulted, expected) in story(),
+        calls in Just(vec![0, 1, 2]).prop_shuffle(),
+        coins in Just(vec!["'SOL'", "'USDC'", "text"]).prop_shuffle(),
+    ) {
+        let list = |coins: &[&str]| String::from_iter((0..3).map(|at| format!(" result.coins.{at}.name={}", coins[at])));
+        let beside = |payment| [
+            payment,
+            Payment { function: 1, ..Payment::returning("result='sent'") },
+            Payment { function: 2, ..Payment::returning("result.count=2") },
+        ];
+        let calm = trial_of(&beside(calm.with(&list(&["'SOL'", "'USDC'", "text"]))), "passed");
+        let faulted = beside(faulted.with(&list(&coins)));
+        let reordered = Vec::from_iter(calls.into_iter().map(|at: usize| faulted[at].clone()));
+        prop_assert_eq!(verdict(&calm, &trial_of(&reordered, "passed")), expected);
+    }
+
+    #[test]
+    fn a_failed_set_up_elsewhere_changes_no_verdict((calm, faulted, expected) in story(), other in story()) {
+        // A second calm run that went wrong must not make a status look random.
+        let mut calm = passing(calm);
+        prop_assert!(!second_calm::compare(&mut calm, &trial_of(&[other.1], "failed"), "pays"));
+
+        let mut faulted = passing(faulted);
+        report(&mut faulted, &json!({"event": "end", "test": "next", "status": "failed", "error": "no airdrop"}));
+        faulted.failure = Some("exit code 1".to_owned());
+        prop_assert_eq!(verdict(&calm, &faulted), expected);
+    }
+}
+
+#[test]
+fn the_stories_of_bugs_are_findings_and_those_of_correct_code_are_not() {
+    for (stories, is_bug) in [(bugs(), true), (correct_code(), false)] {
+        for (calm, faulted, _) in stories {
+            let found = verdict(&passing(calm), &passing(faulted.clone()));
+            assert_eq!(found.is_some_and(|verdict| verdict.fails(false)), is_bug, "{faulted:?}");
+        }
+    }
+}
+
+#[test]
+fn a_denial_is_quoted_although_it_has_the_signature() {
+    let paid = Payment::returning("result.success=true");
+    let calm = passing(paid.clone());
+    for (error, fields, expected, quote) in [
+        ("returned success: false", "result.success=false result.reason='payment_failed'", Unclear, "payment_failed"),
+        ("the payment failed", "", Unclear, "the payment failed"),
+        ("returned success: false", "result.success=false result.reason='still_pending'", TruthfulError, "signature"),
+        ("It is unknown if it succeeded or failed", "", TruthfulError, "unknown"),
+    ] {
+        let (fault, error, fields) = (Some(Kind::GatewayTimeout), Some(error), fields.to_owned());
+        let faulted = trial_of(&[Payment { fault, error, fields, gives_signature: true, ..paid.clone() }], "failed");
+        let judgment = judge(&calm, &faulted, "pays").expect("a judgment");
+        assert!(judgment.verdict == expected && judgment.detail.contains(quote), "{}", judgment.detail);
+    }
+}

@@ -1,0 +1,174 @@
+//! Names the difference between mainnet and the test validator that broke a test.
+
+use crate::{
+    attach::results::Status,
+    clusters::{Difference, Speed},
+    logbook::show_progress,
+    report::{coverage::Site, findings::Verdict},
+    search::{calls::Call, judge::first_line, suite::Suite},
+    trial::{Trial, Trials},
+};
+use std::collections::BTreeSet;
+use sundog_terminal::{tell, text::counted};
+
+/// A test that fails in real time with one of mainnet's differences, and passes without it.
+pub(in crate::search) struct Breakage {
+    /// Stands in the place of a fault's name.
+    pub label: &'static str,
+    pub test: String,
+    pub site: Site,
+    /// A finding if the product failed, and a note if only the test did.
+    pub verdict: Verdict,
+    pub detail: String,
+    pub fix: &'static str,
+    /// The flags of `sundog test` that repeat it.
+    pub flags: String,
+    pub trial: Trial,
+}
+
+/// `suspects` did not pass a quick run like mainnet, which may also be the fault of a shortcut.
+pub(super) fn diagnose<'b>(
+    suite: &Suite<'b>,
+    job: &mut Trials<'_>,
+    suspects: BTreeSet<&'b str>,
+) -> anyhow::Result<Vec<Breakage>> {
+    // The same tests run each time, so that only the cluster differs.
+    let mut ids = suspects.clone();
+    ids.extend(suspects.iter().flat_map(|id| suite.dependencies.needed_by(id)));
+    let setup = suite.calm_setup(&ids, Speed::RealTime);
+    let time = ids.iter().map(|id| suite.calm_time(id)).sum();
+
+    let (broken, unexplained) = isolate(suspects, &mut |differences| {
+        show_progress("mainnet");
+        let trial = suite.has_time_for(time).then(|| job.run_with(&setup, differences)).transpose()?;
+        Ok(trial.filter(|trial| !trial.is_cut_short))
+    })?;
+    if let Some(first) = unexplained.first() {
+        let tests = counted(unexplained.len(), "test");
+        tell(format_args!(
+            "note: {tests}, such as `{first}`, did not pass on a cluster like mainnet, but no single difference was shown \
+             to be the cause; try --like mainnet --alpenglow"
+        ));
+    }
+    broken.into_iter().map(|(difference, test, trial)| Breakage::of(suite, difference, test, trial)).collect()
+}
+
+/// Runs the tests with these differences. `None` if the time has run out.
+type Attempt<'a> = dyn FnMut(&[Difference]) -> anyhow::Result<Option<Trial>> + 'a;
+type Broken<'b> = Vec<(Difference, &'b str, Trial)>;
+
+/// Blames a difference only for a test that fails with all of them, passes with none, and fails with that one alone.
+/// Also returns the tests whose failure is still unexplained.
+fn isolate<'b>(
+    mut open: BTreeSet<&'b str>,
+    attempt: &mut Attempt<'_>,
+) -> anyhow::Result<(Broken<'b>, BTreeSet<&'b str>)> {
+    let mut broken = Vec::new();
+    let Some(with_all) = attempt(&Difference::ALL)? else { return Ok((broken, open)) };
+    open.retain(|id| has_broken(&with_all, id));
+    if open.is_empty() {
+        return Ok((broken, open));
+    }
+    let Some(with_none) = attempt(&[])? else { return Ok((broken, open)) };
+    open.retain(|id| with_none.has_passed(id));
+
+    for difference in Difference::ALL {
+        if open.is_empty() {
+            break;
+        }
+        let Some(trial) = attempt(&[difference])? else { break };
+        for id in open.extract_if(.., |id| has_broken(&trial, id)) {
+            broken.push((difference, id, trial.part(id, trial.results.tests.len())));
+        }
+    }
+    Ok((broken, open))
+}
+
+/// A test that never started was broken by its hooks, unless an earlier test hung.
+fn has_broken(trial: &Trial, id: &str) -> bool {
+    trial.results.test(id).map_or(!trial.has_hung, |test| test.status != Status::Passed)
+}
+
+impl Breakage {
+    fn of(suite: &Suite<'_>, difference: Difference, test: &str, trial: Trial) -> anyhow::Result<Self> {
+        let (verdict, site, what) = blame(suite.calm, &trial, test);
+        let fix = match difference {
+            Difference::Rent if verdict == Verdict::TestFailed => {
+                "the test seems to pin the old rent; compare with getMinimumBalanceForRentExemption instead"
+            }
+            Difference::Rent => "ask getMinimumBalanceForRentExemption, and never hard-code a rent",
+            Difference::Consensus => "accept `finalized` wherever `confirmed` will do, and expect no vote transactions",
+            Difference::BlockhashLifetime => "fetch the blockhash just before signing, and go by lastValidBlockHeight",
+        };
+        let flags = format!("--conditions calm {} {}", suite.whole_suite_flags(test), difference.flags()?.join(" "));
+        let detail = format!("with {}, {what}", difference.describe()?);
+        Ok(Self { label: difference.label(), test: test.to_owned(), site, verdict, detail, fix, flags, trial })
+    }
+}
+
+/// The product is at fault only if a call fails that succeeds in the calm run. Other values may rightly differ.
+fn blame(calm: &Trial, trial: &Trial, id: &str) -> (Verdict, Site, String) {
+    let [calm_calls, calls] = [calm, trial].map(|run| Call::by_test(run).remove(id).unwrap_or_default());
+    for (index, call) in calls.iter().enumerate() {
+        let has_succeeded = |calm: &Call<'_>| calm.result.is_some() && !calm.has_failed();
+        if call.has_failed() && Call::counterpart(&calls, index, &calm_calls).is_some_and(has_succeeded) {
+            let error = call.result.and_then(|result| result.error.as_deref()).unwrap_or("no message");
+            let site = Site::of(call.last_send().unwrap_or(call.requests[call.requests.len() - 1]));
+            return (Verdict::FailedOnValidData, site, format!("the call failed with: {}", first_line(error)));
+        }
+    }
+
+    let error = trial.results.test(id).and_then(|test| test.error.as_deref());
+    let what = error
+        .map_or("the test did not finish".to_owned(), |error| format!("the test failed with: {}", first_line(error)));
+    (Verdict::TestFailed, Site { line: id.to_owned(), method: "(test)".to_owned() }, what)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::judge::properties::{Payment, trial_of};
+    use serde_json::json;
+
+    /// Each test is named after what breaks it.
+    fn run_of(differences: &[Difference]) -> Trial {
+        let mut trial = Trial::default();
+        let has = |difference| differences.contains(&difference);
+        for (test, fails) in [
+            ("rent", has(Difference::Rent)),
+            ("blockhash", has(Difference::BlockhashLifetime)),
+            ("two at once", has(Difference::Rent) && has(Difference::Consensus)),
+            ("a shortcut", false),
+            ("running alone", true),
+        ] {
+            let line = json!({"event": "end", "test": test, "status": if fails { "failed" } else { "passed" }});
+            trial.results.read(format!("{line}\n").as_bytes()).expect("in memory");
+        }
+        trial
+    }
+
+    #[test]
+    fn a_difference_is_named_only_if_it_alone_breaks_the_test() {
+        let tests = BTreeSet::from(["rent", "blockhash", "two at once", "a shortcut", "running alone"]);
+        let (broken, open) =
+            isolate(tests.clone(), &mut |differences| Ok(Some(run_of(differences)))).expect("no error");
+        let named = Vec::from_iter(broken.iter().map(|(difference, test, _)| (*difference, *test)));
+        assert_eq!(named, [(Difference::Rent, "rent"), (Difference::BlockhashLifetime, "blockhash")]);
+        assert_eq!(open, ["two at once"].into());
+
+        let (broken, open) = isolate(tests.clone(), &mut |_| Ok(None)).expect("no error");
+        assert!(broken.is_empty() && open == tests);
+    }
+
+    #[test]
+    fn a_test_that_pins_a_value_gets_a_note_and_a_call_that_fails_is_a_finding() {
+        let paid = Payment::returning("result.rent=number");
+        let calm = trial_of(std::slice::from_ref(&paid), "passed");
+        let verdict = |payment: Payment| blame(&calm, &trial_of(&[payment], "failed"), "pays").0;
+        assert_eq!(
+            verdict(Payment { error: Some("insufficient lamports"), ..paid.clone() }),
+            Verdict::FailedOnValidData
+        );
+        assert_eq!(verdict(paid), Verdict::TestFailed);
+    }
+}

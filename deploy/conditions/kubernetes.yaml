@@ -43,10 +43,11 @@ spec:
         - name: test
           image: app-tests:local
           # Indexes count from 0 and shards from 1. Kubernetes turns `$$` into `$`.
+          # Sundog cannot see a CPU request, so --jobs is set to one more than the requested cores.
           command:
             - sh
             - -c
-            - exec sundog test --budget 600 --shard "$$((JOB_COMPLETION_INDEX + 1))/8" --report /reports -- npm test
+            - exec sundog test --budget 600 --jobs 3 --shard "$$((JOB_COMPLETION_INDEX + 1))/8" --report /reports -- npm test
           resources:
             requests: {cpu: 2, memory: 1Gi}
             limits: {memory: 4Gi}

@@ -43,6 +43,7 @@ export async function run([program, ...args], { isRedirected, ...settings } = {}
         const redirects = isRedirected ? { [other.address().port]: gateway.address().port } : {};
         const defaults = { root: ROOT, product: [], tests: null, files: null, lift_timeouts: false, redirects };
         writeFileSync(`${directory}/settings.json`, JSON.stringify({ ...defaults, ...settings }));
+        writeFileSync(`${directory}/events.jsonl`, '');
         mkdirSync(`${directory}/ports`);
         writeFileSync(`${directory}/ports/${gateway.address().port}`, '');
 
@@ -53,6 +54,8 @@ export async function run([program, ...args], { isRedirected, ...settings } = {}
             NODE_OPTIONS: `--require "${ATTACH}/node/preload.cjs" ${webSocketFlag}`,
             PYTEST_PLUGINS: 'sundog_pytest',
             PYTHONPATH: `${ATTACH}/python`,
+            DENO_DIR: `${directory}/deno`,
+            DENO_NO_UPDATE_CHECK: '1',
             COVERAGE_FILE: `${directory}/coverage`,
             GATEWAY_URL: `http://127.0.0.1:${gateway.address().port}`,
             OTHER_URL: `http://127.0.0.1:${other.address().port}`,

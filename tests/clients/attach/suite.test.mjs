@@ -1,5 +1,6 @@
 // Checks the Node preload and the pytest plugin of `sundog test` under every supported runner.
 import assert from 'node:assert/strict';
+import path from 'node:path';
 import { before, describe, it } from 'node:test';
 import { run, site } from './harness.mjs';
 
@@ -17,7 +18,7 @@ const RUNNERS = {
     'vitest threads': javascript('vitest', [...VITEST, '--pool=threads'], 'test/vitest/shop.test.mjs'),
     pytest: {
         name: 'pytest',
-        command: [process.env.SUNDOG_PYTHON, '-B', '-m', 'pytest', '-p', 'no:cacheprovider'],
+        command: [process.env.SUNDOG_PYTHON, '-B', '-m', 'pytest', '-p', 'no:cacheprovider', '-p', 'no:time_machine'],
         file: 'test/pytest/test_shop.py',
         unloadable: 'test/pytest/test_unloadable.py',
         product: 'src/till.py',
@@ -173,6 +174,12 @@ for (const [name, file] of [['node:test', 'test/others/waits.cjs'], ['pytest', '
         assert.deepEqual([shape['result.confirmed'], shape['result.state'], signatures], ['false', "'sent'", ['5'.repeat(88)]]);
     });
 
+    it(`${name} moves every clock, and skips no time while a thread or a process works`, async () => {
+        const { code, output, events } = await run([...runner.command, file.replace('waits', 'clocks')], { skips_time: true });
+        assert.equal(code, 0, output);
+        assert.deepEqual(events('problem', 'uvloop'), []);
+    });
+
     it(`${name} leads a hard-coded port to the job's own gateway`, async () => {
         const { code, output, requests } = await run([...runner.command, runner.file], { tests: ['test_origins'], isRedirected: true });
         assert.equal(code, 0, output);
@@ -191,8 +198,28 @@ it('time is skipped only under a Node whose timers really move', async () => {
     assert.equal((await run(['node', '-e', probe(frozenTimers)])).output, 'false\n');
 });
 
-it('uvloop keeps call sites, and pytest-cov keeps the message of an exception', async () => {
+for (const [when, ...flags] of [['as a plugin'], ['by a test', '-p', 'no:time_machine']]) {
+    it(`the clocks are left alone once time-machine is loaded ${when}`, async () => {
+        const command = [process.env.SUNDOG_PYTHON, '-B', '-m', 'pytest', '-p', 'no:cacheprovider', ...flags];
+        const { code, output, events } = await run([...command, 'test/others/travels.py'], { skips_time: true });
+        assert.equal(code, 0, output);
+        assert.deepEqual(events('problem', 'skip'), []);
+    });
+}
+
+for (const permission of ['--allow-net', '--allow-all']) {
+    it(`a Deno suite passes untouched with ${permission}`, async () => {
+        const deno = path.join(path.dirname(process.env.SUNDOG_PYTHON), 'deno');
+        const { code, output, events } = await run([deno, 'test', '--no-lock', permission, 'test/others/deno.mjs']);
+        assert.equal(code, 0, output);
+        assert.match(output, /1 passed/);
+        assert.deepEqual(events('problem', 'runner'), []);
+    });
+}
+
+it('uvloop is reported and keeps call sites, and pytest-cov keeps the message of an exception', async () => {
     const { requests, events } = await run([...RUNNERS.pytest.command, '--cov=src', 'test/others/waits.py::test_uvloop']);
+    assert.equal(events('uvloop').length, 1);
     assert.deepEqual(distinct(requests('forward'), 'role', 'site'), [`product | ${site('src/till.py', 'forward')}`]);
     assert.deepEqual(distinct(events('call').slice(-1), 'error', 'error_type'), ['refused | RuntimeError']);
 });

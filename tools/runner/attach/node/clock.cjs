@@ -83,10 +83,22 @@ function patchDate(realm) {
     realm.Date.prototype.constructor = realm.Date;
 }
 
+function patchHrtime() {
+    const { bigint: real } = process.hrtime;
+    const bigint = () => real() + BigInt(offsetMs) * 1_000_000n;
+    around(process, 'hrtime', (_self, _args, proceed) => {
+        const [seconds, ns] = proceed();
+        const movedNs = ns + (offsetMs % 1000) * 1e6;
+        return [seconds + Math.floor(offsetMs / 1000) + Math.floor(movedNs / 1e9), movedNs % 1e9];
+    });
+    process.hrtime.bigint = bigint;
+}
+
 function install() {
     patchDate(globalThis);
     around(performance, 'now', (_self, _args, proceed) => proceed() + offsetMs);
-    around(process.hrtime, 'bigint', (_self, _args, proceed) => proceed() + BigInt(offsetMs) * 1_000_000n);
+    around(process, 'uptime', (_self, _args, proceed) => proceed() + offsetMs / 1000);
+    patchHrtime();
     createHook({
         init(_id, type, _trigger, resource) {
             if (type !== 'Timeout') return;

@@ -8,6 +8,7 @@ const clock = require('./clock.cjs');
 const { activity, untraced } = require('./flows.cjs');
 const { guarded } = require('./patch.cjs');
 const { emit, settings, toJson } = require('./run.cjs');
+const work = require('./work.cjs');
 
 const TICK_MS = 5;
 /** A shorter wait is not worth a request. */
@@ -65,9 +66,7 @@ function accept(test, ms) {
 function tick() {
     const wasBusy = activity() !== seenActivity;
     seenActivity = activity();
-    if (!watched || !clock.canAdvance() || restingTicks-- > 0 || wasBusy || inFlight > 0) return;
-    // These are file operations, name lookups and connections that are being made.
-    if (process.getActiveResourcesInfo().some((name) => /Req|Connect/.test(name))) return;
+    if (!watched || !clock.canAdvance() || restingTicks-- > 0 || wasBusy || inFlight > 0 || work.isPending()) return;
 
     const waitMs = Math.floor(Math.min(clock.untilNextTimerMs(), WAIT_MAX_MS));
     if (waitMs >= WAIT_MIN_MS) ask(watched, waitMs);
@@ -102,6 +101,7 @@ function install() {
     untraced(() => setInterval(() => guarded(tick), TICK_MS).unref());
     untraced(clock.tryMovingTimer);
     clock.install();
+    work.install();
     countRequests();
 }
 

@@ -18,7 +18,8 @@ function attach() {
     for (const part of parts) guarded(() => require(`./${part}.cjs`).install());
 }
 
-if (process.env._SUNDOG_ATTACH && !(LOADED in process) && !TOOLS.test(process.argv[1] ?? '')) {
+// Deno honors NODE_OPTIONS too. It lacks the hooks that tracing needs, and may forbid even reading a variable.
+if (!('Deno' in globalThis) && process.env._SUNDOG_ATTACH && !(LOADED in process) && !TOOLS.test(process.argv[1] ?? '')) {
     Object.defineProperty(process, LOADED, { value: true });
     try {
         attach();

@@ -14,7 +14,7 @@ from weakref import WeakKeyDictionary
 from . import scopes
 from .calls import Call, call_of
 from .imports import on_import
-from .run import guarded, to_json
+from .run import emit, guarded, to_json
 from .sources import kind_of, relative
 
 STOCK_CLIENTS = ("solana.", "spl.", "anchorpy.")
@@ -99,6 +99,17 @@ def _create_task(original: Callable[..., Any], /, *args: Any, **options: Any) ->
     return task
 
 
+@functools.cache
+def _note_uvloop() -> None:
+    """uvloop connects in C, so a hard-coded port cannot be led to another job's gateway."""
+    emit(event="uvloop")
+
+
+def _create_uvloop_task(original: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
+    _note_uvloop()
+    return _create_task(original, *args, **options)
+
+
 def _start_thread(original: Callable[..., Any], thread: threading.Thread) -> Any:
     with guarded():
         _flows[thread] = _current_flow()
@@ -120,6 +131,6 @@ def _submit(original: Callable[..., Any], pool: object, job: Callable[..., Any],
 @functools.cache
 def install() -> None:
     around(asyncio.BaseEventLoop, "create_task", _create_task)
-    on_import({"uvloop": lambda module: around(module.Loop, "create_task", _create_task)})
+    on_import({"uvloop": lambda module: around(module.Loop, "create_task", _create_uvloop_task)})
     around(threading.Thread, "start", _start_thread)
     around(ThreadPoolExecutor, "submit", _submit)

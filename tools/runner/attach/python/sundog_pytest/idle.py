@@ -1,4 +1,4 @@
-"""Notices when a test only waits, asks the gateway to skip that time, and moves this process's clocks forward."""
+"""Notices when a test only waits, and asks the gateway to skip that time."""
 
 from __future__ import annotations
 
@@ -9,11 +9,10 @@ import functools
 import selectors
 import socket
 import threading
-import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from . import scopes
+from . import clock, scopes, work
 from .flows import around
 from .run import SETTINGS, emit, to_json
 
@@ -24,12 +23,8 @@ BACKOFF_SECONDS = 0.04
 WAIT_MIN_SECONDS = 0.02
 WAIT_MAX_SECONDS = 60.0
 
-_real_sleep = time.sleep
-_real_monotonic = time.monotonic
-
 
 class _State:
-    offset_seconds = 0.0
     in_flight = 0
     # The gateway that got the last request.
     gateway: tuple[str, int] | None = None
@@ -51,7 +46,7 @@ def in_flight() -> Iterator[None]:
 def _may_skip(seconds: float) -> bool:
     # Another thread's wait says nothing about whether the test is busy.
     is_in_test = threading.current_thread() is threading.main_thread() and not scopes.current().is_hook
-    return is_in_test and _State.in_flight == 0 and seconds >= WAIT_MIN_SECONDS
+    return is_in_test and clock.can_advance() and _State.in_flight == 0 and seconds >= WAIT_MIN_SECONDS
 
 
 def _skip(seconds: float) -> bool:
@@ -69,18 +64,18 @@ def _skip(seconds: float) -> bool:
         return False
 
     if ms > 0:
-        _State.offset_seconds += ms / 1000
+        clock.advance(ms / 1000)
         emit(event="skip", test=test, ms=ms)
     return ms > 0
 
 
 def _sleep(seconds: float) -> None:
     if not _may_skip(seconds):
-        return _real_sleep(seconds)
-    due = _real_monotonic() + _State.offset_seconds + seconds
-    while (left := due - _real_monotonic() - _State.offset_seconds) > 0:
-        if not (_may_skip(left) and _skip(left)):
-            _real_sleep(min(left, BACKOFF_SECONDS))
+        return clock.real_sleep(seconds)
+    due = clock.monotonic() + seconds
+    while (left := due - clock.monotonic()) > 0:
+        if not _may_skip(left) or work.is_pending() or not _skip(left):
+            clock.real_sleep(min(left, BACKOFF_SECONDS))
 
 
 def _select(original: Callable[..., Any], selector: object, timeout: float | None = None) -> Any:
@@ -88,26 +83,18 @@ def _select(original: Callable[..., Any], selector: object, timeout: float | Non
     seconds = WAIT_MAX_SECONDS if timeout is None else timeout
     if getattr(asyncio._get_running_loop(), "_selector", None) is not selector or not _may_skip(seconds):
         return original(selector, timeout)
+    # This comes first, so that the result of work that has just ended is among the events below.
+    if work.is_pending():
+        return original(selector, min(seconds, BACKOFF_SECONDS))
     if events := original(selector, QUIET_SECONDS):
         return events
     return original(selector, 0 if _skip(seconds) else min(seconds, BACKOFF_SECONDS))
-
-
-def _read(clock: Callable[[], float]) -> float:
-    return clock() + _State.offset_seconds
-
-
-def _read_ns(clock: Callable[[], int]) -> int:
-    return clock() + round(_State.offset_seconds * 1e9)
 
 
 @functools.cache
 def install() -> None:
     if not SETTINGS.get("skips_time"):
         return
-    # Like a builtin, a partial does not turn into a method when a class stores it.
-    for name in ("time", "monotonic", "perf_counter"):
-        setattr(time, name, functools.partial(_read, getattr(time, name)))
-        setattr(time, f"{name}_ns", functools.partial(_read_ns, getattr(time, f"{name}_ns")))
-    time.sleep = functools.partial(_sleep)
+    work.install()
+    clock.install(_sleep)
     around(selectors.DefaultSelector, "select", _select)

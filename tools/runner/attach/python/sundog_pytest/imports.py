@@ -38,6 +38,23 @@ class _Finder:
         return spec
 
 
+class _Watcher:
+    def __init__(self, name: str, action: Callable[[], None]) -> None:
+        self.name, self.action = name, action
+
+    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None) -> None:
+        if name == self.name:
+            with guarded():
+                self.action()
+
+
+def before_import(name: str, action: Callable[[], None]) -> None:
+    if name in sys.modules:
+        action()
+    else:
+        sys.meta_path.insert(0, _Watcher(name, action))
+
+
 def on_import(patches: dict[str, Patch]) -> None:
     for name, patch in patches.items():
         if name in sys.modules:

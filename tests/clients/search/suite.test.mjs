@@ -2,15 +2,15 @@
 
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, extname, join } from 'node:path';
 import { test } from 'node:test';
 
-function shell(line) {
+function shell(line, cwd = join(import.meta.dirname, 'project')) {
   const NODE_PATH = join(import.meta.dirname, '../web3js/node_modules');
-  const env = { ...process.env, NODE_PATH };
-  const { status, stdout } = spawnSync('sh', ['-c', `${line} 2>&1`], { cwd: join(import.meta.dirname, 'project'), env });
+  const env = { ...process.env, NODE_PATH, PATH: `${dirname(process.env.SUNDOG_PYTHON)}:${process.env.PATH}` };
+  const { status, stdout } = spawnSync('sh', ['-c', `${line} 2>&1`], { cwd, env });
   return { status, said: String(stdout) };
 }
 
@@ -64,3 +64,36 @@ test('a seed that makes no request does not pass', (t) => {
   const flags = '--validators 1 --rpc-port 0 --conditions timeouts.toml';
   check(shell(`"$SUNDOG_PROGRAM" test ${flags} -- env -u _SUNDOG_ATTACH sh -c '${once}'`), 2, /seed 0 made no request/);
 });
+
+const NODE_MOCKS = ['mocks.test.mjs', "import { test } from 'node:test';\ntest('mocked', () => {});\n", 'node --test'];
+const PYTHON_MOCKS = ['test_mocks.py', 'def test_mocked(): pass\n', 'python -m pytest'];
+const FIRST_TESTS = [
+  ['@solana/web3.js', 'web3js.mjs', "import { pay } from './product.mjs';", NODE_MOCKS],
+  ['@solana/kit', 'kit.mjs', "import { pay } from './product.mjs';", NODE_MOCKS],
+  ['solana-py', 'python.py', 'from product import pay', PYTHON_MOCKS],
+];
+
+for (const [library, product, importLine, [mocksFile, mocks, usualCommand]] of FIRST_TESTS) {
+  test(`a project with only mocks is shown a first test for ${library}, which finds a bug once it calls the product`, (t) => {
+    const project = mkdtempSync(join(tmpdir(), 'mocks-'));
+    t.after(() => rmSync(project, { recursive: true }));
+    writeFileSync(join(project, mocksFile), mocks);
+    copyFileSync(join(import.meta.dirname, 'first', product), join(project, `product${extname(product)}`));
+    if (product.endsWith('.mjs')) {
+      const client = join(import.meta.dirname, '..', product.replace('.mjs', ''));
+      for (const name of ['package.json', 'node_modules']) symlinkSync(join(client, name), join(project, name));
+    }
+    const sundog = (rest) => shell(`"$SUNDOG_PROGRAM" test --validators 1 --rpc-port 0 ${rest}`, project);
+
+    const told = sundog(`-- ${usualCommand}`);
+    check(told, 2, /the tests sent no request to the cluster/);
+    const [, named, file, source, command] = /uses (\S+)\. Save it as (\S+), .*\n\n([^]*)\nThen run: sundog test (.*)/.exec(told.said);
+    assert.equal(named, library);
+
+    writeFileSync(join(project, file), `${importLine}\n${source.replace(/(\/\/|#) (await pay)/, '$2')}`);
+    const timeouts = join(import.meta.dirname, 'project/timeouts.toml');
+    check(sundog(`--conditions '${timeouts}' --budget 800 --jobs 1 ${command}`), 1, /1\. false failure at product\./);
+    // The usual command has no cluster, so it must not pick the new file up.
+    check(shell(`env -u NODE_TEST_CONTEXT ${usualCommand}`, project), 0, /pass 1\n|1 passed/);
+  });
+}

@@ -1,5 +1,6 @@
 //! Loads the Node preload and the pytest plugin into the app. Their source is in this crate's `attach/` folder.
 
+pub(crate) mod first_test;
 pub(crate) mod results;
 
 use anyhow::Context as _;
@@ -40,8 +41,10 @@ const FILES: &[(&str, &str)] = embed![
     "node/transports.cjs",
     "node/vitest-loader.cjs",
     "node/vitest.cjs",
+    "node/work.cjs",
     "python/sundog_pytest/__init__.py",
     "python/sundog_pytest/calls.py",
+    "python/sundog_pytest/clock.py",
     "python/sundog_pytest/flows.py",
     "python/sundog_pytest/idle.py",
     "python/sundog_pytest/imports.py",
@@ -51,6 +54,7 @@ const FILES: &[(&str, &str)] = embed![
     "python/sundog_pytest/scopes.py",
     "python/sundog_pytest/sources.py",
     "python/sundog_pytest/transports.py",
+    "python/sundog_pytest/work.py",
 ];
 
 /// pytest finds the plugin as it finds an installed one. With `PYTEST_PLUGINS`, it would refuse to start wherever

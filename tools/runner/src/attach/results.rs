@@ -103,6 +103,7 @@ enum Line {
         ms: u32,
     },
     UnknownRunner,
+    Uvloop,
 }
 
 /// What the preload has reported about one run.
@@ -116,6 +117,8 @@ pub(crate) struct Results {
     pub problems: Vec<String>,
     /// Whether a test file called the product outside any runner that the preload knows.
     pub has_unknown_runner: bool,
+    /// uvloop connects in C, where the plugin cannot lead a hard-coded port to another job's gateway.
+    pub uses_uvloop: bool,
     pub has_overflowed: bool,
     test_bytes: usize,
     call_bytes: usize,
@@ -158,6 +161,7 @@ impl Results {
                 test.duration = Duration::from_millis(ms.unwrap_or_default());
             }
             Line::UnknownRunner => self.has_unknown_runner = true,
+            Line::Uvloop => self.uses_uvloop = true,
             Line::Skip { test, ms } => {
                 if let Some(test) = self.tests.iter_mut().rfind(|known| known.id == test) {
                     test.skipped += Duration::from_millis(ms.into());
@@ -247,6 +251,13 @@ mod tests {
             assert_eq!(Vec::from_iter(results.tests.iter().map(|test| test.status)), [Status::Failed, Status::Running]);
             assert_eq!(results.short_name("a.js > sol > pays"), "sol > pays");
         }
+    }
+
+    #[test]
+    fn the_use_of_uvloop_is_noted() {
+        let mut results = Results::default();
+        results.read(&b"{\"event\": \"uvloop\"}\n"[..]).expect("in memory");
+        assert!(results.uses_uvloop);
     }
 
     #[test]

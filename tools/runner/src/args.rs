@@ -1,6 +1,6 @@
 //! The arguments of `sundog test`.
 
-use crate::{Shard, line::Line};
+use crate::{Shard, line::Line, report::accepted::AcceptArgs};
 use clap::{ArgMatches, Args, Command, FromArgMatches, error::ErrorKind};
 use std::{ops::Range, path::PathBuf};
 use sundog_gateway::fault::Fault;
@@ -20,7 +20,8 @@ finding or a script that failed under conditions, 2 if the calm run failed or no
 Examples:
   sundog test -- npm test
   sundog test --budget 600 --shard 2/8 --report reports -- pytest
-  sundog test --inject drop@sendTransaction:3 -- npm test")]
+  sundog test --inject drop@sendTransaction:3 -- npm test
+  sundog test --accept -- npm test")]
 pub struct TestArgs {
     #[command(flatten)]
     pub(crate) localnet: LocalnetFlags,
@@ -28,7 +29,7 @@ pub struct TestArgs {
     #[arg(long, value_name = "PROFILE", default_value = "production")]
     pub(crate) conditions: String,
     /// Run random faults from these seeds. Default: planned faults for a suite, and 0..6 for a script.
-    #[arg(long, value_name = "FROM..TO", value_parser = seeds)]
+    #[arg(long, value_name = "FROM..TO", value_parser = seeds, conflicts_with_all = ["accept", "accepted"])]
     pub(crate) seeds: Option<Range<u64>>,
     /// The time for the whole search. Default for a suite: ten calm runs, and at least 120.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
@@ -52,6 +53,8 @@ pub struct TestArgs {
     /// Also fail if a fault fails a test, although the product told the truth.
     #[arg(long)]
     pub(crate) strict: bool,
+    #[command(flatten)]
+    pub(crate) acceptance: AcceptArgs,
     /// Run one part of the plan or the seeds, such as 2/8.
     #[arg(long, value_name = "I/N")]
     pub(crate) shard: Option<Shard>,

@@ -2,7 +2,7 @@
 
 use crate::{
     TestArgs,
-    report::{Report, Run},
+    report::{Report, Run, accepted::Accepted},
     trial::Trial,
 };
 use std::io::{IsTerminal as _, Write as _};
@@ -15,12 +15,14 @@ const WARNING_LINES: usize = 5;
 pub(crate) struct Logbook<'a> {
     args: &'a TestArgs,
     pub report: Report,
+    pub accepted: Accepted,
 }
 
 impl<'a> Logbook<'a> {
     pub fn open(args: &'a TestArgs) -> anyhow::Result<Self> {
         let report = Report::new(args.command_line(&args.selection()), args.shard);
-        let logbook = Self { args, report: Report { min_coverage: args.min_coverage, ..report } };
+        let accepted = Accepted::load(&args.acceptance)?;
+        let logbook = Self { args, accepted, report: Report { min_coverage: args.min_coverage, ..report } };
         // A directory that cannot be written is reported before any time is spent.
         logbook.save()?;
         Ok(logbook)

@@ -1,4 +1,4 @@
-//! The released `cause` of a report holds printed lines, which `sundog merge` reads back.
+//! The reports of earlier releases hold only printed lines, which `sundog merge` reads back.
 
 use super::Line;
 
@@ -19,9 +19,9 @@ mod tests {
 
     #[test]
     fn a_released_cause_is_read_and_written_back_unchanged() {
-        let stored = r#"["test     fix it","result   paid twice","fix      retry","repeat   sundog test"]"#;
-        let lines: Vec<Line> = serde_json::from_str(stored).unwrap();
-        assert!(matches!(lines[..], [Line::Other(_), Line::Result(_), Line::Fix(_), Line::Repeat(_)]));
-        assert_eq!(serde_json::to_string(&lines).unwrap(), stored);
+        let stored = ["test     fix it", "result   paid twice", "fix      retry", "repeat   sundog test"];
+        let lines = stored.map(|line| Line::from(line.to_owned()));
+        assert!(matches!(lines, [Line::Other(_), Line::Result(_), Line::Fix(_), Line::Repeat(_)]));
+        assert_eq!(lines.map(String::from), stored);
     }
 }

@@ -2,12 +2,10 @@
 
 mod compat;
 
-use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The lines that findings are compared or abridged by have their own variants. A report stores each as it is printed.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(from = "String", into = "String")]
+/// The lines that a finding keeps as fields have their own variants.
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Line {
     /// What went wrong.
     Result(String),

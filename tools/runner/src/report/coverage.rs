@@ -51,6 +51,12 @@ impl SiteCoverage {
         }
     }
 
+    /// Overrules other runs that passed, because one that looked like a bug was never confirmed or refuted.
+    pub fn note_unsettled(&mut self, fault: &str) {
+        self.tried.remove(fault);
+        self.note_planned(fault);
+    }
+
     pub fn note_tried(&mut self, fault: &str) {
         self.not_tried.remove(fault);
         self.not_reached.remove(fault);

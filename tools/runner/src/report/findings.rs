@@ -1,6 +1,6 @@
 //! Findings and notes, grouped by cause.
 
-use super::coverage::Site;
+use super::{cause::Cause, coverage::Site};
 use crate::line::Line;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -59,9 +59,12 @@ pub(crate) struct Finding {
     #[serde(default)]
     pub is_shared: bool,
     pub site: Site,
-    pub test: String,
-    /// Labeled lines about the first run that showed it, ending with the command that repeats it.
-    pub cause: Vec<Line>,
+    /// Whether a note comes with a fix, because the product can do better than it did.
+    #[serde(default)]
+    pub has_advice: bool,
+    /// About the first run that showed it.
+    #[serde(flatten, with = "super::cause::stored")]
+    pub cause: Cause,
     /// Every fault that leads to it.
     pub faults: BTreeSet<String>,
     /// Every line where a test entered the product on the way to it.
@@ -79,22 +82,18 @@ impl Finding {
 
     /// The note that is left of it if it does not repeat.
     pub fn unrepeated(mut self, why: &str) -> Self {
-        self.cause.retain(|line| !matches!(line, Line::Result(_)));
-        self.cause.insert(0, Line::Result(format!("one run showed `{}`, but {why}", self.verdict.name())));
-        Self { verdict: Verdict::NotRepeated, is_note: true, is_shared: false, ..self }
-    }
-
-    fn fix(&self) -> Option<&Line> {
-        self.cause.iter().rfind(|line| matches!(line, Line::Fix(_)))
+        self.cause.result = Some(format!("one run showed `{}`, but {why}", self.verdict.name()));
+        Self { verdict: Verdict::NotRepeated, is_note: true, is_shared: false, has_advice: false, ..self }
     }
 
     fn is_same(&self, other: &Self) -> bool {
-        self.site.line == other.site.line && self.rank() == other.rank() && (self.is_note || self.is_alike(other))
+        let has_same_cause = if self.is_note { self.has_advice == other.has_advice } else { self.is_alike(other) };
+        self.site.line == other.site.line && self.rank() == other.rank() && has_same_cause
     }
 
     /// A product often repeats one mistake on many lines, which then go wrong in the same way and need the same fix.
     fn is_alike(&self, other: &Self) -> bool {
-        self.rank() == other.rank() && (self.is_shared || self.fix() == other.fix())
+        self.rank() == other.rank() && (self.is_shared || self.cause.fixes.last() == other.cause.fixes.last())
     }
 }
 
@@ -118,6 +117,14 @@ impl Findings {
         for finding in other.0 {
             self.add(finding);
         }
+    }
+
+    /// Takes one fault away from a finding, which goes when it has none left.
+    pub fn withdraw(&mut self, verdict: Verdict, line: &str, fault: &str) {
+        for known in self.0.iter_mut().filter(|known| known.verdict == verdict && known.site.line == line) {
+            known.faults.remove(fault);
+        }
+        self.0.retain(|known| !known.faults.is_empty());
     }
 
     pub fn has(&self, finding: &Finding) -> bool {
@@ -150,16 +157,25 @@ impl Findings {
 
     /// Notes are brief. Findings come last, where a terminal leaves them in view.
     pub fn lines(&self) -> Vec<String> {
-        let listed = |texts: &BTreeSet<String>| Vec::from_iter(texts.iter().map(String::as_str)).join(", ");
         let mut lines = Vec::new();
         for note in self.0.iter().filter(|finding| finding.is_note) {
             lines.push(format!("note: {} at {} ({})", note.verdict.name(), note.site.line, listed(&note.faults)));
-            if matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
-                let shown = note.cause.iter().filter(|line| matches!(line, Line::Result(_) | Line::Repeat(_)));
-                lines.extend(shown.map(|line| format!("  {line}")));
+            if note.has_advice || matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
+                let mut shown = Vec::from_iter(note.cause.result.clone().map(Line::Result));
+                if note.has_advice {
+                    shown.extend(note.cause.fixes.last().cloned().map(Line::Fix));
+                }
+                shown.push(Line::Repeat(note.cause.repeat.clone()));
+                lines.extend(shown.iter().map(|line| format!("  {line}")));
             }
         }
+        lines.extend(self.bug_lines());
+        lines
+    }
 
+    /// The findings without the notes.
+    pub fn bug_lines(&self) -> Vec<String> {
+        let mut lines = Vec::new();
         for (number, group) in (1..).zip(self.groups()) {
             let first = group[0];
             lines.push(String::new());
@@ -174,9 +190,9 @@ impl Findings {
                 lines.push(format!("  through  {}", listed(&first.callers)));
             }
             lines.push(format!("  faults   {}", listed(&first.faults)));
-            lines.extend(first.cause.iter().map(|line| format!("  {line}")));
+            lines.extend(first.cause.lines().iter().map(|line| format!("  {line}")));
             for other in &group[1..] {
-                lines.push(format!("  also at  {}, in {}", other.site.line, other.test));
+                lines.push(format!("  also at  {}, in {}", other.site.line, other.cause.test));
             }
             if !first.likely_sites.is_empty() {
                 lines.push(format!("  likely   {} (seen once, not repeated)", listed(&first.likely_sites)));
@@ -195,4 +211,8 @@ impl Findings {
         }
         groups
     }
+}
+
+fn listed(texts: &BTreeSet<String>) -> String {
+    Vec::from_iter(texts.iter().map(String::as_str)).join(", ")
 }

@@ -41,7 +41,7 @@ fn render_run(run: &Run) -> String {
     let open = if run.failure.is_some() || !run.warnings.is_empty() { " open" } else { "" };
     let verdict = match &run.failure {
         Some(why) => format!("<span class=\"failed\">failed: {}</span>", escape(why)),
-        None => "passed".to_owned(),
+        None => escape(run.excuse().as_deref().unwrap_or("passed")),
     };
     let mut html =
         format!("<details{open}><summary><b>{}</b> {verdict}, {:.1} s</summary>\n", escape(&run.name), run.seconds);

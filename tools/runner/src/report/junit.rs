@@ -1,18 +1,23 @@
-//! A report as JUnit XML: one test case for each run.
+//! A report as JUnit XML: one test case for each fault and site, and for each other run.
 
-use super::{Report, escape};
+use super::{Report, Run, escape};
+use std::collections::BTreeMap;
 use sundog_terminal::junit;
 
 pub(super) fn render(report: &Report) -> String {
     let mut cases = properties(report);
-    for run in &report.runs {
+    let decisive = decisive_runs(report);
+    for (run, seconds) in &decisive {
         let mut content = String::new();
         if let Some(why) = &run.failure {
             content += &format!(r#"<failure message="{}">{}</failure>"#, escape(why), escape(&run.cause.join("\n")));
         }
+        if let Some(why) = run.excuse() {
+            content += &format!(r#"<skipped message="{}">{}</skipped>"#, escape(&why), escape(&run.cause.join("\n")));
+        }
         let warnings: String = run.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
         content += &format!("<system-out>{}{}</system-out>", escape(&warnings), escape(&run.output));
-        cases += &junit::case("sundog", &escape(&run.name), Some(run.seconds), &content);
+        cases += &junit::case("sundog", &escape(&run.name), Some(*seconds), &content);
     }
 
     // The file of a killed command must not look like a pass.
@@ -25,10 +30,32 @@ pub(super) fn render(report: &Report) -> String {
         cases += &junit::case("sundog", "coverage", None, &format!(r#"<error message="{why}"/>"#));
     }
 
-    let failures = report.runs.iter().filter(|run| run.failure.is_some()).count();
-    let counts = [("tests", report.runs.len() + errors), ("failures", failures), ("errors", errors)];
+    let failures = decisive.iter().filter(|(run, _)| run.failure.is_some()).count();
+    let skipped = decisive.iter().filter(|(run, _)| run.excuse().is_some()).count();
+    let mut counts = vec![("tests", decisive.len() + errors), ("failures", failures), ("errors", errors)];
+    counts.extend((skipped > 0).then_some(("skipped", skipped)));
     let seconds = report.runs.iter().fold(0.0, |sum, run| sum + run.seconds);
     junit::document(&junit::suite(&escape(&report.command), &counts, seconds, &cases))
+}
+
+/// The worst run of each fault and site, with the time of them all. Some CI systems show only the first of equal names.
+fn decisive_runs(report: &Report) -> Vec<(&Run, f64)> {
+    let weight = |run: &Run| (run.failure.is_some(), run.excuse().is_some());
+    let mut decisive: Vec<(&Run, f64)> = Vec::new();
+    let mut indexes = BTreeMap::new();
+    for run in &report.runs {
+        let index =
+            if run.check.is_some() { *indexes.entry(&run.name).or_insert(decisive.len()) } else { decisive.len() };
+        if index == decisive.len() {
+            decisive.push((run, 0.0));
+        }
+        let (worst, seconds) = &mut decisive[index];
+        *seconds += run.seconds;
+        if weight(run) >= weight(worst) {
+            *worst = run;
+        }
+    }
+    decisive
 }
 
 /// The coverage of a planned search.

@@ -1,6 +1,10 @@
 //! `sundog merge`: joins the reports of all shards.
 
-use super::Report;
+use super::{
+    Report,
+    accepted::{AcceptArgs, Accepted},
+    checks,
+};
 use crate::shard::SHARDS_MAX;
 use anyhow::{Context as _, bail, ensure};
 use clap::Args;
@@ -25,6 +29,8 @@ pub struct MergeArgs {
     /// The directory with the shards' reports, directly in it or in its subdirectories.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
+    #[command(flatten)]
+    acceptance: AcceptArgs,
 }
 
 impl MergeArgs {
@@ -36,12 +42,17 @@ impl MergeArgs {
 
 /// Runs `sundog merge`.
 pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
+    let mut accepted = Accepted::load(&args.acceptance)?;
     let (directory, mut reports) = (meant(&args.directory), Vec::new());
     for path in shard_files(&directory, true)? {
         let report = serde_json::from_slice(&files::read_bytes(&path, FILE_BYTES_MAX)?);
         reports.push(report.with_context(|| format!("{} is not a Sundog report; remove it", path.display()))?);
     }
-    let (report, incomplete) = join(reports).with_context(|| format!("cannot merge {}", directory.display()))?;
+    let (mut report, incomplete) = join(reports).with_context(|| format!("cannot merge {}", directory.display()))?;
+    checks::honor(&mut report, &accepted);
+    if args.acceptance.accept {
+        checks::accept_all(&mut report, &mut accepted)?;
+    }
     report.write(&directory)?;
     let conclusion = report.conclusion();
     for run in &report.runs {
@@ -95,6 +106,7 @@ fn join(mut reports: Vec<Report>) -> anyhow::Result<(Report, Vec<String>)> {
         ensure!(previous.replace(shard) != Some(shard), "shard {shard} is there twice; remove one");
         finished.extend(report.is_finished.then_some(shard.index));
         merged.min_coverage = merged.min_coverage.max(report.min_coverage);
+        merged.fixed.extend(report.fixed);
         merged.findings.merge(report.findings);
         merged.coverage.merge(report.coverage);
         for mut run in report.runs {
@@ -126,7 +138,9 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let after = |report: Report, folder: &str| {
             report.write(&directory.path().join(folder)).expect("written");
-            merge(&MergeArgs { directory: directory.path().to_owned() }).err().map(|error| format!("{error:#}"))
+            merge(&MergeArgs { directory: directory.path().to_owned(), acceptance: AcceptArgs::default() })
+                .err()
+                .map(|error| format!("{error:#}"))
         };
         let refuses =
             |error: Option<String>, why: &str| assert!(error.as_ref().is_some_and(|e| e.contains(why)), "{error:?}");

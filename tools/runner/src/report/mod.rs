@@ -1,16 +1,24 @@
 //! Reports: JSON that can be merged, JUnit for CI, and a timeline for people.
 
+#[cfg(test)]
+mod acceptance_tests;
+pub(crate) mod accepted;
+pub(crate) mod cause;
+pub(crate) mod checks;
 pub(crate) mod coverage;
 pub(crate) mod findings;
 mod html;
 mod junit;
 pub(crate) mod merge;
+pub(crate) mod place;
 
 use crate::{Shard, explain::truth, trial::Trial};
+use checks::{Check, State};
 use coverage::Coverage;
 use findings::Findings;
 use serde::{Deserialize, Serialize};
 use std::{
+    collections::BTreeSet,
     path::{Path, PathBuf},
     time::Instant,
 };
@@ -42,6 +50,9 @@ pub(crate) struct Report {
     /// The percentage of the planned faults that must be tried.
     #[serde(default)]
     pub min_coverage: Option<u8>,
+    /// A line for each accepted finding that is no longer there.
+    #[serde(default)]
+    pub fixed: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -55,6 +66,9 @@ pub(crate) struct Run {
     /// The end of a failed app's output.
     pub output: String,
     pub timeline: Vec<Row>,
+    /// `None` unless it is one of a planned search's faults.
+    #[serde(default)]
+    pub check: Option<Check>,
 }
 
 /// A request or notification. Repeats of the same request without a fault share a row, which shows the last response.
@@ -82,7 +96,13 @@ impl Run {
             warnings: trial.warnings.iter().map(ToString::to_string).collect(),
             output: if trial.failure.is_some() { trial.output.clone() } else { String::new() },
             timeline: timeline(&trial.record),
+            check: None,
         }
+    }
+
+    /// Why it has neither passed nor failed.
+    fn excuse(&self) -> Option<String> {
+        self.check.as_ref().filter(|_| self.failure.is_none())?.excuse()
     }
 }
 
@@ -117,6 +137,7 @@ impl Report {
             findings: Findings::default(),
             coverage: Coverage::default(),
             min_coverage: None,
+            fixed: BTreeSet::new(),
         }
     }
 
@@ -132,13 +153,21 @@ impl Report {
         self.runs.push(run);
     }
 
+    /// Says what became of the lead that a run showed.
+    pub fn mark(&mut self, run: usize, state: State) {
+        if let Some(check) = &mut self.runs[run].check {
+            check.state = state;
+        }
+    }
+
     pub fn has_failures(&self) -> bool {
         self.runs.iter().any(|run| run.failure.is_some())
     }
 
-    /// The coverage, the notes and the findings, between blank lines.
+    /// The coverage, the accepted findings, the notes and the findings, between blank lines.
     pub fn conclusion(&self) -> Vec<String> {
-        let lines = [self.coverage.lines(), self.findings.lines()].concat();
+        let accepted = checks::excused_lines(self).into_iter().chain(self.fixed.iter().cloned()).collect();
+        let lines = [self.coverage.lines(), accepted, self.findings.lines()].concat();
         if lines.is_empty() { lines } else { [vec![String::new()], lines, vec![String::new()]].concat() }
     }
 
@@ -251,6 +280,7 @@ mod tests {
             warnings,
             output: text(),
             timeline,
+            check: None,
         });
         for page in [junit::render(&report), html::render(&report)] {
             assert!(page.contains("&lt;script&gt;&quot;&amp;red") && !page.contains("<script") && !page.contains('\0'));

@@ -1,11 +1,20 @@
 //! Holds what looked like a bug in a quick run, until it has repeated alone and in real time.
 
 use super::experiment::Experiment;
-use crate::report::findings::{Finding, Findings, Verdict};
+use crate::report::{
+    Report,
+    checks::State,
+    coverage::Site,
+    findings::{Finding, Findings, Verdict},
+};
 use std::time::Duration;
 
 /// After this many leads of one kind did not repeat, the others wait until everything else has been tried.
 const REFUTALS_MAX: usize = 2;
+/// After this many reruns that missed its fault, a lead waits until everything else has been tried.
+const PROMPT_MISSES: u8 = 2;
+/// After this many, it stays unsettled.
+const MISSES_MAX: u8 = 4;
 
 pub(super) struct Lead {
     pub experiment: Experiment,
@@ -13,6 +22,12 @@ pub(super) struct Lead {
     pub finding: Option<Finding>,
     /// How long its test would have taken in real time.
     pub duration: Duration,
+    /// Where its last fault hit.
+    pub site: Site,
+    /// The index of its run in the report.
+    pub run: usize,
+    /// How many reruns could not settle it, because their fault did not happen there or they could not be judged.
+    pub misses: u8,
 }
 
 impl Lead {
@@ -46,7 +61,7 @@ impl Leads {
                 Some(finding) => is_credible && !findings.has_alike(finding),
                 None => is_credible || is_idle,
             };
-            is_wanted && fits(lead.duration)
+            is_wanted && lead.misses < (if is_idle { MISSES_MAX } else { PROMPT_MISSES }) && fits(lead.duration)
         })
     }
 
@@ -54,18 +69,42 @@ impl Leads {
         self.open.remove(index)
     }
 
-    pub fn refute(&mut self, lead: Lead, findings: &mut Findings) {
-        self.fruitless.push(lead.kind());
-        if let Some(finding) = lead.finding {
-            findings.add(finding.unrepeated("it did not happen again alone and in real time"));
+    /// Takes in a rerun, whose last fault `hit` a site or none. Only one that met the lead's fault can acquit it.
+    pub fn settle(&mut self, lead: Lead, hit: Option<&Site>, has_repeated: bool, report: &mut Report) {
+        if hit != Some(&lead.site) && !(has_repeated && hit.is_none()) {
+            return self.add(Lead { misses: lead.misses + 1, ..lead });
+        }
+
+        report.mark(lead.run, State::Settled);
+        if !has_repeated {
+            self.fruitless.push(lead.kind());
+            if let Some(finding) = lead.finding {
+                report.findings.add(finding.unrepeated("it did not happen again alone and in real time"));
+            }
         }
     }
 
-    /// Lists the open leads beside the findings that they resemble, or else as notes.
-    pub fn close(self, findings: &mut Findings) {
-        for finding in self.open.into_iter().filter_map(|lead| lead.finding) {
-            if !findings.add_likely_site(&finding) {
-                findings.add(finding.unrepeated("no time was left to repeat it"));
+    /// Lists the open leads beside the findings that they resemble, or else as notes, whose faults count as untried.
+    pub fn close(self, report: &mut Report) {
+        let mut unsettled = Vec::new();
+        for lead in self.open {
+            if lead.finding.as_ref().is_some_and(|finding| report.findings.add_likely_site(finding)) {
+                report.mark(lead.run, State::Likely);
+                report.coverage.at(&lead.site).note_tried(&lead.experiment.label());
+            } else {
+                unsettled.push(lead);
+            }
+        }
+
+        for lead in unsettled {
+            report.coverage.at(&lead.site).note_unsettled(&lead.experiment.label());
+            let why = if lead.misses > 0 {
+                "no rerun reached its fault, so it may be real"
+            } else {
+                "no time was left to repeat it"
+            };
+            if let Some(finding) = lead.finding {
+                report.findings.add(finding.unrepeated(why));
             }
         }
     }

@@ -12,6 +12,8 @@ mod claim;
 mod dependencies;
 mod experiment;
 pub(crate) mod judge;
+#[cfg(test)]
+mod lead_tests;
 mod leads;
 mod outcome;
 mod planner;
@@ -26,7 +28,7 @@ use crate::{
     attach::results::Status,
     clusters::Speed,
     logbook::{Logbook, show_progress},
-    report::coverage::Site,
+    report::{checks, coverage::Site, place::Place},
     trial::{Selection, Setup, Trial, Trials},
 };
 use batch::Batch;
@@ -59,11 +61,17 @@ pub(crate) struct Search<'a, 'b> {
     logbook: &'b mut Logbook<'a>,
     planner: Planner<'b>,
     queue: Queue,
+    /// The experiments of accepted findings, which wait while the others go first.
+    deferred: Vec<Experiment>,
+    /// The fault and place of each of those, until it has had a result.
+    unchecked: Vec<(String, Place)>,
     leads: Leads,
     /// How many experiments reached their site and were judged.
     judged: usize,
     /// Until then, a test may fail only because of a shortcut.
     is_rehearsed: bool,
+    /// Whether every test passed the run like mainnet.
+    bears_mainnet: bool,
     /// A costly run holds up a single job, so cheap ones go first there until only this much time is left.
     costly_time: Duration,
 }
@@ -76,9 +84,12 @@ impl<'a, 'b> Search<'a, 'b> {
             logbook,
             planner,
             queue: Queue::default(),
+            deferred: Vec::new(),
+            unchecked: Vec::new(),
             leads: Leads::default(),
             judged: 0,
             is_rehearsed: false,
+            bears_mainnet: false,
             costly_time: Duration::ZERO,
         }
     }
@@ -97,13 +108,25 @@ impl<'a, 'b> Search<'a, 'b> {
         }
 
         let explored = self.explore(trials);
-        self.leads.close(&mut self.logbook.report.findings);
+        std::mem::take(&mut self.leads).close(&mut self.logbook.report);
         explored?;
-        if !self.queue.is_empty() {
+        if !self.queue.is_empty() || !self.deferred.is_empty() {
             say("the time ran out; to try the rest, raise --budget or use --shard");
         }
         anyhow::ensure!(self.judged > 0, "no fault reached the product in time, so nothing was checked");
-        Ok(())
+
+        // The tests that --test leaves out may still have the bug.
+        if args.test.is_empty() {
+            checks::note_fixed(&mut self.logbook.report, &self.logbook.accepted, &self.unchecked, self.bears_mainnet);
+        }
+        self.finish()
+    }
+
+    fn finish(self) -> anyhow::Result<()> {
+        if self.suite.args.acceptance.accept {
+            checks::accept_all(&mut self.logbook.report, &mut self.logbook.accepted)?;
+        }
+        self.logbook.save()
     }
 
     /// Runs the one experiment of `--test NAME --inject FAULTS`.
@@ -117,8 +140,12 @@ impl<'a, 'b> Search<'a, 'b> {
             "a fault did not happen: the product made no such request in that test, or the cluster did not allow it"
         );
 
-        Outcome::of(&self.suite, &experiment, &trial, &args.test_flags()).keep(self.logbook, true);
-        self.logbook.save()
+        self.outcome(&experiment, &trial, &args.test_flags()).keep(self.logbook, true);
+        self.finish()
+    }
+
+    fn outcome(&self, experiment: &Experiment, trial: &Trial, flags: &str) -> Outcome {
+        Outcome::of(&self.suite, experiment, trial, flags).honoring(&self.logbook.accepted)
     }
 
     fn plan(&mut self) -> anyhow::Result<usize> {
@@ -155,10 +182,26 @@ impl<'a, 'b> Search<'a, 'b> {
 
     /// Also lists them as untried, so that the coverage is right whenever the search ends.
     fn enqueue(&mut self, experiments: Vec<Experiment>) {
-        for experiment in &experiments {
-            self.logbook.report.coverage.at(&experiment.site).note_planned(&experiment.label());
+        let mut fresh = Vec::new();
+        for experiment in experiments {
+            let label = experiment.label();
+            self.logbook.report.coverage.at(&experiment.site).note_planned(&label);
+            if let Some(place) = self.logbook.accepted.place_of(&label, &experiment.site) {
+                self.unchecked.push((label, place));
+                self.deferred.push(experiment);
+            } else {
+                fresh.push(experiment);
+            }
         }
-        self.queue.extend(experiments);
+        self.queue.extend(fresh);
+        self.release_deferred(self.queue.is_empty());
+    }
+
+    /// Accepted findings get their turn late but within the budget, because they may have become worse or been fixed.
+    fn release_deferred(&mut self, is_idle: bool) {
+        if is_idle || !self.suite.has_time_for(self.costly_time) {
+            self.queue.extend(std::mem::take(&mut self.deferred));
+        }
     }
 
     /// Tries the likeliest faults before it is known which shortcuts work.
@@ -173,12 +216,17 @@ impl<'a, 'b> Search<'a, 'b> {
     fn explore(&mut self, first: &mut Trials<'a>) -> anyhow::Result<()> {
         let mut rehearsal = Rehearsal::new(&self.suite, first)?;
         self.open(first, &mut rehearsal)?;
+        for breakage in rehearsal.try_mainnet(&self.suite, first)? {
+            Outcome::of_breakage(&self.suite, breakage).honoring(&self.logbook.accepted).keep(self.logbook, true);
+        }
+        self.bears_mainnet = rehearsal.bears_mainnet;
 
         let (mut rehearsal, mut others) = (Some(rehearsal), Vec::new());
         let deadline = self.suite.deadline;
         let overtime = Duration::from_secs(self.suite.args.reduce_seconds);
         loop {
             self.suite.deadline = deadline;
+            self.release_deferred(self.queue.is_empty());
             if let Some(rehearsal) = rehearsal.take_if(|_| !self.queue.is_empty() && self.next_lead(false).is_none()) {
                 others = rehearsal.finish(&mut self.suite, first)?;
                 self.is_rehearsed = true;
@@ -235,11 +283,19 @@ impl<'a, 'b> Search<'a, 'b> {
         let is_held_up = running.iter().any(|batch| batch.experiments[0].is_costly());
         let has_lead = self.next_lead(false).is_some();
 
+        self.release_deferred(false);
+
         // Beside two cheap runs, one job tries the costly kinds from the start.
         let is_early = running.len() < 2 && self.suite.has_time_for(self.costly_time);
         let cheap =
             if is_held_up || is_early && !has_lead { Batch::pack(&mut self.queue, &self.suite, false) } else { None };
-        if cheap.is_some() || has_lead { cheap } else { Batch::pack(&mut self.queue, &self.suite, true) }
+        if cheap.is_some() || has_lead {
+            return cheap;
+        }
+        Batch::pack(&mut self.queue, &self.suite, true).or_else(|| {
+            self.release_deferred(true);
+            Batch::pack(&mut self.queue, &self.suite, true)
+        })
     }
 
     /// Takes in what a batch showed. Its first experiment always gets a result, a miss or a longer lag, so the search ends.
@@ -254,7 +310,7 @@ impl<'a, 'b> Search<'a, 'b> {
                 continue;
             }
 
-            let outcome = Outcome::of(&self.suite, experiment, &part, &self.suite.whole_suite_flags(&experiment.test));
+            let outcome = self.outcome(experiment, &part, &self.suite.whole_suite_flags(&experiment.test));
             if let Some(longer) = experiment.with_longer_lag(&part.record).filter(|_| !outcome.fails() || part.has_hung)
             {
                 self.queue.put_back(longer);
@@ -279,6 +335,11 @@ impl<'a, 'b> Search<'a, 'b> {
     fn accept(&mut self, experiment: &Experiment, trial: &Trial, outcome: Outcome) {
         if outcome.hit.as_ref() != Some(&experiment.site) {
             self.logbook.report.coverage.at(&experiment.site).note_not_reached(&experiment.label());
+        } else if let Some(place) = self.logbook.accepted.place_of(&experiment.label(), &experiment.site)
+            && let Some(index) =
+                self.unchecked.iter().position(|(label, at)| *label == experiment.label() && *at == place)
+        {
+            self.unchecked.swap_remove(index);
         }
         if outcome.hit.is_some() {
             self.judged += 1;
@@ -291,7 +352,9 @@ impl<'a, 'b> Search<'a, 'b> {
         }
         if outcome.fails() {
             let duration = trial.results.test(&experiment.test).map_or(Duration::ZERO, |test| test.app_time());
-            self.leads.add(Lead { experiment: experiment.clone(), finding: outcome.bug().cloned(), duration });
+            let site = outcome.hit.as_ref().unwrap_or(&experiment.site).clone();
+            let (finding, run) = (outcome.bug().cloned(), self.logbook.report.runs.len());
+            self.leads.add(Lead { experiment: experiment.clone(), finding, duration, site, run, misses: 0 });
         }
         outcome.keep(self.logbook, false);
     }
@@ -305,14 +368,14 @@ impl<'a, 'b> Search<'a, 'b> {
             return Ok(());
         }
 
-        let outcome = Outcome::of(&self.suite, &lead.experiment, &trial, &rerun.flags);
+        let outcome = self.outcome(&lead.experiment, &trial, &rerun.flags);
         if let Some(experiment) = lead.experiment.with_longer_lag(&trial.record).filter(|_| !outcome.fails()) {
             self.leads.add(Lead { experiment, ..lead });
             return Ok(());
         }
-        if outcome.bug().is_none() {
-            self.leads.refute(lead, &mut self.logbook.report.findings);
-        }
+        let has_repeated = outcome.finding.as_ref().is_some_and(|finding| !finding.is_note);
+        let hit = outcome.hit.as_ref().filter(|_| lead.experiment.was_met(&trial.record));
+        self.leads.settle(lead, hit, has_repeated, &mut self.logbook.report);
         outcome.keep(self.logbook, true);
         self.logbook.save()
     }

@@ -3,6 +3,7 @@
 use super::{
     experiment::Experiment,
     judge::{Judgment, judge},
+    rehearsal::Breakage,
     suite::Suite,
 };
 use crate::{
@@ -12,52 +13,95 @@ use crate::{
     logbook::{Logbook, warning_lines},
     report::{
         Run,
+        accepted::Accepted,
+        cause::Cause,
+        checks::{Check, DENIED, State},
         coverage::Site,
         findings::{Finding, Verdict},
+        place::Place,
     },
     trial::Trial,
 };
+use sundog_gateway::{fault::Kind, journal::Record};
 use sundog_terminal::say;
 
 pub(super) struct Outcome {
-    /// Where the last fault hit. `None` if a fault did not happen, or the run cannot be judged.
+    /// Where the last fault hit. `None` if the app did not meet a fault, or the run cannot be judged.
     pub hit: Option<Site>,
     pub finding: Option<Finding>,
-    is_denied: bool,
-    label: String,
+    check: Check,
     run: Run,
 }
 
 impl Outcome {
     /// `trial` has no faults but the experiment's, and `flags` select its tests.
     pub fn of(suite: &Suite<'_>, experiment: &Experiment, trial: &Trial, flags: &str) -> Self {
-        let mut faulted = trial.record.events.iter().filter(|event| event.fault.is_some());
-        let hit = faulted.nth(experiment.faults.len() - 1).filter(|_| trial.is_complete()).map(Site::of);
         let judgment = judge(suite.calm, trial, &experiment.test).filter(|_| trial.is_complete());
+        let counts = trial.is_complete() && (judgment.is_some() || experiment.was_met(&trial.record));
+        let mut faulted = trial.record.events.iter().filter(|event| event.fault.is_some());
+        let hit = faulted.nth(experiment.faults.len() - 1).filter(|_| counts).map(Site::of);
         let is_denied = suite.args.deny_warnings && !trial.warnings.is_empty();
 
-        let mut cause = vec![Line::Other(format!("test     {}", experiment.test))];
-        cause.extend(judgment.iter().map(|judgment| Line::Result(judgment.detail.clone())));
-        cause.extend(fault_lines(&trial.record));
-        if let Some(fix) = judgment.as_ref().and_then(|judgment| judgment.fix) {
-            cause.retain(|line| !matches!(line, Line::Fix(_)));
-            cause.push(Line::Fix(fix.to_owned()));
-        }
+        let mut cause = Cause::new(
+            &experiment.test,
+            fault_lines(&trial.record)
+                .into_iter()
+                .chain([suite.args.repeat_line(&format!("{flags} {}", inject_flag(&experiment.faults)))]),
+        );
         if is_denied {
-            cause.extend(warning_lines(trial).into_iter().map(Line::Other));
+            cause.story.extend(warning_lines(trial));
         }
-        cause.push(suite.args.repeat_line(&format!("{flags} {}", inject_flag(&experiment.faults))));
+        let finding = judgment.map(|judgment| {
+            let finding = finding_of(&judgment, experiment, cause.clone(), suite.args.strict);
+            advise_resending(finding, &judgment, &trial.record)
+        });
 
-        let label = experiment.label();
-        let name = format!("{label} at {}", hit.as_ref().unwrap_or(&experiment.site));
-        let printed = cause.iter().map(Line::to_string).collect();
-        let finding = judgment.map(|judgment| finding_of(&judgment, experiment, cause, suite.args.strict));
-        Self { hit, finding, is_denied, label, run: Run { failure: None, ..Run::of(&name, trial, printed) } }
+        let site = hit.as_ref().unwrap_or(&experiment.site);
+        let verdict = finding.as_ref().map(|finding| (finding.verdict, finding.site.line.clone()));
+        let check =
+            Check { fault: experiment.label(), place: Place::of(site), verdict, is_denied, state: State::Settled };
+        let printed = finding.as_ref().map_or(&cause, |finding| &finding.cause).lines();
+        let run = Run { failure: None, ..Run::of(&format!("{} at {site}", check.fault), trial, printed) };
+        Self { hit, finding, check, run }
     }
 
-    /// Its finding, unless that is only a note.
+    /// A difference of mainnet is no planned fault, so it adds nothing to the coverage.
+    pub fn of_breakage(suite: &Suite<'_>, breakage: Breakage) -> Self {
+        let Breakage { label, test, site, verdict, detail, fix, flags, trial } = breakage;
+        let cause =
+            Cause::new(&test, [Line::Result(detail), Line::Fix(fix.to_owned()), suite.args.repeat_line(&flags)]);
+        let (fault, place) = (label.to_owned(), Place::of(&site));
+        let check = Check { fault, place, verdict: Some((verdict, site.line.clone())), ..Check::default() };
+        let run = Run { failure: None, ..Run::of(&format!("{label} at {site}"), &trial, cause.lines()) };
+        let finding = Finding {
+            verdict,
+            is_note: !verdict.fails(suite.args.strict),
+            is_shared: false,
+            has_advice: true,
+            cause,
+            faults: [label.to_owned()].into(),
+            callers: [].into(),
+            likely_sites: [].into(),
+            site,
+        };
+        Self { hit: None, finding: Some(finding), check, run }
+    }
+
+    /// Excuses its finding if the team has accepted it.
+    pub fn honoring(mut self, accepted: &Accepted) -> Self {
+        if self.bug().is_some() {
+            self.check.accept(accepted);
+        }
+        self
+    }
+
+    fn is_accepted(&self) -> bool {
+        matches!(self.check.state, State::Accepted(_))
+    }
+
+    /// Its finding, unless that is only a note or is accepted.
     pub fn bug(&self) -> Option<&Finding> {
-        self.finding.as_ref().filter(|finding| !finding.is_note)
+        self.finding.as_ref().filter(|finding| !finding.is_note && !self.is_accepted())
     }
 
     /// Whether the verdict comes from the test's result, as opposed to the chain and the call's.
@@ -67,13 +111,14 @@ impl Outcome {
     }
 
     pub fn fails(&self) -> bool {
-        self.is_denied || self.bug().is_some()
+        self.check.is_denied || self.bug().is_some()
     }
 
     fn name(&self) -> &'static str {
         match &self.finding {
-            Some(finding) if !finding.is_note || !self.is_denied => finding.verdict.name(),
-            _ if self.is_denied => "warnings are denied",
+            _ if self.check.is_denied && self.bug().is_none() => DENIED,
+            Some(_) if self.is_accepted() => "accepted",
+            Some(finding) => finding.verdict.name(),
             _ if self.hit.is_some() => "passed",
             _ => "not reached",
         }
@@ -87,35 +132,63 @@ impl Outcome {
 
         let report = &mut logbook.report;
         match &self.hit {
-            Some(site) => report.coverage.at(site).note_tried(&self.label),
-            None if self.finding.is_none() && !self.is_denied => return,
-            None => {}
+            Some(site) if !is_lead => report.coverage.at(site).note_tried(&self.check.fault),
+            None if self.finding.is_none() && !self.check.is_denied => return,
+            _ => {}
         }
-        if !is_lead {
+        if is_lead {
+            self.check.state = State::Lead;
+        } else {
             self.run.failure = self.fails().then_some(name);
+            let is_accepted = self.is_accepted();
             match self.finding {
-                Some(finding) => report.findings.add(finding),
-                None if self.is_denied => say(format_args!("  {}", self.run.cause.join("\n  "))),
-                None => {}
+                Some(finding) if !is_accepted => report.findings.add(finding),
+                // Somebody who repeats an accepted finding wants to see it.
+                _ if is_confirmed && (is_accepted || self.check.is_denied) => {
+                    say(format_args!("  {}", self.run.cause.join("\n  ")))
+                }
+                _ => {}
             }
         }
-        report.add(self.run);
+        report.add(Run { check: Some(self.check), ..self.run });
     }
+}
+
+/// It is truthful to report that a lost transaction expired, but sending it again would have landed it.
+pub(super) fn advise_resending(mut finding: Finding, judgment: &Judgment<'_>, record: &Record) -> Finding {
+    let Some(lost) = judgment.request.transaction() else { return finding };
+    let is_dropped = judgment.request.fault.as_ref().is_some_and(|fault| fault.kind == Kind::Drop);
+    let sends =
+        record.events.iter().filter(|event| event.transaction().is_some_and(|sent| sent.signature == lost.signature));
+    if finding.verdict == Verdict::TruthfulError
+        && is_dropped
+        && sends.count() == 1
+        && !record.landed.contains_key(&lost.signature)
+    {
+        finding.has_advice = true;
+        finding.cause.result = Some(format!("the transaction was lost, and sent only once; {}", judgment.detail));
+    }
+    finding
 }
 
 pub(super) fn finding_of(
     judgment: &Judgment<'_>,
     experiment: &Experiment,
-    cause: Vec<Line>,
+    mut cause: Cause,
     is_strict: bool,
 ) -> Finding {
+    cause.result = Some(judgment.detail.clone());
+    if let Some(fix) = judgment.fix {
+        cause.fixes = vec![fix.to_owned()];
+    }
+
     let site = Site::of(judgment.request);
     let caller = judgment.request.origin.as_ref().and_then(|origin| origin.entry.clone());
     Finding {
         verdict: judgment.verdict,
         is_note: !judgment.verdict.fails(is_strict),
         is_shared: judgment.is_shared,
-        test: experiment.test.clone(),
+        has_advice: false,
         cause,
         faults: [experiment.label()].into(),
         callers: caller.into_iter().filter(|caller| *caller != site.line).collect(),

@@ -4,7 +4,7 @@ use super::{
     batch::{Batch, EXPERIMENTS_MAX},
     experiment::Experiment,
     judge::judge,
-    leads::{Lead, Leads},
+    leads::Lead,
     outcome::finding_of,
     planner::Planner,
     queue::Queue,
@@ -12,6 +12,7 @@ use super::{
 };
 use crate::{
     report::{
+        cause::Cause,
         coverage::{Coverage, Site},
         findings::{
             Findings,
@@ -42,7 +43,7 @@ struct Script {
 }
 
 /// Reads steps such as `pay 5 drop lost, status, return, pass`. Numbers are the amounts of a transaction's transfers.
-fn run(text: &str) -> Trial {
+pub(super) fn run(text: &str) -> Trial {
     let mut script = Script::default();
     script.report(&json!({"event": "start", "test": "t0"}));
     for step in text.split(", ") {
@@ -119,7 +120,7 @@ impl Script {
     }
 }
 
-const PAYS: &str = "pay 5, status, return, pass";
+pub(super) const PAYS: &str = "pay 5, status, return, pass";
 
 #[track_caller]
 fn check(calm: &str, faulted: &str, expected: Option<Verdict>) {
@@ -245,20 +246,20 @@ fn shards_that_find_the_same_cause_merge_into_one_finding() {
     let (mut findings, mut coverage) = (Findings::default(), Coverage::default());
     for experiment in &Planner::new(&production(), true).plan(&calm, |_| true)[..2] {
         let (mut found, mut covered) = (Findings::default(), Coverage::default());
-        found.add(finding_of(&judgment, experiment, Vec::new(), false));
+        found.add(finding_of(&judgment, experiment, Cause::new("t0", []), false));
         covered.at(&experiment.site).note_tried(&experiment.label());
         covered.at(&Site::default()).note_planned(&experiment.label());
         findings.merge(found);
         coverage.merge(covered);
     }
-    assert_eq!(findings.lines(), ["", "1. false failure at pay.js:1", "  faults   drop, gateway-timeout"]);
+    assert_eq!(findings.lines()[..3], ["", "1. false failure at pay.js:1", "  faults   drop, gateway-timeout"]);
     assert_eq!(coverage.lines()[0], "coverage: 2 of 4 faults, at 1 of 2 call sites");
 
     let experiment = Planner::new(&production(), true).plan(&calm, |_| true).remove(0);
-    let mut elsewhere = finding_of(&judgment, &experiment, Vec::new(), false);
+    let mut elsewhere = finding_of(&judgment, &experiment, Cause::new("t0", []), false);
     elsewhere.site.line = "refund.js:9".to_owned();
     findings.add(elsewhere);
-    assert_eq!((findings.counts(), findings.lines()[3].as_str()), ((1, 0), "  also at  refund.js:9, in t0"));
+    assert_eq!((findings.counts(), findings.lines()[7].as_str()), ((1, 0), "  also at  refund.js:9, in t0"));
 }
 
 #[test]
@@ -297,17 +298,11 @@ fn an_error_is_judged_by_its_fields_and_type_and_never_by_its_words() {
     }
 }
 
-fn lead(calm: &str, faulted: &str) -> Lead {
+pub(super) fn lead(calm: &str, faulted: &str) -> Lead {
     let experiment = Experiment::default();
-    let finding = judge(&run(calm), &run(faulted), "t0").map(|judgment| {
-        finding_of(
-            &judgment,
-            &experiment,
-            Vec::from_iter(judgment.fix.map(|fix| crate::line::Line::Fix(fix.to_owned()))),
-            false,
-        )
-    });
-    Lead { experiment, finding, duration: Duration::ZERO }
+    let finding = judge(&run(calm), &run(faulted), "t0")
+        .map(|judgment| finding_of(&judgment, &experiment, Cause::default(), false));
+    Lead { experiment, finding, duration: Duration::ZERO, site: Site::default(), run: 0, misses: 0 }
 }
 
 #[test]
@@ -349,20 +344,6 @@ fn money_comes_first_and_a_stock_clients_weakness_is_listed_once_and_last() {
         lines,
         ["1. false success at pay.js:1", "2. false failure at read.js:1", "3. false failure at pay.js:1"]
     );
-}
-
-#[test]
-fn a_lead_that_does_not_repeat_or_gets_no_time_is_only_a_note() {
-    let mut findings = Findings::default();
-    let mut leads = Leads::default();
-    leads.add(lead(PAYS, "pay 5, status rate-limit, throw, crash"));
-    leads.add(lead(PAYS, "pay 5 gateway-timeout, pay 5, return, pass"));
-
-    let worst = leads.remove(leads.next(&findings, false, |_| true).expect("due"));
-    assert_eq!(worst.finding.as_ref().map(|finding| finding.verdict), Some(PaidTwice));
-    leads.refute(worst, &mut findings);
-    leads.close(&mut findings);
-    assert_eq!(findings.counts(), (0, 2));
 }
 
 /// Tests that each pay through the stock client on a line of their own, and a last one that reads its own write.

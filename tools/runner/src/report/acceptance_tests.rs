@@ -1,0 +1,257 @@
+//! Accepted findings, from the file to the merged report.
+
+use super::{
+    Report, Run,
+    accepted::{AcceptArgs, Accepted, Entry},
+    cause::Cause,
+    checks::{Check, State, accept_all, honor, note_fixed},
+    coverage::Site,
+    findings::{
+        Finding,
+        Verdict::{self, FalseFailure, PaidTwice, TruthfulError},
+    },
+    junit,
+    merge::merge,
+    place::Place,
+};
+use crate::line::Line;
+use std::{fs, path::Path};
+use sundog_terminal::invocation::parse;
+
+const PAY: &str =
+    "exports.pay = async (bill) => {\n  if (bill) {\n    await send(bill);\n  }\n  await send(bill);\n};\n";
+const REFUND: &str = "async function refund(\n  bill: Bill,\n): Promise<void> {\n  await send(bill);\n}\n";
+
+fn site(line: usize) -> Site {
+    Site { line: format!("pay.js:{line}"), method: "sendTransaction".to_owned() }
+}
+
+fn place() -> Place {
+    Place::within(&site(3), PAY)
+}
+
+fn finding(verdict: Verdict, fault: &str) -> Finding {
+    let lines = [Line::Result("landed".into()), Line::Other("told     504".into()), Line::Fix("poll".into())];
+    Finding {
+        verdict,
+        is_note: false,
+        is_shared: false,
+        has_advice: false,
+        site: site(3),
+        cause: Cause::new("pays", lines.into_iter().chain([Line::Repeat("sundog test".into())])),
+        faults: [fault.to_owned()].into(),
+        callers: [].into(),
+        likely_sites: [].into(),
+    }
+}
+
+/// A finished search with these runs, all at one site.
+fn report(runs: &[(&str, Option<Verdict>, State)]) -> Report {
+    sundog_terminal::mute();
+    let mut report = Report { is_finished: true, ..Report::new("sundog test".to_owned(), None) };
+    for (fault, verdict, state) in runs.iter().cloned() {
+        let bug = verdict.filter(|verdict| verdict.fails(false) && state == State::Settled);
+        if let Some(bug) = bug {
+            report.findings.add(finding(bug, fault));
+        }
+        let verdict = verdict.map(|verdict| (verdict, site(3).line));
+        let check = Some(Check { fault: fault.to_owned(), place: place(), verdict, is_denied: false, state });
+        let failure = bug.map(|bug| bug.name().to_owned());
+        report.add(Run { name: format!("{fault} at {}", site(3)), failure, check, ..Run::default() });
+    }
+    report
+}
+
+fn failing(fault: &str, verdict: Verdict) -> Report {
+    report(&[(fault, Some(verdict), State::Settled)])
+}
+
+fn load(path: &Path) -> anyhow::Result<Accepted> {
+    Accepted::load(&AcceptArgs { accept: true, accepted: Some(path.to_owned()) })
+}
+
+#[test]
+fn a_place_survives_moved_lines_and_tells_equal_lines_apart() {
+    let moved = format!("// New.\n{REFUND}{}", PAY.replace("  ", "\t"));
+    assert_eq!((place().function.as_str(), place().code.as_str()), ("pay", "await send(bill);"));
+    assert_eq!(Place::within(&site(9), &moved), place());
+    assert_eq!(Place::within(&site(5), &moved).function, "refund");
+    assert_eq!(Place::within(&site(11), &moved), Place { twins_before: 1, ..place() });
+
+    let python = "class Till(Base):\n    async def sell(self):\n# Why.\n        with lock(self):\n            send()\n";
+    assert_eq!(Place::within(&site(5), python).function, "sell");
+    assert_ne!(Place::within(&site(1), ""), Place::within(&site(2), ""));
+}
+
+#[test]
+fn accepting_takes_findings_and_their_likely_twins_but_no_note_or_open_lead() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("new/accepted.toml");
+    let mut report = report(&[
+        ("gateway-timeout", Some(FalseFailure), State::Settled),
+        ("lost-response", Some(FalseFailure), State::Likely),
+        ("delay", Some(PaidTwice), State::Lead),
+        ("drop", Some(TruthfulError), State::Settled),
+    ]);
+    accept_all(&mut report, &mut load(&path).expect("empty")).expect("written");
+    assert!(!report.has_failures() && report.findings.counts() == (0, 0));
+
+    let entry = r#"
+[[finding]]
+verdict = "false-failure"
+faults = ["gateway-timeout", "lost-response"]
+file = "pay.js"
+function = "pay"
+code = "await send(bill);"
+method = "sendTransaction"
+reason = ""
+"#;
+    let text = fs::read_to_string(&path).expect("written");
+    assert!(text.starts_with('#') && text.ends_with(entry) && text.matches("[[").count() == 1, "{text}");
+}
+
+#[test]
+fn reasons_and_comments_survive_however_the_file_was_saved() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("accepted.toml");
+    accept_all(&mut failing("drop", FalseFailure), &mut load(&path).expect("empty")).expect("written");
+    let text = fs::read_to_string(&path).expect("written").replace("reason = \"\"\n", "reason = \"café\" # Ask Kim.");
+
+    let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let utf16 = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
+    for (saved, kept) in [(text.as_bytes(), &text), (marked.as_bytes(), &marked), (&utf16, &text)] {
+        // The file changes while the search runs.
+        let mut accepted = load(&path).expect("valid");
+        fs::write(&path, saved).expect("saved");
+        accept_all(&mut failing("drop", FalseFailure), &mut accepted).expect("nothing new");
+        assert_eq!(fs::read(&path).expect("a file"), saved);
+
+        accept_all(&mut failing("drop", PaidTwice), &mut accepted).expect("written");
+        assert!(fs::read_to_string(&path).expect("UTF-8").starts_with(kept));
+        let reasons = Vec::from_iter(load(&path).expect("valid").entries.into_iter().map(|entry| entry.reason));
+        assert_eq!(reasons, ["café", ""]);
+    }
+}
+
+#[test]
+fn a_bad_file_is_named_with_its_mistake_and_never_overwritten() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let path = directory.path().join("accepted.toml");
+    let missing = Accepted::load(&AcceptArgs { accept: false, accepted: Some(path.clone()) });
+    assert!(missing.is_err_and(|error| error.to_string().contains("does not exist")));
+
+    let mut accepted = load(&path).expect("empty");
+    accept_all(&mut failing("drop", FalseFailure), &mut accepted).expect("written");
+    let good = fs::read_to_string(&path).expect("written");
+    for (bad, why) in [
+        (format!("<<<<<<< HEAD\n{good}"), "line 1"),
+        (good.replace("reason =", "reson ="), "unknown field `reson`"),
+        (good.replace("false-failure", "wrong"), "paid-twice"),
+        (good.replace("drop", "dorp"), "unknown fault `dorp`"),
+        (format!("{good}#{}", " ".repeat((1 << 20) - good.len() - 1)), "is full"),
+    ] {
+        fs::write(&path, &bad).expect("saved");
+        let error = format!("{:#}", accept_all(&mut failing("delay", PaidTwice), &mut accepted).expect_err(why));
+        assert!(error.contains("accepted.toml") && error.contains(why), "{error}");
+        assert!(fs::read_to_string(&path).expect("a file") == bad);
+    }
+}
+
+#[test]
+fn an_entry_covers_only_its_own_verdict_fault_and_place() {
+    let accepted = Accepted { entries: vec![Entry::new(FalseFailure, "drop", place())], ..Accepted::default() };
+    let fails = |mut report: Report| {
+        honor(&mut report, &accepted);
+        (report.has_failures(), report.findings.counts().0)
+    };
+    assert_eq!(fails(failing("drop", FalseFailure)), (false, 0));
+    assert_eq!(fails(failing("drop", PaidTwice)), (true, 1));
+    assert_eq!(fails(report(&["drop", "delay"].map(|fault| (fault, Some(FalseFailure), State::Settled)))), (true, 1));
+
+    let mut twin = failing("drop", FalseFailure);
+    twin.runs[0].check.as_mut().expect("a check").place.twins_before = 1;
+    assert_eq!(fails(twin), (true, 1));
+    let mut denied = failing("drop", FalseFailure);
+    denied.runs[0].check.as_mut().expect("a check").is_denied = true;
+    assert_eq!(fails(denied), (true, 0));
+}
+
+#[test]
+fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("pay.js");
+    let place = Place { file: file.display().to_string(), ..place() };
+    let accepted = Accepted { entries: vec![Entry::new(FalseFailure, "drop", place.clone())], ..Accepted::default() };
+    let said = |verdicts: &[Option<Verdict>], untried: &[(String, Place)]| {
+        let mut report = report(&Vec::from_iter(verdicts.iter().map(|verdict| ("drop", *verdict, State::Settled))));
+        for check in report.runs.iter_mut().filter_map(|run| run.check.as_mut()) {
+            check.place = place.clone();
+        }
+        note_fixed(&mut report, &accepted, untried, true);
+        report.fixed.first().and_then(|line| line.split(':').next().map(str::to_owned)).unwrap_or_default()
+    };
+
+    fs::write(&file, PAY).expect("saved");
+    assert_eq!(said(&[None, Some(TruthfulError)], &[]), "fixed");
+    assert_eq!(said(&[None], &[("drop".to_owned(), place.clone())]), "");
+    for verdicts in [&[][..], &[None, Some(FalseFailure)], &[Some(PaidTwice)]] {
+        assert_eq!(said(verdicts, &[]), "", "{verdicts:?}");
+    }
+    fs::write(&file, REFUND).expect("saved");
+    assert_eq!(said(&[], &[]), "line gone");
+
+    fs::write(&file, PAY).expect("saved");
+    let accepted = Accepted { entries: vec![Entry::new(FalseFailure, "mainnet-rent", place)], ..Accepted::default() };
+    for bears_mainnet in [false, true] {
+        let mut report = report(&[]);
+        note_fixed(&mut report, &accepted, &[], bears_mainnet);
+        assert_eq!(report.fixed.len(), usize::from(bears_mainnet));
+    }
+}
+
+#[test]
+fn a_merge_accepts_the_findings_of_all_shards_and_then_fails_only_for_new_ones() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (reports, file) = (directory.path().display().to_string(), directory.path().join("accepted.toml"));
+    let passes = |second: Verdict, flags: &[&str]| {
+        for (shard, report) in [("1/2", failing("drop", FalseFailure)), ("2/2", failing("delay", second))] {
+            Report { shard: shard.parse().ok(), ..report }.write(directory.path()).expect("written");
+        }
+        merge(&parse([&[reports.as_str()], flags].concat()).expect("valid")).is_ok()
+    };
+    let file = file.to_str().expect("UTF-8");
+    assert!(!passes(FalseFailure, &[]));
+    assert!(passes(FalseFailure, &["--accept", "--accepted", file]));
+    assert!(passes(FalseFailure, &["--accepted", file]));
+    assert!(!passes(PaidTwice, &["--accepted", file]));
+}
+
+#[test]
+fn junit_has_one_case_for_each_fault_and_site_with_its_final_verdict() {
+    let xml = junit::render(&report(&[
+        ("drop", None, State::Settled),
+        ("drop", Some(PaidTwice), State::Settled),
+        ("drop", None, State::Settled),
+        ("delay", Some(PaidTwice), State::Lead),
+        ("delay", None, State::Settled),
+        ("slow", Some(FalseFailure), State::Accepted("<later>".to_owned())),
+        ("quota", None, State::Settled),
+    ]));
+    assert!(xml.contains(r#"tests="4" failures="1" errors="0" skipped="2""#), "{xml}");
+    let cases = Vec::from_iter(xml.split("<testcase").skip(1));
+    assert!(cases[0].contains(r#"<failure message="paid twice">"#));
+    assert!(cases[1].contains(r#"<skipped message="not repeated: paid twice">"#));
+    assert!(cases[2].contains(r#"<skipped message="accepted: false failure (&lt;later&gt;)">"#));
+}
+
+#[test]
+fn a_stored_finding_has_its_fields_and_the_released_lines_and_is_read_from_either() {
+    let finding = finding(FalseFailure, "drop");
+    let mut stored = serde_json::to_value(&finding).expect("JSON");
+    let lines = ["test     pays", "result   landed", "told     504", "fix      poll", "repeat   sundog test"];
+    assert_eq!((&stored["cause"], &stored["test"]), (&serde_json::json!(lines), &serde_json::json!("pays")));
+    for unread in ["nothing", "explanation"] {
+        stored.as_object_mut().expect("an object").remove(unread);
+        assert_eq!(serde_json::from_value::<Finding>(stored.clone()).expect("valid"), finding);
+    }
+}

@@ -1,0 +1,175 @@
+//! The file of findings that a team has accepted. Sundog only appends to it, so reasons and comments stay as written.
+
+use super::{
+    coverage::Site,
+    findings::Verdict,
+    place::{Place, file_and_line},
+};
+use crate::clusters::Difference;
+use anyhow::{Context as _, ensure};
+use clap::Args;
+use serde::{Deserialize, Serialize};
+use std::path::{Path, PathBuf};
+use sundog_gateway::fault::Kind;
+use sundog_storage::{files, text::Text};
+use sundog_terminal::invocation::meant;
+
+const DEFAULT_FILE: &str = "sundog-accepted.toml";
+/// Room for several thousand entries. A larger file is refused.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+const HEADER: &str = "\
+# Findings that `sundog test` accepts. Each covers one verdict at one line of code, under the listed faults.
+# Say why in `reason`. Delete an entry to make its finding fail again.
+";
+
+/// The flags that `sundog test` and `sundog merge` share.
+#[derive(Args, Default)]
+pub(crate) struct AcceptArgs {
+    /// Add a suite's findings to the file of accepted ones. Later searches fail only for new findings.
+    #[arg(long)]
+    pub accept: bool,
+    /// The file of accepted findings. Default: sundog-accepted.toml, if it exists.
+    #[arg(long, value_name = "FILE")]
+    pub accepted: Option<PathBuf>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Entry {
+    pub verdict: Verdict,
+    pub faults: Vec<String>,
+    file: String,
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    function: String,
+    code: String,
+    /// Which of several equal lines it is, counted from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    occurrence: Option<usize>,
+    method: String,
+    #[serde(default)]
+    pub reason: String,
+}
+
+impl Entry {
+    pub fn new(verdict: Verdict, fault: &str, place: Place) -> Self {
+        let Place { file, function, code, twins_before, method } = place;
+        let (faults, occurrence) = (vec![fault.to_owned()], (twins_before > 0).then_some(twins_before + 1));
+        Self { verdict, faults, file, function, code, occurrence, method, reason: String::new() }
+    }
+
+    pub fn place(&self) -> Place {
+        let Self { file, function, code, occurrence, method, .. } = self.clone();
+        Place { file, function, code, twins_before: occurrence.unwrap_or(1).saturating_sub(1), method }
+    }
+
+    fn has_fault(&self, fault: &str) -> bool {
+        self.faults.iter().any(|listed| listed == fault)
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Contents {
+    #[serde(default)]
+    finding: Vec<Entry>,
+}
+
+#[derive(Default)]
+pub(crate) struct Accepted {
+    /// As the user would type it.
+    pub path: PathBuf,
+    pub entries: Vec<Entry>,
+}
+
+impl Accepted {
+    /// Only a file that the user has named for reading must exist.
+    pub fn load(args: &AcceptArgs) -> anyhow::Result<Self> {
+        let path = args.accepted.clone().unwrap_or_else(|| DEFAULT_FILE.into());
+        ensure!(
+            args.accepted.is_none() || args.accept || meant(&path).exists(),
+            "{} does not exist; create it with --accept, or remove --accepted",
+            path.display()
+        );
+        Ok(Self { entries: parse(&path, &read(&path)?)?, path })
+    }
+
+    /// Any other verdict or fault is another bug.
+    pub fn covering(&self, verdict: Verdict, fault: &str, place: &Place) -> Option<&Entry> {
+        self.entries.iter().find(|entry| entry.verdict == verdict && entry.has_fault(fault) && entry.place() == *place)
+    }
+
+    /// The site's place, if an entry is about this fault there.
+    pub fn place_of(&self, fault: &str, site: &Site) -> Option<Place> {
+        let file = file_and_line(site).0;
+        let mut near = self.entries.iter().filter(|entry| entry.file == file && entry.has_fault(fault)).peekable();
+        near.peek()?;
+        let place = Place::of(site);
+        near.any(|entry| entry.place() == place).then_some(place)
+    }
+
+    /// Appends what the file lacks, replaces it in one step, and returns how many entries that took.
+    pub fn append(&mut self, found: Vec<(Verdict, &str, &Place)>) -> anyhow::Result<usize> {
+        // The user may have edited the file during the search.
+        let mut bytes = read(&self.path)?;
+        self.entries = parse(&self.path, &bytes)?;
+        let mut new: Vec<Entry> = Vec::new();
+        for (verdict, fault, place) in found {
+            if self.covering(verdict, fault, place).is_some() {
+                continue;
+            }
+            match new.iter_mut().find(|entry| entry.verdict == verdict && entry.place() == *place) {
+                Some(entry) if entry.has_fault(fault) => {}
+                Some(entry) => entry.faults.push(fault.to_owned()),
+                None => new.push(Entry::new(verdict, fault, place.clone())),
+            }
+        }
+        let count = new.len();
+        if count == 0 {
+            return Ok(0);
+        }
+
+        // Only UTF-16 has zeros, and UTF-8 cannot be appended to it.
+        if bytes.contains(&0) {
+            bytes = Text::decode(&bytes).text.into_bytes();
+        }
+        let header = if bytes.is_empty() { HEADER } else { "" };
+        let text = format!("{header}\n{}", toml::to_string(&Contents { finding: new })?);
+        let ending = if bytes.contains(&b'\r') { "\r\n" } else { "\n" };
+        bytes.extend(text.replace('\n', ending).into_bytes());
+        ensure!(bytes.len() as u64 <= FILE_BYTES_MAX, "{} is full; remove its fixed entries", self.path.display());
+        self.entries = parse(&self.path, &bytes)?;
+
+        let target = meant(&self.path);
+        if let Some(directory) = target.parent() {
+            files::make_directory(directory)?;
+        }
+        files::write_whole(&target.canonicalize().unwrap_or(target), &bytes)?;
+        Ok(count)
+    }
+}
+
+/// Whether it names one of mainnet's differences, which stands in for a fault.
+pub(super) fn is_mainnets(fault: &str) -> bool {
+    Difference::ALL.iter().any(|difference| difference.label() == fault)
+}
+
+fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
+    let path = meant(path);
+    Ok(if path.exists() { files::read_bytes(&path, FILE_BYTES_MAX)? } else { Vec::new() })
+}
+
+fn parse(path: &Path, bytes: &[u8]) -> anyhow::Result<Vec<Entry>> {
+    let contents: Contents = toml::from_str(&Text::decode(bytes).text).with_context(|| {
+        format!(
+            "{} is not a valid list of accepted findings; correct it, or delete it and use --accept",
+            path.display()
+        )
+    })?;
+    for label in contents.finding.iter().flat_map(|entry| &entry.faults) {
+        for name in label.split('+') {
+            let is_kind = serde_json::from_value::<Kind>(name.trim_end_matches("/member").into()).is_ok();
+            ensure!(is_kind || is_mainnets(name), "{} names the unknown fault `{name}`; correct it", path.display());
+        }
+    }
+    Ok(contents.finding)
+}

@@ -1,0 +1,92 @@
+//! Names a call site by its code, so that the name survives when the line moves.
+
+use super::coverage::Site;
+use serde::{Deserialize, Serialize};
+use std::path::Path;
+use sundog_storage::{files, text::Text};
+use sundog_terminal::invocation::meant;
+
+/// The largest source file that is read. Bundles can be long.
+const SOURCE_BYTES_MAX: u64 = 32 << 20;
+/// A minified file is one line, and only its start is kept.
+const CODE_CHARS_MAX: usize = 160;
+/// A line that starts with one of these opens a block, but no function.
+const KEYWORDS: [&str; 11] =
+    ["if", "elif", "else", "for", "while", "with", "switch", "catch", "except", "class", "return"];
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Place {
+    pub file: String,
+    /// The outermost function around the line. Empty if there is none.
+    pub function: String,
+    /// The line, without its indentation.
+    pub code: String,
+    /// How many equal lines come before it in that function.
+    pub twins_before: usize,
+    pub method: String,
+}
+
+impl Place {
+    pub fn of(site: &Site) -> Self {
+        Self::within(site, &read_source(file_and_line(site).0))
+    }
+
+    /// Without its source, a site is known only by its line's number.
+    pub fn within(site: &Site, source: &str) -> Self {
+        let (file, number) = file_and_line(site);
+        let place = Self { file: file.to_owned(), method: site.method.clone(), ..Self::default() };
+        let lines = Vec::from_iter(source.lines());
+        let Some(index) = number.checked_sub(1).filter(|index| *index < lines.len()) else {
+            return Self { code: format!("line {number}"), ..place };
+        };
+
+        let place = Self { function: function_around(&lines, index), code: code_of(lines[index]), ..place };
+        Self { twins_before: place.count_in(&lines[..index]), ..place }
+    }
+
+    /// Whether its file still has this line.
+    pub fn exists(&self) -> bool {
+        self.count_in(&Vec::from_iter(read_source(&self.file).lines())) > self.twins_before
+    }
+
+    fn count_in(&self, lines: &[&str]) -> usize {
+        let equal = (0..lines.len()).filter(|index| code_of(lines[*index]) == self.code);
+        equal.filter(|index| function_around(lines, *index) == self.function).count()
+    }
+}
+
+/// The number is 0 if the site has none.
+pub(super) fn file_and_line(site: &Site) -> (&str, usize) {
+    let parts = site.line.rsplit_once(':').and_then(|(file, number)| Some((file, number.parse().ok()?)));
+    parts.unwrap_or((&site.line, 0))
+}
+
+fn read_source(file: &str) -> String {
+    Text::decode(&files::read_bytes(&meant(Path::new(file)), SOURCE_BYTES_MAX).unwrap_or_default()).text
+}
+
+fn code_of(line: &str) -> String {
+    line.trim().chars().take(CODE_CHARS_MAX).collect()
+}
+
+/// Goes by indentation, which JavaScript and Python have in common.
+fn function_around(lines: &[&str], index: usize) -> String {
+    let indentation = |line: &str| line.len() - line.trim_start().len();
+    let (mut depth, mut function) = (indentation(lines[index]), "");
+    for line in lines[..index].iter().rev() {
+        // A comment can have any indentation, and a closing bracket belongs to a line further up.
+        let text = line.trim_start();
+        if indentation(line) >= depth || text.is_empty() || text.starts_with([')', '}', '#', '/', '*']) {
+            continue;
+        }
+        depth = indentation(line);
+
+        let Some((head, _)) = text.split_once('(') else { continue };
+        let head = head.split(['<', ':']).next().unwrap_or(head);
+        let mut words = head.split(|letter: char| !letter.is_alphanumeric() && !"_$".contains(letter));
+        if !words.clone().any(|word| KEYWORDS.contains(&word)) {
+            function = words.rfind(|word| !["", "async", "function"].contains(word)).unwrap_or(function);
+        }
+    }
+    code_of(function)
+}

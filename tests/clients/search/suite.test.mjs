@@ -65,6 +65,13 @@ test('a seed that makes no request does not pass', (t) => {
   check(shell(`"$SUNDOG_PROGRAM" test ${flags} -- env -u _SUNDOG_ATTACH sh -c '${once}'`), 2, /seed 0 made no request/);
 });
 
+test("mainnet's rent is named: a product that hard-codes the old one is accused, and a test that pins it is not", () => {
+  const run = search('--conditions timeouts.toml --budget 800 --jobs 2', 'test/deposits.cjs');
+  check(run, 1, /note: test failed at test\/deposits.cjs > pins the rent \(mainnet-rent\)/);
+  assert.match(run.said, /failed on valid data at src\/deposits.cjs:14\n {2}faults {3}mainnet-rent/);
+  assert.match(run.said, /up to 2 copies of the suite will run at once/);
+});
+
 const NODE_MOCKS = ['mocks.test.mjs', "import { test } from 'node:test';\ntest('mocked', () => {});\n", 'node --test'];
 const PYTHON_MOCKS = ['test_mocks.py', 'def test_mocked(): pass\n', 'python -m pytest'];
 const FIRST_TESTS = [

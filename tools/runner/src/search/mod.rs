@@ -361,14 +361,20 @@ impl<'a, 'b> Search<'a, 'b> {
 
     fn confirm(&mut self, trials: &mut Trials<'a>, lead: Lead) -> anyhow::Result<()> {
         show_progress(&lead.experiment.label());
-        let rerun = self.suite.isolate(&lead.experiment, trials)?;
-        let trial = self.run_alone(trials, &lead.experiment, rerun.selection)?;
-        if trial.is_cut_short {
-            self.leads.add(lead);
-            return Ok(());
-        }
+        let rerun = self
+            .suite
+            .isolate(&lead.experiment, trials)
+            .and_then(|rerun| Ok((self.run_alone(trials, &lead.experiment, rerun.selection)?, rerun.flags)));
+        // The report still lists a lead after an error or Ctrl-C.
+        let (trial, flags) = match rerun {
+            Ok((trial, flags)) if !trial.is_cut_short => (trial, flags),
+            unfinished => {
+                self.leads.add(lead);
+                return unfinished.map(drop);
+            }
+        };
 
-        let outcome = self.outcome(&lead.experiment, &trial, &rerun.flags);
+        let outcome = self.outcome(&lead.experiment, &trial, &flags);
         if let Some(experiment) = lead.experiment.with_longer_lag(&trial.record).filter(|_| !outcome.fails()) {
             self.leads.add(Lead { experiment, ..lead });
             return Ok(());

@@ -52,7 +52,7 @@ pub(super) fn slot_time() -> anyhow::Result<Duration> {
     FlagLine::parse(&["--like=mainnet".to_owned()])?.slot_time()
 }
 
-fn blockhash_time() -> anyhow::Result<Duration> {
+pub(crate) fn blockhash_time() -> anyhow::Result<Duration> {
     Ok(slot_time()? * BLOCKHASH_BLOCKS as u32)
 }
 

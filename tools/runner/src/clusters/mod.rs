@@ -14,7 +14,10 @@ mod run;
 mod shortcuts;
 mod stand_ins;
 
-pub(crate) use {mainnet::Difference, shortcuts::Speed};
+pub(crate) use {
+    mainnet::{Difference, blockhash_time as mainnet_blockhash_time},
+    shortcuts::Speed,
+};
 
 use crate::{app::Ending, args::LocalnetFlags, pace::Pace, scratch, warnings::Warning};
 use ports::Ports;

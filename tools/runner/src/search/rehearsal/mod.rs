@@ -8,7 +8,7 @@ pub(super) use mainnet::Breakage;
 
 use super::suite::Suite;
 use crate::{
-    clusters::{Difference, Speed},
+    clusters::{Difference, Speed, mainnet_blockhash_time},
     logbook::show_progress,
     trial::{Setup, Trial, Trials},
 };
@@ -88,7 +88,11 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
             self.passed = self.note_mainnet(suite, &trial).filter(|_| self.others.is_empty());
         }
 
-        let suspects = self.mainnet_suspects.replace(BTreeSet::new()).unwrap_or_default();
+        let mut suspects = self.mainnet_suspects.replace(BTreeSet::new()).unwrap_or_default();
+        // On a busy machine, the quick run's chain falls behind the clock, and its blockhashes last too long.
+        if suite.calm.record.blockhash_held > mainnet_blockhash_time()? {
+            (suspects, self.bears_mainnet) = (suite.quick_tests.clone(), false);
+        }
         if suspects.is_empty() || suite.args.shard.is_some_and(|shard| shard.index > 1) {
             return Ok(Vec::new());
         }

@@ -29,6 +29,7 @@ mod leaders;
 mod ledgers;
 mod light;
 mod own_validators;
+mod paces;
 mod partitions;
 #[cfg(target_os = "linux")]
 mod port_owners;

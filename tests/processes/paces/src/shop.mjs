@@ -7,12 +7,17 @@ const CONFIRM_MS = 12_000;
 const CONFIRMED = { commitment: 'confirmed' };
 const SEND = { encoding: 'base64', preflightCommitment: 'confirmed' };
 
-export async function rpc(method, ...params) {
+/** The first request after a set-up waits for the lagging nodes, which takes longer with longer slots. */
+const PATIENT_MS = 300_000;
+
+const rpc = (method, ...params) => rpcWithin(REQUEST_MS, method, ...params);
+
+async function rpcWithin(ms, method, ...params) {
     const response = await fetch(process.env.SOLANA_RPC_URL, {
         method: 'POST',
         headers: { 'content-type': 'application/json' },
         body: JSON.stringify({ jsonrpc: '2.0', id: 1, method, params }),
-        signal: AbortSignal.timeout(REQUEST_MS),
+        signal: AbortSignal.timeout(ms),
     });
     const { result, error } = await response.json();
     if (error) throw new Error(error.message);
@@ -67,7 +72,7 @@ export const payAndListen = (copies) => payWith(listen, copies);
 
 /** It expects every node to have its payment. */
 export async function payAndRead([payment], seller) {
-    await poll(await rpc('sendTransaction', payment, SEND));
+    await poll(await rpcWithin(PATIENT_MS, 'sendTransaction', payment, SEND));
     if ((await rpc('getBalance', seller, CONFIRMED)).value === 0) throw new Error('no such seller');
 }
 

@@ -133,7 +133,6 @@ flags! {
     Awaited "awaited" Plain,  Command, Refused, Own;
     NoTui   "no-tui"  Plain,  Command, Implied, Own;
     Quiet   "quiet"   Plain,  Command, Implied, Own;
-    Log     "log"     Plain,  Command, Dropped, Dropped;
     Url     "url"     Secret, Command, Passed,  Passed;
 
     RpcPort              "rpc-port"               Plain, OneRun, Own,     Own;
@@ -219,6 +218,7 @@ flags! {
     FaucetPerTimeSolCap         "faucet-per-time-sol-cap"              Unused(0, 1, AIRDROPS),  Command, Passed, Passed;
     FaucetTimeSliceSecs         "faucet-time-slice-secs"               Unused(1, 1, AIRDROPS),  Command, Passed, Passed;
     GeyserPluginConfig          "geyser-plugin-config"                 Unused(1, 99, GEYSER),   Command, Passed, Passed;
+    Log                         "log"                                  Plain,                   Command, Dropped, Dropped;
     BlockSubscription           "rpc-pubsub-enable-block-subscription" Unused(0, 0, ALWAYS_ON), Command, Passed, Passed;
     VoteSubscription            "rpc-pubsub-enable-vote-subscription"  Unused(0, 0, ALWAYS_ON), Command, Passed, Passed;
     MaxActiveSubscriptions      "rpc-pubsub-max-active-subscriptions"  Unused(1, 1, PUBSUB),    Command, Passed, Passed;

@@ -155,9 +155,11 @@ fn two_validators_finalize_with_agaves_flags_and_a_ledger_of_solana_genesis() {
     until("the airdrop is finalized", || call(&second, "getBalance", &json!([payee]))["value"] == 1_000_000_000);
     until("votes are finalized", || slot(&second, "finalized") > Some(16));
 
-    // Only the node with `--rpc-port` advertises one.
-    for node in call(&first, "getClusterNodes", &json!([])).as_array().expect("a list") {
-        assert_eq!(node["rpc"].is_null(), node["pubkey"] == hosts[1].identity.to_string(), "{node}");
+    // Only the node with `--rpc-port` advertises one. The list also has the spy that fetched the genesis.
+    let nodes = call(&first, "getClusterNodes", &json!([]));
+    for (host, has_rpc) in hosts.iter().zip([true, false]) {
+        let node = nodes.as_array().expect("a list").iter().find(|node| node["pubkey"] == host.identity.to_string());
+        assert_eq!(node.map(|node| node["rpc"].is_string()), Some(has_rpc), "{nodes}");
     }
 
     let printed = hosts[0].read("stderr");

@@ -11,7 +11,7 @@ use crate::{
     client::Client,
     facts::{Facts, Since},
     measures::{Gauge, Measures},
-    picture::Picture,
+    picture::{Picture, Seen},
     rule::{Fact, When},
 };
 use std::{collections::BTreeSet, time::Duration};
@@ -60,6 +60,9 @@ struct Run<'a> {
     loaded: Option<Duration>,
     /// The first event that `says` looks at.
     event: u64,
+    /// The nodes as they were before a slow command, until the next look. A restarted node reports older slots at
+    /// first, and blocks that it merely replays must not count as new.
+    before_command: Option<Vec<Seen>>,
     /// The kinds of event that each node has had in the log since the last action.
     narrated: BTreeSet<(usize, Code)>,
     /// By node: whether its failure has been noted.
@@ -109,6 +112,7 @@ fn play_for(
         always: Vec::new(),
         loaded: None,
         event: 0,
+        before_command: None,
         narrated: BTreeSet::new(),
         failed: vec![false; scenario.nodes()],
         glance: Glance::default(),
@@ -178,7 +182,9 @@ impl Run<'_> {
 
             // A localnet goes on while a command runs. Those slots must not come off the next deadline.
             if self.facts.stage.runs_in_real_time() && self.facts.stage.now() > began + self.scenario.slot() {
+                let nodes = self.facts.picture.nodes.clone();
                 self.look()?;
+                self.before_command = Some(nodes);
             }
         }
         step.expect.iter().try_for_each(|rule| self.expect(rule))
@@ -309,6 +315,7 @@ impl Run<'_> {
     /// Lets a moment pass, and does all that goes on beside the steps.
     fn look(&mut self) -> Result<(), Broken> {
         let (slot, before) = (self.scenario.slot(), self.clock.slot);
+        self.before_command = None;
         let batch = self.facts.stage.wait(slot / 4)?;
         self.take(batch)?;
         self.clock.advance(self.facts.clock(), self.facts.stage.now(), slot);
@@ -363,7 +370,8 @@ impl Run<'_> {
     }
 
     fn since(&self) -> Since {
-        Since { slot: self.clock.slot, nodes: self.facts.picture.nodes.clone(), event: self.event }
+        let nodes = self.before_command.as_ref().unwrap_or(&self.facts.picture.nodes).clone();
+        Since { slot: self.clock.slot, nodes, event: self.event }
     }
 
     fn log(&mut self, line: String) {

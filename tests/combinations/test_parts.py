@@ -11,6 +11,7 @@ from model import LOSS_MAX_S, Model, State
 from plan import FEATURES, INDEPENDENT_FEATURES, OPERATIONS, Plan, split
 from session import Session
 from shrink import shrink
+from views import Views
 
 PLANS = [Plan.generate(seed) for seed in range(200)]
 
@@ -70,6 +71,26 @@ class Retention(unittest.TestCase):
     def test_a_limit_in_slots_owes_more_history_unless_a_size_limit_applies_too(self):
         self.assertRaises(Failure, self.check, parent=10, features={"env-slots"})
         self.check(parent=10, features={"env-slots", "env-mib"})
+
+
+class VanishingBlocks(unittest.TestCase):
+    def check(self, first_available):
+        """The explorer has the block of slot 7 for one request, and the node then reports this oldest block."""
+        row = {"standing": "confirmed", "slot": 7}
+        page = {"slot": 7, "invalid": None}
+        pages = [{**page, "block": {"blockhash": "hash"}, "rows": [row]}, {**page, "absence": "purged"}]
+
+        def call(method, *params):
+            return {"blockhash": "hash"} if method == "getBlock" else 0 if pages else first_available
+
+        views = Views(SimpleNamespace(node=lambda _: SimpleNamespace(call=call)), [0])
+        views.check_commands = lambda *_: None
+        views.explore = lambda _, path: pages.pop(0) if "block/" in path else {"rows": [row], "blocks": [row]}
+        views.check_payment(SimpleNamespace(slot=7, signature="signature", payer="a"), is_new=False)
+
+    def test_only_a_purge_excuses_a_block_that_vanishes_between_two_requests(self):
+        self.check(first_available=8)
+        self.assertRaises(KeyError, self.check, first_available=7)
 
 
 class FakeNode:

@@ -82,8 +82,8 @@ class Views:
                 self.check_explorer(node, payment, block)
             if is_new:
                 self.check_path(payment)
-        except Failure:
-            # A ledger limit may purge the block at any moment.
+        except (Failure, LookupError, TypeError):
+            # A ledger limit may purge the block at any moment, and the next answer then lacks its fields.
             if not self.is_purged():
                 raise
 

@@ -108,7 +108,7 @@ impl<'a> Call<'a> {
         self.traced.name(&self.invocation.program).unwrap_or_else(|| self.invocation.program.to_string())
     }
 
-    fn found(self) -> Option<&'a Found> {
+    pub(crate) fn found(self) -> Option<&'a Found> {
         self.traced.programs.get(&self.invocation.program).map(|(found, _)| found)
     }
 
@@ -200,6 +200,6 @@ impl<'a> Call<'a> {
 }
 
 /// The entrypoint macros expand to a panic handler in the user's file, but the cause is further down the stack.
-fn is_panic_handler(frame: &Frame) -> bool {
+pub(crate) fn is_panic_handler(frame: &Frame) -> bool {
     frame.function.as_ref().is_some_and(|name| name.ends_with("custom_panic") || name.ends_with("rust_begin_unwind"))
 }

@@ -5,6 +5,7 @@ pub use crate::{
     retained::{BYTES_MAX, Execution, Kind, LANDED_MAX, Retained, SIMULATED_MAX},
     svm::{
         recording::{Recording, Trace, Verdict},
+        replayer::Replayer,
         trace::{Invocation, Registers, Syscall},
     },
 };

@@ -3,7 +3,7 @@
 use super::Features;
 use crate::rules::Rules;
 use solana_account::ReadableAccount;
-use solana_sdk_ids::{bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable};
+use solana_sdk_ids::{bpf_loader, bpf_loader_deprecated, bpf_loader_upgradeable, loader_v4};
 use std::ops::Range;
 use sundog_types::Pubkey;
 
@@ -47,6 +47,11 @@ pub fn check_program_for(elf: &[u8], is_active: &dyn Fn(&Pubkey) -> bool) -> Res
     let is_v3 = elf.get(MACHINE) == Some(&BPF) && elf.get(FLAGS) == Some(&3_u32.to_le_bytes());
     let is_too_new = is_v3 && features.rules == Rules::V3_1;
     features.engine.load(elf).map_err(|why| if is_too_new { LoadError::SbpfV3 } else { LoadError::Rejected(why) })
+}
+
+/// Whether the SVM tries to load this owner's accounts as programs.
+pub(super) fn is_loader(owner: &Pubkey) -> bool {
+    [bpf_loader_upgradeable::ID, bpf_loader::ID, bpf_loader_deprecated::ID, loader_v4::ID].contains(owner)
 }
 
 /// The ELF file in a loader's account.

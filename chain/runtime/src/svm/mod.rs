@@ -12,6 +12,7 @@ mod forks;
 mod loading;
 mod outcome;
 pub(crate) mod recording;
+pub(crate) mod replayer;
 pub(crate) mod syscalls;
 pub(crate) mod trace;
 mod v3;
@@ -125,6 +126,17 @@ impl Svm {
             processor: self.processor.child(self.slot, epoch),
             forks: Arc::clone(&self.forks),
             slot: self.slot,
+            seen: Mutex::default(),
+        }
+    }
+
+    /// An SVM with the same compiled programs, for any slot of any fork. The caller ensures that they are still right.
+    fn moved_to(&self, slot: u64, epoch: u64) -> Self {
+        self.forks.write().expect("no panic while locked").root = slot;
+        Self {
+            processor: self.processor.child(slot, epoch),
+            forks: Arc::clone(&self.forks),
+            slot,
             seen: Mutex::default(),
         }
     }

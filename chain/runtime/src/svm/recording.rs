@@ -1,15 +1,11 @@
 //! Everything that one execution of a transaction depended on, so that any process can repeat it with a trace.
 
 use super::{
-    Checked, Environment, Features, Source, Svm, TransactionView, loading,
+    Checked, Environment, Features, Outcome, Source, Svm, TransactionView, loading,
     trace::{Invocation, Registers, Sink},
-    v4::tracer,
+    v4::tracer::Tracing,
 };
-use crate::{
-    genesis::ChainSettings,
-    layers::Stored,
-    rules::{Active, Rules},
-};
+use crate::{genesis::ChainSettings, layers::Stored, rules::Active};
 use bincode::Options as _;
 use serde::{Deserialize, Serialize};
 use solana_account::Account;
@@ -18,7 +14,11 @@ use solana_rent::Rent;
 use solana_transaction_error::TransactionError;
 use std::collections::BTreeMap;
 use sundog_cheats::program::data_address;
-use sundog_types::{Hash, Pubkey, executed::StatusMeta, transaction::decode_transaction};
+use sundog_types::{
+    Hash, Pubkey,
+    executed::{ReturnData, StatusMeta},
+    transaction::decode_transaction,
+};
 
 /// A transaction, the state that it saw, and its result.
 #[derive(Clone, Serialize, Deserialize)]
@@ -58,6 +58,11 @@ pub struct Trace {
     pub invocations: Vec<Invocation>,
     pub verdict: Verdict,
     pub logs: Vec<String>,
+    /// The data of each of the transaction's instructions.
+    pub instruction_data: Vec<Vec<u8>>,
+    /// The accounts that a block would store. One without lamports is deleted.
+    pub writes: Vec<(Pubkey, Account)>,
+    pub return_data: Option<ReturnData>,
 }
 
 impl Recording {
@@ -84,6 +89,40 @@ impl Recording {
         loading::elf_in(holder)
     }
 
+    /// Whether a feature gate was active.
+    #[must_use]
+    pub fn has_gate(&self, gate: &Pubkey) -> bool {
+        self.gates.contains_key(gate)
+    }
+
+    /// The same inputs with further feature gates. What a bank does on activation, such as changing the rent, is left out.
+    #[must_use]
+    pub fn with_gates(&self, gates: &[Pubkey]) -> Self {
+        let mut changed = self.clone();
+        for active in [&mut changed.gates].into_iter().chain(&mut changed.deployment_gates) {
+            for gate in gates {
+                active.entry(*gate).or_insert(self.slot);
+            }
+        }
+        changed
+    }
+
+    /// The same inputs with other code for a program. As after an upgrade, its account does not shrink. Returns `None` if
+    /// the transaction has no such program.
+    #[must_use]
+    pub fn with_program(&self, program: &Pubkey, elf: &[u8]) -> Option<Self> {
+        let old_length = self.elf(program)?.len();
+        let holder = data_address(&self.accounts.get(program)?.0).unwrap_or(*program);
+
+        let mut changed = self.clone();
+        let data = &mut changed.accounts.get_mut(&holder)?.0.data;
+        let length = data.len();
+        data.truncate(length - old_length);
+        data.extend_from_slice(elf);
+        data.resize(data.len().max(length), 0);
+        Some(changed)
+    }
+
     /// Executes the transaction again, with an SVM and a program cache of its own.
     ///
     /// Registers take up to 134 MB, so they are only lent: `sink` gets each call of a deployed program as it ends, with its
@@ -100,6 +139,12 @@ impl Recording {
 
     /// Not generic, so that it is compiled once, and optimized.
     fn trace_into(&self, sink: Sink) -> Result<Trace, TransactionError> {
+        let tracing = Tracing::new(&self.gates);
+        self.trace_on(&tracing, &Svm::new(self.slot, self.epoch, &tracing.features), sink)
+    }
+
+    /// `svm` must have this recording's slot, and the engine of `tracing`.
+    pub(super) fn trace_on(&self, tracing: &Tracing, svm: &Svm, sink: Sink) -> Result<Trace, TransactionError> {
         let transaction = decode_transaction(&self.transaction).or(Err(TransactionError::SanitizeFailure))?.transaction;
         let lookups = transaction.message.address_table_lookups().unwrap_or_default().iter();
         if self.loaded.len()
@@ -113,17 +158,22 @@ impl Recording {
             return Err(TransactionError::InvalidProgramForExecution);
         }
 
-        let mut features = Features::new(Rules::V4_4, self.gates.clone());
+        let features = &tracing.features;
         let tx =
             TransactionView::new(&transaction, SimpleAddressLoader::Enabled(self.loaded.clone()), &features.locks)?;
         let checked =
-            super::check(&tx, &features, self.settings.compute_unit_limit, || Ok((self.nonce, self.blockhash.1)))?;
-        let (meta, invocations) = tracer::trace(&self.gates, sink, |engine| {
-            features.engine = engine;
-            self.execute(&features, tx, checked)
-        });
-        let meta = meta?;
-        Ok(Trace { invocations, verdict: Verdict::of(&meta, true), logs: meta.logs.unwrap_or_default() })
+            super::check(&tx, features, self.settings.compute_unit_limit, || Ok((self.nonce, self.blockhash.1)))?;
+        let (outcome, invocations) = tracing.trace(sink, || self.execute(svm, features, tx, checked));
+
+        let Outcome { meta, writes, .. } = outcome?;
+        Ok(Trace {
+            invocations,
+            verdict: Verdict::of(&meta, true),
+            logs: meta.logs.unwrap_or_default(),
+            instruction_data: transaction.message.instructions().iter().map(|called| called.data.clone()).collect(),
+            writes: writes.into_iter().map(|(address, account)| (address, account.into())).collect(),
+            return_data: meta.return_data,
+        })
     }
 
     fn deployment_slot(&self, program: &Account) -> Option<u64> {
@@ -133,10 +183,11 @@ impl Recording {
 
     fn execute(
         &self,
+        svm: &Svm,
         features: &Features,
         tx: TransactionView<'_>,
         checked: Checked,
-    ) -> Result<StatusMeta, TransactionError> {
+    ) -> Result<Outcome, TransactionError> {
         let environment = Environment {
             features,
             deployment: self.deployment_gates.clone(),
@@ -147,9 +198,8 @@ impl Recording {
             lists_accounts: false,
             records: true,
         };
-        let svm = Svm::new(self.slot, self.epoch, features);
         svm.read_sysvars(&RecordedSysvars(self));
-        Ok(svm.execute(self, &environment, &[tx], &[checked]).remove(0)?.meta)
+        svm.execute(self, &environment, &[tx], &[checked]).remove(0)
     }
 }
 

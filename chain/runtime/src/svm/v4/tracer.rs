@@ -4,9 +4,9 @@
 
 use super::{BUILTINS, LOADER, Release};
 use crate::{
-    rules::Active,
+    rules::{Active, Rules},
     svm::{
-        engine::Engine,
+        Features,
         trace::{Invocation, Registers, Sink, Syscall},
     },
 };
@@ -53,31 +53,45 @@ struct Tracer {
     sink: Sink,
 }
 
-/// Gives `execute` a tracing engine, and returns the invocations of the one transaction that it runs on this thread.
-pub(in crate::svm) fn trace<T>(
-    active: &Active,
-    sink: Sink,
-    execute: impl FnOnce(Arc<dyn Engine>) -> T,
-) -> (T, Vec<Invocation>) {
-    let release = Release::new(active);
-    let loader: Arc<BuiltinProgram<Context>> = Arc::clone(&release.runtime);
-    // The SVM's own switch for tracing also reads symbols, and panics on a program without section names.
-    let mut tracing =
-        BuiltinProgram::new_loader(Config { enable_register_tracing: true, ..loader.get_config().clone() });
-    let mut syscalls = Vec::new();
-    for (_, (name, (function, _))) in loader.get_function_registry().iter() {
-        let name = String::from_utf8_lossy(name);
-        WRAPPERS[syscalls.len()](&mut tracing, &name).expect("the syscalls have distinct names");
-        syscalls.push((name.into(), function));
+/// An engine whose builtins and syscalls report to this module, for one set of gates.
+pub(in crate::svm) struct Tracing {
+    pub(in crate::svm) features: Features,
+    /// The syscalls without their wrappers.
+    real: ProgramRuntimeEnvironment,
+}
+
+impl Tracing {
+    pub(in crate::svm) fn new(active: &Active) -> Self {
+        let release = Release::new(active);
+        let real = release.runtime.clone();
+        // The SVM's own switch for tracing also reads symbols, and panics on a program without section names.
+        let mut tracing =
+            BuiltinProgram::new_loader(Config { enable_register_tracing: true, ..real.get_config().clone() });
+        for (index, (_, (name, _))) in real.get_function_registry().iter().enumerate() {
+            WRAPPERS[index](&mut tracing, &String::from_utf8_lossy(name)).expect("the syscalls have distinct names");
+        }
+
+        let mut features = Features::new(Rules::V4_4, active.clone());
+        features.engine = Arc::new(Release {
+            runtime: ProgramRuntimeEnvironment::from(tracing),
+            wrapper: Some(Traced::register),
+            ..release
+        });
+        Self { features, real }
     }
 
-    TRACER.set(Some(Tracer { loader, syscalls, invocations: Vec::new(), running: None, sink }));
-    let result = execute(Arc::new(Release {
-        runtime: ProgramRuntimeEnvironment::from(tracing),
-        wrapper: Some(Traced::register),
-        ..release
-    }));
-    (result, TRACER.take().expect("it was set above").invocations)
+    /// Returns the invocations of the one transaction that `execute` runs on this thread, with this engine.
+    pub(in crate::svm) fn trace<T>(&self, sink: Sink, execute: impl FnOnce() -> T) -> (T, Vec<Invocation>) {
+        let loader: Arc<BuiltinProgram<Context>> = Arc::clone(&self.real);
+        let mut syscalls = Vec::new();
+        for (_, (name, (function, _))) in loader.get_function_registry().iter() {
+            syscalls.push((String::from_utf8_lossy(name).into(), function));
+        }
+
+        TRACER.set(Some(Tracer { loader, syscalls, invocations: Vec::new(), running: None, sink }));
+        let result = execute();
+        (result, TRACER.take().expect("it was set above").invocations)
+    }
 }
 
 fn with_tracer<T>(work: impl FnOnce(&mut Tracer) -> T) -> T {

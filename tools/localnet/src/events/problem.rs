@@ -28,6 +28,7 @@ pub(crate) enum Code {
     NoSuchSave,
     LowDiskSpace,
     MissingSyscall,
+    FeatureGatesDiffer,
     /// Any other error, or a code from a newer localnet.
     #[serde(other)]
     Failed,

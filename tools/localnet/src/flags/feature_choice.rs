@@ -35,7 +35,7 @@ pub enum Like {
 #[command(next_help_heading = "Rules and feature gates (all nodes)")]
 pub struct FeatureArgs {
     /// The Agave release whose rules the chain follows: 4.4 with mainnet's feature gates, or 3.1 with all of its gates.
-    /// Default: 4.4, or the release of --agave.
+    /// Default: 4.4, or the release of --agave. Without this flag or --like, a fork has its source's gates.
     #[arg(long, value_name = "VERSION")]
     pub rules: Option<Rules>,
     /// Also use this cluster's slot time and rent. To match mainnet's consensus, add --alpenglow.

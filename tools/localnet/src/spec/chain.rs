@@ -1,13 +1,13 @@
 //! Decides whether a start resumes the chain in its directory, or what the genesis of a new chain holds.
 
-use super::{likeness, plan::fit_stakes, unmet};
+use super::{fork_gates, likeness, plan::fit_stakes, unmet};
 use crate::{
     Layout, StartArgs,
     directory::{ChainSpec, Found, or_another_directory},
     events::{self, Code, Problem},
     flags::{Flag, chain_settings, environment::Environment, inflation, test_validator},
     genesis::{
-        accounts::{Brought, Console, SourceFacts, wallet},
+        accounts::{Brought, Console, GateDoubt, SourceFacts, wallet},
         plan::Plan,
         workspace::Builds,
     },
@@ -22,6 +22,7 @@ pub struct ChainResolver<'a> {
     pub layout: &'a Layout,
     /// What a forked cluster said about itself.
     pub source: SourceFacts,
+    pub gate_doubt: Option<GateDoubt>,
     pub watched: Option<&'a Builds>,
     pub progress: Console,
     pub notify: &'a dyn Fn(&str),
@@ -61,7 +62,9 @@ impl ChainResolver<'_> {
         let Self { args, ref source, notify, .. } = *self;
         args.settings.check_reads(args.wants_cheatcodes())?;
 
-        let mut brought = args.accounts.read_for_fork(&plan.features, source.first_slot(), &self.progress)?;
+        let gates = fork_gates::wanted(args, plan.features.rules, source);
+        let mut brought =
+            args.accounts.read_for_fork(&plan.features, source.first_slot(), gates.as_ref(), &self.progress)?;
         if let Some(builds) = self.watched {
             brought.add_builds(builds, &plan.features);
         }
@@ -80,6 +83,9 @@ impl ChainResolver<'_> {
         chain_settings::store(settings, &mut brought);
         brought.inflation = inflation::custom_rates(args, notify);
         likeness::apply(args, &plan.features, &mut brought, notify);
+        if args.fork.fork.is_some() {
+            fork_gates::notices(args, plan, &brought, self.gate_doubt.as_ref()).iter().for_each(|line| notify(line));
+        }
         for warning in brought.warn_of_missing_syscalls(&plan.features) {
             notify(&warning);
         }

@@ -4,6 +4,7 @@
 //! afterwards never sees the arguments.
 
 mod chain;
+mod fork_gates;
 mod likeness;
 mod plan;
 pub(crate) mod ports;
@@ -107,14 +108,15 @@ impl LocalnetSpec {
 
         let lines = RefCell::new(Vec::new());
         let notify = &|line: &str| lines.borrow_mut().push(line.to_owned());
-        let fork = settings.fork.open(&layout, notify)?;
+        let mut fork = settings.fork.open(&layout, notify)?;
+        let gate_doubt = fork.as_mut().and_then(|fork| fork.survey_gates(args.reset || !directory::continues(&layout)));
         run.warnings.extend(lines.take());
 
         let source = fork.as_ref().map(|fork| fork.start.clone()).unwrap_or_default();
         let progress = Console { quiet: args.quiet || args.awaited, interrupt: interrupt.clone() };
         let watched = run.watched.as_ref();
-        let chain =
-            ChainResolver { args: &args, layout: &layout, source, watched, progress, notify }.resolve(environment)?;
+        let resolver = ChainResolver { args: &args, layout: &layout, source, gate_doubt, watched, progress, notify };
+        let chain = resolver.resolve(environment)?;
         run.notices.extend(lines.take());
         run.notices.extend(settings.notices(args.quiet));
 

@@ -345,6 +345,8 @@ fn a_fork_has_its_sources_rent_unless_a_flag_or_an_absurd_value_prevents_it() {
         assert!(rig.notices.take().concat().contains("rent is unknown"));
     }
     rig.set_rent(1_000, 2.0);
+    let gate = Account::new_data(1, &Some(0_u64), &solana_sdk_ids::feature::ID).expect("it encodes");
+    lock(&rig.cluster).accounts.insert(sundog_runtime::Rules::MARKER, gate);
     assert_eq!(minimum(&rig, &[]), 256_000);
     assert_eq!(rig.notices.take(), [""; 0]);
     assert_eq!(minimum(&rig, &["--like=mainnet"]), 329_600);

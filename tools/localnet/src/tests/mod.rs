@@ -2,6 +2,7 @@
 
 mod cloning;
 mod directories;
+mod fork_gates;
 mod forks;
 mod mainnet;
 mod options;

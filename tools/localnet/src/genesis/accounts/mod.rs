@@ -15,6 +15,7 @@ mod snapshot;
 pub use address::{address, wallet};
 pub use brought::Brought;
 pub use dump::decode;
+pub(crate) use fork::GateDoubt;
 pub use fork::{Fork, ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};
 #[cfg(test)]
@@ -33,7 +34,7 @@ use clap::Args;
 use solana_account::Account;
 use solana_address::Address;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     time::Duration,
 };
@@ -137,14 +138,15 @@ impl AccountArgs {
 
     /// The same with what is copied from another cluster.
     pub fn read_and_clone(&self, features: &FeatureChoice, progress: &dyn Progress) -> anyhow::Result<Brought> {
-        self.read_for_fork(features, None, progress)
+        self.read_for_fork(features, None, None, progress)
     }
 
-    /// The same for a chain that starts at a forked cluster's slot, unless the flags name another.
+    /// The same for a chain that starts at a forked cluster's slot and with its gates, unless the flags name others.
     pub fn read_for_fork(
         &self,
         features: &FeatureChoice,
         forked_slot: Option<u64>,
+        forked_gates: Option<&BTreeSet<Address>>,
         progress: &dyn Progress,
     ) -> anyhow::Result<Brought> {
         let mut brought = self.read()?;
@@ -153,8 +155,11 @@ impl AccountArgs {
         for (address, account) in accounts {
             brought.accounts.entry(address).or_insert(account);
         }
-        if let Some(left_out) = active.and_then(|active| brought.take_feature_set(features.rules, &active)) {
-            tell(left_out);
+        if let Some(active) = active {
+            brought.take_feature_set(features.rules, &active).into_iter().for_each(tell);
+        } else if let Some(active) = forked_gates {
+            // A fork words its own notices, once its genesis is known.
+            brought.take_feature_set(features.rules, active);
         }
         // Only for a new genesis: an existing localnet resumes whatever its programs are.
         let (rules, deactivated) = features.for_genesis(Duration::MAX, &brought);

@@ -184,6 +184,8 @@ pub struct Remote<'a> {
     pub endpoint: Endpoint,
     pub progress: &'a dyn Progress,
     agent: ureq::Agent,
+    /// Replaces the connection's limit on the time of one response.
+    timeout: Option<Duration>,
 }
 
 impl<'a> Remote<'a> {
@@ -193,7 +195,12 @@ impl<'a> Remote<'a> {
 
     /// The same over connections that outlive it.
     pub fn over(connection: &Connection, progress: &'a dyn Progress) -> Self {
-        Self { endpoint: connection.endpoint.clone(), progress, agent: connection.agent.clone() }
+        Self { endpoint: connection.endpoint.clone(), progress, agent: connection.agent.clone(), timeout: None }
+    }
+
+    /// The same with another limit on the time of one response.
+    pub(super) fn with_timeout(self, timeout: Duration) -> Self {
+        Self { timeout: Some(timeout), ..self }
     }
 
     /// Calls a method. An error that was not retried is a [`Failure`].
@@ -245,6 +252,10 @@ impl<'a> Remote<'a> {
         if let Some(credentials) = self.endpoint.credentials() {
             request = request.header("authorization", format!("Basic {credentials}"));
         }
+        if self.timeout.is_some() {
+            request = request.config().timeout_global(self.timeout).build();
+        }
+
         let mut response = request.send(body).map_err(|error| self.transport_failure(&error))?;
         let bytes = response.body_mut().with_config().limit(RESPONSE_BYTES_MAX).read_to_vec();
         let bytes = bytes.map_err(|error| self.transport_failure(&error))?;

@@ -86,7 +86,7 @@ impl Line {
                 is_address(address) && account.as_ref().is_none_or(fits) && *slot <= MAX_FIRST_SLOT
             }
             Self::Scan { addresses, .. } => addresses.iter().all(is_address),
-            Self::Source { .. } => true,
+            Self::Source { source } => source.active_gates.iter().all(is_address),
         };
         is_valid.then_some(line)
     }

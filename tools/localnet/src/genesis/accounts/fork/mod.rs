@@ -6,10 +6,12 @@
 //! that call within 40 seconds, and never delays consensus.
 
 mod cache;
+mod gates;
 mod refusals;
 mod source;
 mod survey;
 
+pub(crate) use gates::GateDoubt;
 pub use {source::Source, survey::SourceFacts};
 
 use super::remote::{Connection, Progress, is_unreachable};
@@ -38,12 +40,12 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Forking another cluster")]
 pub struct ForkArgs {
-    /// Fetch another cluster's accounts on demand. The chain continues from that cluster's current slot. Takes a URL,
-    /// or a name as for --url. Implies --cheatcodes.
+    /// Fetch another cluster's accounts on demand. The chain continues from that cluster's current slot, with its feature
+    /// gates. Takes a URL, or a name as for --url. Implies --cheatcodes.
     #[arg(long, value_name = "URL")]
     pub(crate) fork: Option<String>,
-    /// Pin the fetched accounts in this file, so that later runs get the same data. Default: each run fetches again,
-    /// and keeps a copy in DIR for offline runs.
+    /// Pin the fetched accounts and feature gates in this file, so that later runs get the same data. Default: each run
+    /// fetches again, and keeps a copy in DIR for offline runs.
     #[arg(long, value_name = "FILE", requires = "fork")]
     pub(crate) fork_cache: Option<PathBuf>,
 }
@@ -68,6 +70,8 @@ impl ForkArgs {
 pub struct Fork {
     /// `None` if the source is unreachable, and the cache serves the whole run.
     connection: Option<Connection>,
+    /// Whether the source responded during this start.
+    is_reachable: bool,
     cache: Cache,
     /// Where a new chain starts.
     pub start: SourceFacts,
@@ -79,13 +83,14 @@ impl Fork {
     fn new(connection: Connection, mut cache: Cache, notify: &dyn Fn(&str)) -> anyhow::Result<Self> {
         let (live, failure) = survey::ask(&connection);
         let recorded = cache.source();
-        if let Some(why) = failure.as_ref().filter(|why| is_unreachable(why) && !cache.is_empty()) {
+        let is_reachable = !failure.as_ref().is_some_and(is_unreachable);
+        if let Some(why) = failure.as_ref().filter(|_| !is_reachable && !cache.is_empty()) {
             notify(&format!(
                 "{}; running offline from {}, where any other account reads as absent",
                 reworded(why),
                 cache.path().display()
             ));
-            return Ok(Self { connection: None, cache, start: recorded, verified: None });
+            return Ok(Self { connection: None, is_reachable, cache, start: recorded, verified: None });
         }
         if let Some((cached, found)) = recorded.genesis_hash.as_ref().zip(live.genesis_hash.as_ref())
             && cached != found
@@ -111,7 +116,26 @@ impl Fork {
         // A source that does not name its cluster must not add to the cache of a known one.
         let verified = (live.genesis_hash.is_some() || recorded.genesis_hash.is_none()).then(|| live.clone());
         let start = if takes_recorded { recorded.completed_by(&live) } else { live };
-        Ok(Self { connection: Some(connection), cache, start, verified })
+        Ok(Self { connection: Some(connection), is_reachable, cache, start, verified })
+    }
+
+    /// Adds the source's feature gates to `start`, if a new chain or a new cache needs them. Returns what is in doubt.
+    pub(crate) fn survey_gates(&mut self, is_new_chain: bool) -> Option<GateDoubt> {
+        // Even a cache without gates keeps what it began with, so that a test's result never depends on the day.
+        if self.cache.is_pinned() && !self.cache.is_empty() {
+            return self.start.active_gates().is_none().then(|| GateDoubt::NotPinned(self.cache_path()));
+        }
+        let is_needed = is_new_chain || self.cache.is_empty();
+        let connection = self.connection.as_ref().filter(|_| self.is_reachable && is_needed)?;
+
+        let (active, doubt) = gates::ask(connection);
+        if let Some(active) = active {
+            self.start.set_active_gates(&active);
+            if let Some(verified) = &mut self.verified {
+                verified.set_active_gates(&active);
+            }
+        }
+        doubt
     }
 
     /// The file of the cache.

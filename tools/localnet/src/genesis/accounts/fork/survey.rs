@@ -12,10 +12,12 @@ use crate::genesis::{
 use anyhow::anyhow;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
+use solana_address::Address;
 use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
+use std::collections::BTreeSet;
 use sundog_platform::clock::unix_ms;
-use sundog_runtime::genesis::MAX_FIRST_SLOT;
+use sundog_runtime::genesis::{ALPENGLOW_GATE, MAX_FIRST_SLOT};
 use sundog_types::Hash;
 
 /// A source's clock may be this many seconds ahead of ours before the user is told.
@@ -35,6 +37,9 @@ pub struct SourceFacts {
     lamports_per_byte: Option<u64>,
     /// Whether it is known to run Alpenglow.
     pub alpenglow: bool,
+    /// The addresses of its active feature gates, except the permanent ones. Empty if they are unknown.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) active_gates: BTreeSet<String>,
 }
 
 impl SourceFacts {
@@ -57,10 +62,24 @@ impl SourceFacts {
         self.genesis_hash.as_ref()?.parse().ok()
     }
 
-    /// Fills gaps from another survey of the same cluster. Older caches record neither rent nor consensus.
+    /// The source's active feature gates, if they are known. Of the permanent ones, only the rules' marker is listed.
+    pub(crate) fn active_gates(&self) -> Option<BTreeSet<Address>> {
+        let active = BTreeSet::from_iter(self.active_gates.iter().filter_map(|text| text.parse().ok()));
+        (!active.is_empty()).then_some(active)
+    }
+
+    pub(super) fn set_active_gates(&mut self, active: &BTreeSet<Address>) {
+        self.active_gates = active.iter().map(ToString::to_string).collect();
+        self.alpenglow |= active.contains(&ALPENGLOW_GATE);
+    }
+
+    /// Fills gaps from another survey of the same cluster. Older caches record no rent, consensus or feature gates.
     pub(super) fn completed_by(mut self, other: &Self) -> Self {
         self.lamports_per_byte = self.lamports_per_byte().or(other.lamports_per_byte());
         self.alpenglow |= other.alpenglow;
+        if self.active_gates.is_empty() {
+            self.active_gates.clone_from(&other.active_gates);
+        }
         self
     }
 
@@ -110,6 +129,7 @@ pub fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error>) {
         unix_timestamp: clock.map(|clock| clock.unix_timestamp),
         lamports_per_byte: rent.map(|(rate, exemption_years)| (rate as f64 * exemption_years).round() as u64),
         alpenglow,
+        active_gates: BTreeSet::new(),
     };
     let no_slot = || facts.first_slot().is_none().then(|| anyhow!("{} returned no valid slot", remote.endpoint));
     let failure = failure.or_else(no_slot);

@@ -6,12 +6,14 @@ use crate::{
         Attachment, Settings,
         results::{ONLY_TEST, Results, Status, Test},
     },
-    clusters::{Clusters, Difference, Lifetime, Speed},
+    clusters::{Clusters, Difference, Lifetime, Speed, mainnet_blockhash_time},
+    pace::SHORTEST_SLOT_MS,
     scratch::Scratch,
     transports::Transports,
     warnings::Warning,
 };
 use std::{
+    collections::BTreeSet,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -27,6 +29,8 @@ use sundog_terminal::invocation::meant;
 /// How long a blockhash lasts on the test validator: 150 blocks of 400 ms.
 pub(crate) const BLOCKHASH_TIME: Duration = Duration::from_secs(60);
 const BLOCKHASH_BLOCKS: u32 = 150;
+/// A blockhash of this age may have expired, since a finalized one is already 32 slots old when the app gets it.
+const LATE_SLOTS: u64 = 110;
 /// An app that holds a blockhash for less than this is safe with 150 of the shortest slots.
 const BRIEF_HOLD: Duration = Duration::from_secs(3);
 /// The faults after which an app may wait for a blockhash to expire.
@@ -78,6 +82,16 @@ impl Trial {
 
     pub fn has_passed(&self, test: &str) -> bool {
         self.results.test(test).is_some_and(|test| test.status == Status::Passed)
+    }
+
+    /// Whether a transaction that never landed had an old blockhash when it was first sent.
+    fn has_lost_a_late_send(&self) -> bool {
+        let mut seen = BTreeSet::new();
+        self.record.events.iter().any(|event| {
+            let first = event.transaction().filter(|sent| seen.insert(&sent.signature));
+            let is_lost = first.is_some_and(|sent| !self.record.landed.contains_key(&sent.signature));
+            is_lost && event.blockhash_age > LATE_SLOTS
+        })
     }
 
     /// The run as one of the `tests` that met faults in it saw it, with an equal share of its time.
@@ -259,7 +273,23 @@ impl<'a> Trials<'a> {
         trial
     }
 
+    /// Makes a run. If a blockhash's shortened life may have spoiled it, this and later runs get mainnet's lifetime.
     pub fn run(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
+        let trial = self.run_once(setup)?;
+        let is_instant = setup.speed == Speed::Instant;
+        let slot_time = if is_instant { Duration::from_millis(SHORTEST_SLOT_MS) } else { self.clusters.slot_time() };
+        let missing = mainnet_blockhash_time()?.saturating_sub(slot_time * BLOCKHASH_BLOCKS);
+        let is_shortened = self.lifetime(&setup.plan).blocks > 0 && !setup.plan.needs_mainnet_pace();
+        if !is_shortened || missing <= self.blockhash_held || !trial.has_lost_a_late_send() {
+            return Ok(trial);
+        }
+
+        self.blockhash_held = missing;
+        let watched = setup.watched.iter().map(|(id, limit)| (id.clone(), *limit + missing)).collect();
+        self.run_once(&Setup { plan: setup.plan.clone(), selection: setup.selection.clone(), watched, ..*setup })
+    }
+
+    fn run_once(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
         let (started, timeout) = (Instant::now(), Duration::from_secs(self.args.timeout));
         let is_quick = setup.speed != Speed::RealTime;
         let redirects = self.clusters.redirects.clone();
@@ -326,5 +356,26 @@ impl<'a> Trials<'a> {
             overdue,
             is_cut_short: stop == Some(Stop::OutOfTime),
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::{record, sent};
+
+    /// The app sends these transactions, the last of them with a blockhash of this age.
+    fn is_spoiled(sends: [&str; 2], age: u64, landed: &[(&str, u64)]) -> bool {
+        let mut record = record(&sends.map(|signature| sent(signature, true)), landed);
+        record.events[1].blockhash_age = age;
+        Trial { record, ..Trial::default() }.has_lost_a_late_send()
+    }
+
+    #[test]
+    fn only_a_new_transaction_that_an_old_blockhash_kept_from_landing_spoils_a_run() {
+        assert!(is_spoiled(["first", "copy"], 240, &[("first", 3)]));
+        assert!(!is_spoiled(["first", "copy"], 240, &[("copy", 245)]));
+        assert!(!is_spoiled(["first", "copy"], 20, &[]));
+        assert!(!is_spoiled(["first", "first"], 240, &[]));
     }
 }

@@ -95,6 +95,8 @@ pub struct Event {
     pub lag_hid_nothing: bool,
     /// Whether a front-runner funded an address that its transaction creates.
     pub was_prefunded: bool,
+    /// How many slots before this send the app fetched its transaction's blockhash. It is 0 if that is unknown.
+    pub blockhash_age: u64,
 }
 
 impl Event {

@@ -45,10 +45,13 @@ impl Blockhashes {
         }
     }
 
-    fn note_use(&mut self, blockhash: &str, at: Stamp) {
-        if let Some((_, fetched)) = self.fetched.iter().find(|(known, _)| known == blockhash) {
+    /// Returns the blockhash's age in slots.
+    fn note_use(&mut self, blockhash: &str, at: Stamp, is_refused: bool) -> u64 {
+        let Some((_, fetched)) = self.fetched.iter().find(|(known, _)| known == blockhash) else { return 0 };
+        if !is_refused {
             self.held = self.held.max(Duration::from_micros(at.micros.saturating_sub(fetched.micros)));
         }
+        at.slot.saturating_sub(fetched.slot)
     }
 }
 
@@ -175,8 +178,9 @@ fn http_events(mut exchange: Exchange, blockhashes: &mut Blockhashes, bundles: &
             let Some(mut transaction) = Transaction::of(decoded) else { continue };
             let mut event = Event { fault: event.fault.take(), ..event.clone() };
             event.contents = Contents::of(&decoded.message);
-            if !event.contents.has_durable_nonce && !event.is_refused {
-                blockhashes.note_use(&decoded.message.recent_blockhash().to_string(), exchange.began);
+            if !event.contents.has_durable_nonce {
+                let blockhash = decoded.message.recent_blockhash().to_string();
+                event.blockhash_age = blockhashes.note_use(&blockhash, exchange.began, event.is_refused);
             }
             if bundle_id.is_some() {
                 event.bundle_index = Some(place);
@@ -349,8 +353,9 @@ mod tests {
             blockhashes.note_fetch(&number.to_string(), at(number));
         }
         for blockhash in ["0", "7", "9"] {
-            blockhashes.note_use(blockhash, at(5_007));
+            blockhashes.note_use(blockhash, at(5_007), false);
         }
+        assert_eq!(blockhashes.note_use("7", Stamp { micros: 9_000, slot: 160 }, true), 160);
         assert_eq!(blockhashes.held, Duration::from_millis(5));
     }
 

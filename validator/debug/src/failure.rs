@@ -1,10 +1,10 @@
 //! Finds the invocation and the step at which a transaction failed.
 
 use crate::{
-    origin,
-    report::{Failure, FailureKind},
+    evidence, logged, origin,
+    report::{Failure, FailureKind, Locator},
     steps::{Effect, effect},
-    traced::Traced,
+    traced::{Call, Traced, is_panic_handler},
 };
 
 /// How the VM and the syscalls report an exhausted budget.
@@ -33,5 +33,51 @@ pub(crate) fn find(traced: &Traced) -> Option<Failure> {
         },
         Some(_) => (FailureKind::Fault, last),
     };
-    Some(Failure { kind, message, place: call.place(step) })
+
+    let place = call.place(step);
+    let located_by = place.source.as_ref().map(|_| Locator::LineTable);
+    let function = place.user_frame().and_then(|each| each.frame.function.clone());
+    let mut failure = Failure { kind, message, place, located_by, function, panic: None };
+    match (kind, last) {
+        (FailureKind::Returned, Some(exit)) => add_logged_error(&mut failure, call, exit),
+        (FailureKind::Panic, _) => add_logged_panic(&mut failure, call),
+        _ => {}
+    }
+    Some(failure)
+}
+
+/// Anchor knows the line or the account better than line tables do, since its macros generate the code.
+fn add_logged_error(failure: &mut Failure, call: Call<'_>, exit: usize) {
+    let messages = logged::messages(&call.traced.trace.logs);
+    let logged = logged::last_error(&messages).filter(|(error, _)| error.number == call.operand(exit));
+    let (Some((error, claim)), Some(found)) = (logged, call.found()) else { return };
+
+    let (source, locator) = match claim {
+        Some(claim) => (evidence::logged_source(found, &claim), Locator::Log),
+        None => {
+            let instruction = logged::instruction(&messages);
+            (evidence::constraint_source(found, &error, &failure.place.stack, instruction), Locator::Constraint)
+        }
+    };
+    if source.is_some() {
+        (failure.place.source, failure.located_by) = (source, Some(locator));
+    }
+}
+
+fn add_logged_panic(failure: &mut Failure, call: Call<'_>) {
+    let last_log = call.invocation.syscalls.iter().rfind(|syscall| &*syscall.name == "sol_log_");
+    let has_logged = last_log.is_some_and(|syscall| call.frames(syscall.step).iter().any(is_panic_handler));
+    let panic = logged::panic(&logged::messages(&call.traced.trace.logs), &failure.message, has_logged);
+    failure.panic = panic.message;
+
+    // Line tables also lead from a panic inside a dependency to the user's line, which the log does not.
+    let stack = &failure.place.stack;
+    let mut innermost = stack.iter().take_while(|each| each.instruction == stack[0].instruction);
+    if innermost.any(|each| each.frame.is_own && each.frame.line.is_some() && !is_panic_handler(&each.frame)) {
+        return;
+    }
+    let source = call.found().zip(panic.claim).and_then(|(found, claim)| evidence::logged_source(found, &claim));
+    if source.is_some() {
+        (failure.place.source, failure.located_by) = (source, Some(Locator::Log));
+    }
 }

@@ -1,6 +1,6 @@
 //! What tracing found out about a transaction. These types are the `trace` field of `sundog explain --json`.
 
-use crate::symbols::Frame;
+use crate::{sources::may_be_in_crate, symbols::Frame};
 use serde::{Deserialize, Serialize};
 use std::rc::Rc;
 pub use sundog_runtime::bank::retained::Kind;
@@ -56,6 +56,38 @@ pub struct Failure {
     pub message: String,
     #[serde(flatten)]
     pub place: Place,
+    /// What gave the place its source, if it has one.
+    pub located_by: Option<Locator>,
+    /// The function of [`Place::user_frame`].
+    pub function: Option<String>,
+    /// The message of a panic, if the program logged it.
+    pub panic: Option<String>,
+}
+
+/// What can give a failure its source line.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Locator {
+    LineTable,
+    /// The failing program logged the line.
+    Log,
+    /// The failing program logged an account, and the line is where that account is declared.
+    Constraint,
+}
+
+/// An error as an Anchor program logs it. All of it is untrusted text.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct LoggedError {
+    pub name: String,
+    /// What the program returns for it.
+    pub number: u64,
+    /// The name of the account that failed a constraint.
+    pub account: Option<String>,
+    /// The values that were compared.
+    pub left: Option<String>,
+    pub right: Option<String>,
 }
 
 /// How a program failed.
@@ -199,6 +231,17 @@ pub struct Writer {
     pub slot: u64,
     /// `None` for a cheatcode, the genesis or the runtime.
     pub signature: Option<String>,
+}
+
+impl Place {
+    /// The innermost frame in a program's own crate, as opposed to its dependencies. It needs only function names.
+    #[must_use]
+    pub fn user_frame(&self) -> Option<&StackFrame> {
+        self.stack.iter().find(|each| {
+            let function = each.frame.function.as_deref().unwrap_or_default();
+            function.contains("::") && may_be_in_crate(function, &each.program_name)
+        })
+    }
 }
 
 impl Profile {

@@ -2,16 +2,17 @@
 
 use crate::{
     elf::{self, Elf, ElfError},
+    line_tables::LineTables,
     sources::Sources,
     steps::INSTRUCTION_BYTES,
 };
-use gimli::{EndianRcSlice, LittleEndian};
 use object::{Object as _, ObjectSection as _, ObjectSymbol as _, SymbolKind};
 use serde::Serialize;
 use std::{
     cell::RefCell,
     collections::{BTreeMap, HashMap},
     fs,
+    ops::Range,
     path::{Path, PathBuf},
 };
 
@@ -19,8 +20,6 @@ use std::{
 const NAME_BYTES_MAX: usize = 300;
 /// The same before demangling, when it still has its type arguments.
 const SYMBOL_BYTES_MAX: usize = 4_096;
-
-type LineTables = addr2line::Context<EndianRcSlice<LittleEndian>>;
 
 /// A function, and a place in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -41,7 +40,7 @@ pub struct Symbols {
     code: Vec<u8>,
     /// By start address.
     functions: BTreeMap<u64, Function>,
-    lines: Option<LineTables>,
+    lines: LineTables,
     sources: Option<Sources>,
     /// At most one entry for each name in the file.
     demangled: RefCell<HashMap<String, String>>,
@@ -59,9 +58,13 @@ impl Symbols {
     /// Reads an ELF file that was built in the workspace at `root`.
     ///
     /// # Errors
-    /// If the file or its debug information is malformed.
+    /// If the file is malformed.
     pub fn parse(bytes: &[u8], root: &Path) -> Result<Self, ElfError> {
-        Ok(Self { sources: Sources::new(root), ..Self::parse_foreign(bytes)? })
+        Self::parse_with(bytes, Sources::new(root))
+    }
+
+    pub(crate) fn parse_with(bytes: &[u8], sources: Option<Sources>) -> Result<Self, ElfError> {
+        Ok(Self { sources, ..Self::parse_foreign(bytes)? })
     }
 
     /// Reads an ELF file that anyone may have deployed, so none of its paths is opened.
@@ -79,7 +82,7 @@ impl Symbols {
             address,
             code: code.to_vec(),
             functions,
-            lines: line_tables(&file)?,
+            lines: line_tables(&file, &(address..address.saturating_add(code.len() as u64)))?,
             sources: None,
             demangled: RefCell::default(),
         })
@@ -88,11 +91,17 @@ impl Symbols {
     /// Whether it has line tables, not only function names.
     #[must_use]
     pub const fn has_lines(&self) -> bool {
-        self.lines.is_some()
+        matches!(self.lines, LineTables::Sound(_))
+    }
+
+    /// Whether it has line tables that do not describe its code, as older platform tools write them. They are not used.
+    #[must_use]
+    pub const fn has_corrupt_lines(&self) -> bool {
+        matches!(self.lines, LineTables::Corrupt)
     }
 
     pub(crate) fn is_stripped(&self) -> bool {
-        self.functions.is_empty() && !self.has_lines()
+        self.functions.is_empty() && matches!(self.lines, LineTables::Absent)
     }
 
     /// The number of program counters.
@@ -119,7 +128,7 @@ impl Symbols {
         };
 
         let mut frames = self.inline_chain(address).unwrap_or_default();
-        // The linker leaves the debug information of discarded functions at address 0, where it overlaps the code before v3.
+        // Discarded functions overlap the code before v3. If the line tables could not hide one, its name gives it away.
         let is_another = |name: &String| name.contains("::") && !names.is_empty() && !names.contains(name);
         if self.address <= u32::MAX.into()
             && frames.last().is_some_and(|outer| outer.function.as_ref().is_some_and(is_another))
@@ -140,7 +149,8 @@ impl Symbols {
     }
 
     fn inline_chain(&self, address: u64) -> Option<Vec<Frame>> {
-        let mut found = self.lines.as_ref()?.find_frames(address).skip_all_loads().ok()?;
+        let LineTables::Sound(lines) = &self.lines else { return None };
+        let mut found = lines.find_frames(address).skip_all_loads().ok()?;
         let mut frames = Vec::new();
         while let Some(frame) = found.next().ok()? {
             let function = frame.function.and_then(|name| Some(self.name(&name.raw_name().ok()?)));
@@ -163,20 +173,17 @@ impl Symbols {
         Some(String::from_utf8_lossy(&fs::read(self.source_file(frame)?).ok()?).into_owned())
     }
 
-    pub(crate) fn source_file(&self, frame: &Frame) -> Option<PathBuf> {
+    fn source_file(&self, frame: &Frame) -> Option<PathBuf> {
         self.sources.as_ref()?.file(frame.file.as_deref().filter(|_| frame.is_own)?)
     }
 }
 
-fn line_tables(file: &Elf<'_>) -> Result<Option<LineTables>, ElfError> {
-    if file.section_by_name(".debug_line").is_none() {
-        return Ok(None);
-    }
-    let dwarf = gimli::Dwarf::load(|id| {
-        let data = file.section_by_name(id.name()).map_or(Ok(&[][..]), |section| section.data());
-        data.map(|data| EndianRcSlice::new(data.into(), LittleEndian)).map_err(ElfError::Malformed)
-    })?;
-    LineTables::from_dwarf(dwarf).map(Some).map_err(ElfError::Dwarf)
+fn line_tables(file: &Elf<'_>, code: &Range<u64>) -> Result<LineTables, ElfError> {
+    let section = |name: &str| match file.section_by_name(name) {
+        Some(section) => section.data().map_err(ElfError::Malformed),
+        None => Ok(&[][..]),
+    };
+    LineTables::read(&section, code)
 }
 
 /// A function's path without its hash and its type arguments, so that all its instances have one name.

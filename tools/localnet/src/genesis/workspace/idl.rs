@@ -1,6 +1,6 @@
 //! Reads IDL files of any Anchor release, in the form of the current one.
 
-use super::{Workspace, files_in};
+use super::{Workspace, files_in, projects};
 use anyhow::Context as _;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -22,9 +22,18 @@ pub fn read_json(path: &Path) -> anyhow::Result<Value> {
     Ok(idl)
 }
 
-/// The IDLs that `anchor build` has written. One that cannot be read only leaves names out.
+/// The IDLs that `anchor build` has written here, or else in the workspaces below. One that cannot be read only leaves
+/// names out.
 pub fn idls(root: &Path) -> Idls {
-    idls_of(root, Workspace::read(root).ok().flatten().as_ref())
+    let workspace = Workspace::read(root).ok().flatten();
+    let mut idls = Idls::default();
+    add_idls(&mut idls, root, workspace.as_ref());
+    if workspace.is_none() && !root.join("target/idl").is_dir() {
+        for project in projects::below(root) {
+            add_idls(&mut idls, &project, Workspace::read(&project).ok().flatten().as_ref());
+        }
+    }
+    idls
 }
 
 /// A warning for each IDL file of the workspace that cannot be used in full.
@@ -58,9 +67,8 @@ fn target_of(root: &Path, workspace: Option<&Workspace>) -> PathBuf {
     workspace.map_or_else(|| root.join("target"), Workspace::target_dir)
 }
 
-fn idls_of(root: &Path, workspace: Option<&Workspace>) -> Idls {
+fn add_idls(idls: &mut Idls, root: &Path, workspace: Option<&Workspace>) {
     let target = target_of(root, workspace);
-    let mut idls = Idls::default();
     for path in files_in(&target.join("idl"), "json").iter().take(IDLS_MAX) {
         let Ok(mut idl @ Value::Object(_)) = read_json(path) else { continue };
         // Anchor 0.29 adds the address only when it deploys.
@@ -72,7 +80,6 @@ fn idls_of(root: &Path, workspace: Option<&Workspace>) -> Idls {
         }
         idls.add(idl);
     }
-    idls
 }
 
 /// Adds the discriminators that Anchor 0.29 leaves out, and turns error codes in text into numbers.
@@ -144,7 +151,9 @@ mod tests {
         let error = json!({"text": "0x1771", "code": 6001});
         let explanation = json!({"error": error, "instructions": [call], "logs": [], "fee": 0, "balances": []});
         let mut answer = Answer { node: Who::ALL, facts: json!({"rejection": {"explanation": explanation}}) };
-        idls_of(root, Some(&workspace)).annotate_answer(&mut answer);
+        let mut idls = Idls::default();
+        add_idls(&mut idls, root, Some(&workspace));
+        idls.annotate_answer(&mut answer);
         let named = &answer.facts["rejection"]["explanation"];
         assert_eq!([&named["instructions"][0]["name"], &named["error"]["name"]], ["swapV2", "Locked"]);
     }

@@ -3,6 +3,7 @@
 mod builds;
 mod idl;
 mod manifest;
+pub(crate) mod projects;
 
 pub(crate) use builds::{Build, Builds};
 pub use idl::{idl_warning, idl_warnings};
@@ -147,19 +148,31 @@ impl Workspace {
         notify: &mut dyn FnMut(String),
     ) -> Vec<(String, String)> {
         let deploy = artifacts.unwrap_or_else(|| self.target_dir().join("deploy"));
+        self.programs_among(&deploy, files_in(&deploy, "so"), fixtures, notify)
+    }
+
+    /// The same for these files, which are in the deploy directory or below it.
+    fn programs_among(
+        &self,
+        deploy: &Path,
+        files: Vec<PathBuf>,
+        fixtures: &Fixtures,
+        notify: &mut dyn FnMut(String),
+    ) -> Vec<(String, String)> {
         let (declared, members) = (self.declared(), self.members());
         for name in declared.keys() {
             let file = deploy.join(format!("{name}.so"));
-            if !file.exists() && !fixtures.loads(&file) {
+            if files.iter().all(|built| built.file_name() != file.file_name()) && !fixtures.loads(&file) {
                 notify(format!("{} does not exist, so that program is not loaded; run `anchor build`", file.display()));
             }
         }
         let mut programs = Vec::new();
-        for file in files_in(&deploy, "so") {
+        for file in files {
             let name = file.file_stem().unwrap_or_default().to_string_lossy();
             // A workspace without sources has only the keypairs to tell its programs from other files.
             let is_ours = declared.contains_key(&*name) || members.contains(&*name) || members.is_empty();
-            match self.address_of(&name, &deploy).filter(|_| is_ours) {
+            let address = self.address_of(&name, deploy).or_else(|| self.address_of(&name, file.parent()?));
+            match address.filter(|_| is_ours) {
                 Some(address) => programs.push((address, file.to_string_lossy().into_owned())),
                 None if fixtures.loads(&file) => {}
                 None => {

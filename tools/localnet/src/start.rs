@@ -1,7 +1,7 @@
 //! What `./localnet.sh` runs.
 
 use crate::{
-    Interrupt, Ledgers, StartArgs,
+    Interrupt, Ledgers, StartArgs, debugging,
     directory::{self, Claim},
     events::Event,
     flags::environment::Environment,
@@ -29,6 +29,7 @@ pub fn start(args: StartArgs, environment: &Environment, ledgers: &dyn Ledgers) 
 
     // Create the chain, or repair what its last run left unfinished.
     let plan = directory::prepare(&claim, chain, &warn)?;
+    debugging::remember(&run.layout, &run.program_files)?;
     let launcher = Launcher::new(&run, &claim, ports, fork)?;
     let mut localnet = Localnet::new(&run, Registry::open(&run, plan)?, launcher, &interrupt);
     localnet.recover(ledgers, &warn)?;

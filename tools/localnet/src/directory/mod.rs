@@ -11,6 +11,7 @@ pub mod urls;
 
 use crate::{
     Layout,
+    debugging::PROJECTS_FILE,
     events::{Code, Problem},
     flags::test_validator,
     genesis::{
@@ -216,7 +217,8 @@ fn abandon(layout: &Layout) -> Vec<PathBuf> {
     let added = (founders..).take_while(|node| layout.node(*node).is_dir()).count();
     let nodes = (0..founders + added).rev().map(|node| layout.node(node)).filter(|path| path.is_dir());
     // The plan goes last: until then it says what the other files belong to.
-    [layout.cluster(), layout.genesis(), layout.saves()].into_iter().chain(nodes).chain([layout.plan()]).collect()
+    let files = [layout.cluster(), layout.genesis(), layout.saves(), layout.dir.join(PROJECTS_FILE)];
+    files.into_iter().chain(nodes).chain([layout.plan()]).collect()
 }
 
 #[cfg(test)]
@@ -287,7 +289,7 @@ mod tests {
 
     #[test]
     fn a_reset_cut_short_at_any_file_is_finished_by_the_next_start() {
-        for (ran, removed) in [false, true].into_iter().flat_map(|ran| (0..=7).map(move |removed| (ran, removed))) {
+        for (ran, removed) in [false, true].into_iter().flat_map(|ran| (0..=8).map(move |removed| (ran, removed))) {
             let directory = tempfile::tempdir().expect("a directory");
             let layout = with_ledgers(directory.path());
             if ran {

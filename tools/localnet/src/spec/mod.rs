@@ -28,7 +28,7 @@ use chain::ChainResolver;
 use remembered::run_settings::RunSettings;
 use std::{
     cell::RefCell,
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 use sundog_gateway::{Profile, plan::Plan as GatewayPlan};
@@ -65,6 +65,8 @@ pub(crate) struct RunSpec {
     pub record_mib: Option<u32>,
     /// The programs of `--watch`.
     pub watched: Option<Builds>,
+    /// The files of `--bpf-program` and `--upgradeable-program`.
+    pub program_files: Vec<PathBuf>,
     /// What a later `start` compares its own options with.
     pub fingerprints: Fingerprints,
     /// Lines for standard error, about options that have no effect.
@@ -142,6 +144,8 @@ impl RunSpec {
         let mut notices = workspace::idl_warnings(&workspace::root());
         notices.extend(ports::container_notice(args).filter(|_| environment.is_container));
 
+        // A mistake in these flags is reported where the accounts are read.
+        let programs = args.accounts.builds().unwrap_or_default();
         Ok(Self {
             layout: args.layout(),
             called: args.invocation(),
@@ -158,6 +162,7 @@ impl RunSpec {
             conditions,
             record_mib: args.record,
             watched: watched(args, &mut notices)?,
+            program_files: programs.into_values().map(|build| build.file).collect(),
             fingerprints: unmet::run_fingerprints(&args.given, settings, has_faults),
             warnings,
             notices,

@@ -257,7 +257,7 @@ impl Site for Hub {
             return Ok([Answer { node: Who::ALL, facts }].into_iter().collect());
         }
         let cluster = lock(&self.gathered).cluster.clone();
-        self.relay.explore(&cluster, lookup)
+        self.relay.explore(&self.layout, &cluster, lookup)
     }
 
     fn control(&self) -> Option<&dyn Control> {

@@ -1,6 +1,6 @@
 //! Passes the dashboard's queries on to the nodes, and adds what only the workspace knows: IDLs and symbols.
 
-use crate::{Cluster, debugging, genesis::workspace, nodes::Nodes};
+use crate::{Cluster, Layout, debugging, genesis::workspace, nodes::Nodes};
 use serde_json::json;
 use std::{
     sync::Mutex,
@@ -32,11 +32,11 @@ impl Relay {
         Ok(gathered)
     }
 
-    pub(super) fn explore(&self, cluster: &Cluster, lookup: &Lookup) -> Result<Gathered, Unanswered> {
+    pub(super) fn explore(&self, layout: &Layout, cluster: &Cluster, lookup: &Lookup) -> Result<Gathered, Unanswered> {
         let nodes = nodes(cluster);
         if let Subject::Debug { signature, slot } = &lookup.subject {
             let _turn = lock(&self.tracing);
-            let facts = json!(debugging::trace(&nodes, signature, slot.map(RpcSlot::new)));
+            let facts = json!(debugging::trace_on(Some(layout), &nodes, signature, slot.map(RpcSlot::new)));
             return Ok(Gathered { answers: vec![Answer { node: Who::ALL, facts }], silent: nodes.silent() });
         }
 

@@ -33,6 +33,7 @@ mod light;
 mod own_validators;
 mod paces;
 mod partitions;
+mod plain_builds;
 #[cfg(target_os = "linux")]
 mod port_owners;
 #[cfg(target_os = "linux")]

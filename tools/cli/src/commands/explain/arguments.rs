@@ -8,8 +8,9 @@ use sundog_queries::explanation::InstructionDetails;
 /// The most characters of one value. `--json` prints all of it.
 const VALUE_CHARS_MAX: usize = 200;
 
-/// The lines for one entry of a trace's `details`, without indentation.
-pub(super) fn lines(details: &InstructionDetails) -> Vec<String> {
+/// The lines for one entry of a trace's `details`, without indentation. `blamed` is the index of the account that failed
+/// a constraint.
+pub(super) fn lines(details: &InstructionDetails, blamed: Option<usize>) -> Vec<String> {
     // Each parser and IDL chooses the shape of this.
     let decoded = details.decoded.as_ref().unwrap_or(&Value::Null);
     let mut lines = Vec::new();
@@ -30,7 +31,8 @@ pub(super) fn lines(details: &InstructionDetails) -> Vec<String> {
             (false, true) => " (writable)",
             (false, false) => "",
         };
-        lines.push(format!("{name}: {}{flags}", account.address));
+        let mark = if blamed == Some(index) { "   <-- this account" } else { "" };
+        lines.push(format!("{name}: {}{flags}{mark}", account.address));
     }
     lines
 }
@@ -49,7 +51,7 @@ mod tests {
 
     #[test]
     fn arguments_and_named_accounts_are_listed_and_unknown_data_is_hexadecimal() {
-        let lines = |details: &Value| lines(&serde_json::from_value(details.clone()).unwrap());
+        let lines = |details: &Value| lines(&serde_json::from_value(details.clone()).unwrap(), None);
         let accounts =
             [("A", true), ("B", false)].map(|(key, flag)| json!({"address": key, "signer": flag, "writable": flag}));
         let decoded = json!({"arguments": {"amount": 5, "memo": "é".repeat(300)}, "account_names": ["source"]});

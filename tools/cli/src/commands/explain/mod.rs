@@ -1,6 +1,7 @@
 //! `sundog explain`: why a transaction failed, or where it went.
 
 mod arguments;
+mod blame;
 mod bundle;
 mod failures;
 mod output;
@@ -82,7 +83,7 @@ pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
 
     target.show(|nodes| {
         let output = match &args.signature {
-            Some(Subject::Transaction(signature)) => explain_transaction(args, nodes, *signature, &mut idls)?,
+            Some(Subject::Transaction(signature)) => explain_transaction(args, &target, nodes, *signature, &mut idls)?,
             Some(Subject::Bundle(id)) => explain_bundle(args, nodes, id)?,
             None => failures::list(nodes, &mut idls)?,
         };
@@ -106,6 +107,7 @@ fn read_idls(files: &[PathBuf]) -> anyhow::Result<WorkspaceIdls> {
 
 fn explain_transaction(
     args: &ExplainArgs,
+    target: &Target,
     nodes: &Nodes,
     signature: Signature,
     idls: &mut WorkspaceIdls,
@@ -118,7 +120,9 @@ fn explain_transaction(
         found => found?,
     };
 
-    let mut traced = debugging::trace(nodes, &signature, story.as_ref().and_then(|story| story.slot));
+    let localnet = target.url.is_none().then(|| target.layout());
+    let slot = story.as_ref().and_then(|story| story.slot);
+    let mut traced = debugging::trace_on(localnet.as_ref(), nodes, &signature, slot);
     if !args.has_profile() {
         traced.profile = None;
     } else if let Some(why) = &traced.unavailable {

@@ -1,9 +1,9 @@
 //! What became of one transaction, from the answers of all nodes.
 
-use super::{arguments, output::Output, trace};
+use super::{arguments, blame::Blame, output::Output, trace};
 use serde::Serialize;
 use serde_json::json;
-use std::cmp::Reverse;
+use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_debug::report::{Kind, Report, Run};
 use sundog_localnet::nodes::Nodes;
 use sundog_net::page::WorkspaceIdls;
@@ -46,6 +46,8 @@ pub(super) struct Story {
     details: Vec<InstructionDetails>,
     /// The paragraphs about its trace.
     trace: Vec<String>,
+    /// The names that the workspace's builds give to the programs that ran, by address.
+    names: BTreeMap<String, String>,
 }
 
 impl Story {
@@ -57,6 +59,7 @@ impl Story {
             explanation: None,
             details: Vec::new(),
             trace: Vec::new(),
+            names: BTreeMap::new(),
         }
     }
 
@@ -131,6 +134,9 @@ impl Story {
         {
             self.trace.insert(0, format!("traced as it ran in {}", run.label()));
         }
+        for program in &report.programs {
+            self.names.extend(program.name.clone().map(|name| (program.address.clone(), name)));
+        }
         self
     }
 
@@ -142,6 +148,10 @@ impl Story {
         self.explanation.as_ref()?.error_line()
     }
 
+    fn blame(&self) -> Option<Blame> {
+        Blame::of(self.explanation.as_ref()?, &self.details)
+    }
+
     pub(super) fn output(&self) -> Output {
         let json = json!({
             "status": self.status,
@@ -150,6 +160,7 @@ impl Story {
             "simulated": self.is_simulated(),
             "explanation": self.explanation,
             "details": self.explanation.as_ref().map(|_| &self.details),
+            "logged_error": self.blame(),
         });
         Output { json, lines: self.lines(), path: Vec::new() }
     }
@@ -160,6 +171,8 @@ impl Story {
             return [lines, self.trace.clone()].concat();
         };
         lines.extend(explanation.error_line().map(|line| format!("error: {line}")));
+        let blame = self.blame();
+        lines.extend(blame.iter().flat_map(Blame::lines));
         let Explanation { instructions, logs, compute_units, fee, balances, .. } = explanation;
         let label = if self.is_simulated() { "simulated " } else { "" };
         // Preflight can refuse a transaction without running it, and then has no figures.
@@ -167,10 +180,12 @@ impl Story {
             lines.push(format!("{label}fee: {fee} lamports; {label}compute units: {}", compute_units.unwrap_or(0)));
         }
         lines.extend_from_slice(&self.trace);
+
+        let blamed = blame.and_then(|blame| blame.index);
         let sections = [
-            ("instructions".to_owned(), instruction_lines(instructions, &self.details)),
+            ("instructions".to_owned(), instruction_lines(instructions, &self.details, &self.names, blamed)),
             (format!("{label}balances"), balance_lines(balances)),
-            (format!("{label}logs"), logs.iter().map(|line| format!("  {line}")).collect()),
+            (format!("{label}logs"), log_lines(logs)),
         ];
         for (title, rows) in sections.into_iter().filter(|(_, rows)| !rows.is_empty()) {
             lines.extend([String::new(), title].into_iter().chain(rows));
@@ -183,17 +198,37 @@ const fn ending(error: Option<&str>) -> (Status, &'static str) {
     if error.is_some() { (Status::Failed, "failed") } else { (Status::Succeeded, "succeeded") }
 }
 
-fn instruction_lines(instructions: &[Call], details: &[InstructionDetails]) -> Vec<String> {
+/// `blamed` is the index of the failing instruction's account that failed a constraint.
+fn instruction_lines(
+    instructions: &[Call],
+    details: &[InstructionDetails],
+    names: &BTreeMap<String, String>,
+    blamed: Option<usize>,
+) -> Vec<String> {
     let culprit = instructions.iter().rposition(|call| call.failed);
     let mut lines = Vec::new();
     for (index, Call { path, depth, program, program_name, name, .. }) in instructions.iter().enumerate() {
         let name = name.as_ref().map(|name| format!(": {name}")).unwrap_or_default();
         let mark = if Some(index) == culprit { "   <-- failed here" } else { "" };
         let indent = "  ".repeat(depth + 1);
-        lines.push(format!("{indent}{path} {}{name}{mark}", program_name.as_ref().unwrap_or(program)));
-        lines.extend(
-            details.get(index).into_iter().flat_map(arguments::lines).map(|line| format!("{indent}    {line}")),
-        );
+        let program = program_name.as_ref().or(names.get(program)).unwrap_or(program);
+        lines.push(format!("{indent}{path} {program}{name}{mark}"));
+
+        let Some(details) = details.get(index) else { continue };
+        for line in arguments::lines(details, blamed.filter(|_| Some(index) == culprit)) {
+            lines.push(format!("{indent}    {line}"));
+        }
+    }
+    lines
+}
+
+/// A log's further lines are indented more, so that a program cannot pass them off as the runtime's.
+fn log_lines(logs: &[String]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for log in logs {
+        for (index, line) in log.lines().enumerate() {
+            lines.push(format!("{}{line}", if index == 0 { "  " } else { "      " }));
+        }
     }
     lines
 }
@@ -250,7 +285,37 @@ mod tests {
     #[test]
     fn an_instruction_is_listed_although_an_older_node_sends_no_details() {
         let call = json!({"path": "1", "depth": 0, "program": "Vault", "failed": false, "head": []});
-        assert_eq!(instruction_lines(&[serde_json::from_value(call).unwrap()], &[]), ["  1 Vault"]);
+        let calls = [serde_json::from_value(call).unwrap()];
+        assert_eq!(instruction_lines(&calls, &[], &BTreeMap::new(), None), ["  1 Vault"]);
+
+        let names = [("Vault".to_owned(), "vault".to_owned())].into();
+        assert_eq!(instruction_lines(&calls, &[], &names, None), ["  1 vault"], "a build gives it the stack's name");
+    }
+
+    #[test]
+    fn a_failed_constraint_has_its_account_and_values_below_the_error_even_without_a_trace() {
+        let logs = [
+            "Program Shop invoke [1]",
+            "Program log: AnchorError caused by account: till. Error Code: ConstraintHasOne. Error Number: 2001. Error",
+            "Program log: Left: 1",
+            "Program log: Right: 2",
+            "Program Shop failed: custom program error: 0x7d1",
+        ];
+        let call = json!({"path": "1", "depth": 0, "program": "Shop", "failed": true, "head": []});
+        let error = json!({"text": "0x7d1", "code": 2_001});
+        let explanation = json!({"error": error, "instructions": [call], "logs": logs, "fee": 0, "balances": []});
+        let accounts = ["A", "B"].map(|address| json!({"address": address, "signer": false, "writable": false}));
+        let details = json!([{"accounts": accounts, "data": "", "decoded": {"account_names": ["owner", "till"]}}]);
+
+        let lines = story(&[json!({"rejection": {"explanation": explanation, "details": details}})]);
+        assert_eq!(lines[1..5], ["error: 0x7d1", "  account: till (B)", "  left:    1", "  right:   2"]);
+        assert_eq!(lines[8..10], ["      owner: A", "      till: B   <-- this account"]);
+    }
+
+    #[test]
+    fn a_log_with_a_line_break_takes_two_lines() {
+        let logs = ["Program log: panicked at a.rs:5:3:\noverflow".to_owned()];
+        assert_eq!(log_lines(&logs), ["  Program log: panicked at a.rs:5:3:", "      overflow"]);
     }
 
     #[test]

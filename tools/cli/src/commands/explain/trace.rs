@@ -1,7 +1,7 @@
 //! A traced transaction as text: where it failed, where another execution diverged, and its profile.
 
 use sundog_debug::report::{
-    CostKind, Divergence, FailureKind, FunctionCost, Place, Profile, Report, Source, StackFrame,
+    CostKind, Divergence, Failure, FailureKind, FunctionCost, Locator, Place, Profile, Report, Source, StackFrame,
 };
 
 /// The most functions in the table. One more row sums up the rest.
@@ -12,15 +12,8 @@ pub(super) fn lines(report: &Report) -> Vec<String> {
     let mut paragraphs = vec![warnings(report)];
     paragraphs.extend(report.unavailable.iter().map(|why| vec![format!("not traced: {why}")]));
     if let Some(failure) = &report.failure {
-        let verb = match failure.kind {
-            FailureKind::Panic => "panicked".to_owned(),
-            FailureKind::Budget => "ran out of compute units".to_owned(),
-            FailureKind::Returned => "returned the error".to_owned(),
-            FailureKind::Runtime => "succeeded, but the runtime rejected its changes".to_owned(),
-            _ => format!("was stopped ({})", failure.message),
-        };
-        paragraphs.push(excerpt(&verb, &failure.place));
-        paragraphs.push(stack(&failure.place.stack));
+        paragraphs.push(headline(failure, report));
+        paragraphs.push(stack(&failure.place.stack, report));
     }
     paragraphs.extend(report.divergence.iter().map(|found| divergence(found, report)));
     paragraphs.extend(report.profile.iter().map(profile));
@@ -42,16 +35,46 @@ pub(super) fn warnings(report: &Report) -> Vec<String> {
     report.mismatches.iter().map(|mismatch| format!("warning: {mismatch}")).collect()
 }
 
-/// A sentence about the innermost program, and the source around it.
-fn excerpt(verb: &str, Place { stack, source, .. }: &Place) -> Vec<String> {
-    let Some(inner) = stack.first() else { return Vec::new() };
-    let sentence = format!("{} {verb}", inner.program_name);
-    let Some(Source { file, line, first_line, lines: text, is_edited, .. }) = source else {
-        return vec![location(inner).map_or(sentence.clone(), |location| format!("{sentence} at {location}"))];
+/// How and where a transaction failed.
+fn headline(failure: &Failure, report: &Report) -> Vec<String> {
+    let verb = match failure.kind {
+        FailureKind::Panic => "panicked".to_owned(),
+        FailureKind::Budget => "ran out of compute units".to_owned(),
+        FailureKind::Returned => "returned the error".to_owned(),
+        FailureKind::Runtime => "succeeded, but the runtime rejected its changes".to_owned(),
+        _ => format!("was stopped ({})", failure.message),
     };
+    let is_logged = matches!(failure.located_by, Some(Locator::Log | Locator::Constraint));
+    let Some(mut sentence) = sentence(&verb, &failure.place, is_logged, report) else { return Vec::new() };
 
-    let is_inside = stack.iter().any(|each| each.instruction == inner.instruction && each.frame.is_own);
-    let mut lines = vec![format!("{sentence}{} at {file}:{line}", if is_inside { "" } else { ", called" })];
+    // The logs have the rest of a longer message, such as the values of `assert_eq!`.
+    if let Some(message) = failure.panic.as_ref().and_then(|message| message.lines().next()) {
+        sentence = format!("{sentence}: {message}");
+    }
+    [sentence].into_iter().chain(failure.place.source.iter().flat_map(excerpt)).collect()
+}
+
+/// What the innermost program did, with its line, or else the user's function, or else whatever is known.
+/// `is_logged` is whether that program's own log gave the line.
+fn sentence(verb: &str, place: &Place, is_logged: bool, report: &Report) -> Option<String> {
+    let inner = place.stack.first()?;
+    let is_inner = |each: &StackFrame| each.instruction == inner.instruction;
+    let called = |is_inside: bool| if is_inside { "" } else { ", called" };
+
+    let ending = if let Some(Source { file, line, .. }) = &place.source {
+        let is_inside = is_logged || place.stack.iter().any(|each| is_inner(each) && each.frame.is_own);
+        format!("{} at {file}:{line}", called(is_inside))
+    } else if let Some(user) = place.user_frame() {
+        format!("{} in {}", called(is_inner(user)), user.frame.function.as_deref().unwrap_or_default())
+    } else {
+        let mark = if is_dependency(inner, report) { " (dependency)" } else { "" };
+        location(inner).map(|location| format!(" at {location}{mark}")).unwrap_or_default()
+    };
+    Some(format!("{} {verb}{ending}", inner.program_name))
+}
+
+fn excerpt(Source { file, line, first_line, lines: text, is_edited, .. }: &Source) -> Vec<String> {
+    let mut lines = Vec::new();
     let width = (*first_line as usize + text.len()).to_string().len();
     for (number, text) in (*first_line..=u32::MAX).zip(text) {
         let mark = if number == *line { '>' } else { ' ' };
@@ -67,14 +90,25 @@ fn location(StackFrame { frame, address, .. }: &StackFrame) -> Option<String> {
     frame.file.as_ref().zip(frame.line).map(|(file, line)| format!("{file}:{line}")).or_else(|| address.clone())
 }
 
-fn stack(frames: &[StackFrame]) -> Vec<String> {
+/// A dependency's path, such as `src/entrypoint/mod.rs`, can look like one in the workspace.
+fn is_dependency(StackFrame { frame, program, .. }: &StackFrame, report: &Report) -> bool {
+    let is_built_here = report.programs.iter().any(|each| each.address == *program && each.file.is_some());
+    is_built_here && frame.file.is_some() && !frame.is_own
+}
+
+fn stack(frames: &[StackFrame], report: &Report) -> Vec<String> {
     let mut lines = vec!["call stack, innermost first".to_owned()];
     for invocation in frames.chunk_by(|a, b| a.instruction == b.instruction) {
         lines.push(format!("  {} {}", invocation[0].instruction, invocation[0].program_name));
         for each in invocation {
             let function = each.frame.function.as_ref().map(|name| format!("{name} at ")).unwrap_or_default();
-            let inlined = if each.is_inlined { " (inlined)" } else { "" };
-            lines.extend(location(each).map(|location| format!("      {function}{location}{inlined}")));
+            let marks = match (is_dependency(each, report), each.is_inlined) {
+                (true, true) => " (dependency, inlined)",
+                (true, false) => " (dependency)",
+                (false, true) => " (inlined)",
+                (false, false) => "",
+            };
+            lines.extend(location(each).map(|location| format!("      {function}{location}{marks}")));
         }
     }
     lines
@@ -84,11 +118,10 @@ fn divergence(divergence: &Divergence, report: &Report) -> Vec<String> {
     let mut lines = vec![divergence.summary.clone()];
     let line_of = |place: &Place| place.source.as_ref().map(|source| (source.file.clone(), source.line));
     let is_shown = report.failure.as_ref().is_some_and(|failure| line_of(&failure.place) == line_of(&divergence.place));
-    lines.extend(excerpt("first ran differently", &divergence.place).into_iter().take(if is_shown {
-        1
-    } else {
-        usize::MAX
-    }));
+    lines.extend(sentence("first ran differently", &divergence.place, false, report));
+    if !is_shown {
+        lines.extend(divergence.place.source.iter().flat_map(excerpt));
+    }
 
     let here = report.execution.as_ref().map(|run| run.label()).unwrap_or_default();
     let there = divergence.other.label();

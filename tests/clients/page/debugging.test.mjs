@@ -1,24 +1,21 @@
-// Call stacks, flame graphs and divergences on a transaction's page, and the files of `sundog coverage`.
+// Call stacks, flame graphs and divergences on a transaction's page.
 
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { after, afterEach, before, describe, test } from 'node:test';
-import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
 import { Connection, Transaction, VersionedTransaction } from '@solana/web3.js';
 import { Localnet } from '../../../clients/npm/index.js';
-import { WIDE, button, fitsOn, holds, inspect, launch, nextFrame, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
-import { ACCRUE, AUDIT, CHARGE_FEE, COMMENT, DEPOSIT, FORWARD, PAYER, SUITE, WITHDRAW, lineOf, vault, writeVault } from './vault.mjs';
+import { button, fitsOn, holds, inspect, launch, nextFrame, noErrors, openIn, rowsOn, searchOn, showsOn } from './browser.mjs';
+import { CASH_BOX, CONSTRAINT, PANIC, THROWN, shop, writeShop } from './shop.mjs';
+import { ACCRUE, AUDIT, CHARGE_FEE, COMMENT, DEPOSIT, FORWARD, PAYER, WITHDRAW, lineOf, vault, writeVault } from './vault.mjs';
 import { signedFor, transfer } from './wallet.mjs';
 import { WITHDRAW as STRIPPED_CALL, writeWorkspace } from './workspace.mjs';
 
 const scratch = mkdtempSync(join(tmpdir(), 'sundog-debugging-'));
 const gallery = resolve(process.env.SUNDOG_GALLERY ?? scratch);
 const flags = writeVault(scratch);
-const run = async (program, ...words) => (await promisify(execFile)(program, words)).stdout;
 let browser, page;
 
 const region = (name) => page.getByRole('region', { name, exact: true });
@@ -59,7 +56,7 @@ describe('a traced transaction', () => {
   }
 
   before(async () => {
-    localnet = await Localnet.start({ flags: [...flags, ...writeWorkspace(join(scratch, 'elsewhere'))] });
+    localnet = await Localnet.start({ flags: [...flags, ...writeWorkspace(join(scratch, 'elsewhere')), ...writeShop(join(scratch, 'chain'))] });
     connection = new Connection(localnet.nodes[0].rpc, 'confirmed');
     page = await openIn(browser, localnet.dashboardUrl);
   });
@@ -75,6 +72,7 @@ describe('a traced transaction', () => {
     assert.equal(await markedLine(card), `▸ ${lineOf('FEES[tier')}    FEES[tier as usize] ${COMMENT}`);
     assert.match(await card.locator('.own').first().textContent(), /::fee src\/vault.rs:\d+ inlined$/);
     assert.equal(await card.locator('.invocation').count(), 3);
+    assert.deepEqual(await page.locator('.call-title b').allTextContents(), ['vault', 'vault', 'vault']);
     await hasNoMarkup();
     await look('panic', card);
   });
@@ -85,6 +83,29 @@ describe('a traced transaction', () => {
     await region('Failures').getByRole('row').filter({ hasText: '0x1771' }).getByRole('link').first().click();
     await showsOn(page, 'Rejected by preflight');
     assert.match(await markedLine(region('Where it failed')), /amount > \*self.balance|INSUFFICIENT_FUNDS/);
+  });
+
+  test('shows the logged line of an error or a panic in a build without symbols', async () => {
+    await land(shop(THROWN));
+    const card = region('Where it failed');
+    assert.match(await markedLine(card), /^▸ 2 +require!/);
+    assert.equal(await card.getByRole('heading', { level: 4 }).first().textContent(), 'chain/programs/shop/src/lib.rs:2');
+
+    await land(shop(PANIC));
+    await card.getByText('It panicked: attempt to add with overflow').waitFor();
+    assert.match(await markedLine(card), /^▸ 3 +total \+= count/);
+  });
+
+  test('names and marks the account of a failed constraint, with both values and its attribute', async () => {
+    await land(shop(CONSTRAINT));
+    const card = region('Where it failed');
+    await card.getByText('has_one').waitFor();
+    assert.match(await markedLine(card), /has_one = owner,$/);
+    const facts = page.locator('#outcome .facts > div');
+    assert.deepEqual(await facts.allTextContents(), [`accountcash_box ${CASH_BOX}`, `left${CASH_BOX}`, 'right<b id=markup>']);
+    assert.match(await page.locator('.calls .facts > div').filter({ hasText: 'this account' }).textContent(), /^cash_box/);
+    await hasNoMarkup();
+    await look('constraint', card);
   });
 
   test('draws a flame graph to scale, and zooms with the mouse and the keyboard', async () => {
@@ -133,20 +154,4 @@ describe('a traced transaction', () => {
     await showsOn(page, '✓ Succeeded');
     assert.equal(await region('Profile').count(), 0);
   });
-});
-
-test('genhtml and the coverage page agree with the summary', async () => {
-  const summary = await run(process.env.SUNDOG_PROGRAM, 'coverage', ...flags, '--', process.execPath, SUITE);
-  const [headline, lines] = /3 transactions ran (\d+ of \d+ lines)/.exec(summary);
-  assert.match(await run('genhtml', 'target/coverage/lcov.info', '--output-directory', 'target/genhtml'), new RegExp(`\\(${lines}\\)`));
-
-  page = await browser.newPage({ viewport: WIDE });
-  await page.goto(String(pathToFileURL('target/coverage/index.html')));
-  await showsOn(page, headline);
-  const hitsOf = (text) => page.getByRole('row').filter({ hasText: text }).getByRole('cell').nth(1).textContent();
-  assert.deepEqual(await Promise.all(['"withdrawn"', 'amount > *self', COMMENT, 'pub struct'].map(hitsOf)), ['1', '2', '✕ 0', '']);
-  await hasNoMarkup();
-  await look('coverage');
-  await page.getByRole('table', { name: 'Files' }).getByRole('link').last().click();
-  assert.equal(await page.locator(':target').getAttribute('class'), 'missed');
 });

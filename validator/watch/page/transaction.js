@@ -56,13 +56,14 @@ function outcomeOf({ blocks, steps, rejections, isPurged }, node) {
   return { kind: 'unknown', words: 'No node has a record of it. It was not sent here, was malformed, or has been purged.' };
 }
 
-function outcomeBanner({ kind, words, explanation }, bundle) {
+function outcomeBanner({ kind, words, explanation }, bundle, blame) {
   const { colour, title } = OUTCOMES[kind];
   const error = explanation?.error;
   const code = Number.isInteger(error?.code) && h('span', { class: 'grey' }, ` (error ${error.code}, 0x${error.code.toString(16)})`);
   return h('div', { id: 'outcome', role: 'status', class: `banner ${colour}` },
     h('h3', {}, title, error && `: ${error.name ?? error.message ?? error.text}`),
     error?.name && h('p', {}, linked(error.message ?? error.text), code),
+    blameFacts(blame),
     h('p', {}, words),
     bundle && h('p', {}, 'It was sent in the bundle ', h('code', {}, bundle.id), `, which ${bundle.status === 'pending' ? 'is pending' : bundle.status}.`));
 }
@@ -92,13 +93,13 @@ function balanceTables(balances, suffix) {
 }
 
 /** Two columns: what ran, and what it cost and changed. */
-function executionColumns({ kind, details, explanation: { instructions, logs, compute_units: units, fee, balances } }) {
+function executionColumns({ kind, details, explanation: { instructions, logs, compute_units: units, fee, balances } }, marks) {
   const suffix = { rejected: ', simulated', abandoned: ', rolled back' }[kind] ?? '';
   const cost = (name, value) => h('div', {}, h('dt', {}, name), h('dd', {}, value));
   const log = (text) => h('li', { class: /^Program \w+ failed: /.test(text) && 'bad' }, linked(text));
   return [
     [
-      h('div', { class: 'card' }, h('h3', {}, 'Instructions'), instructionTree(instructions, details)),
+      h('div', { class: 'card' }, h('h3', {}, 'Instructions'), instructionTree(instructions, details, marks)),
       h('div', { class: 'card' }, h('h3', {}, 'Logs'), logs.length
         ? h('ol', { class: 'logs scrolls', tabindex: 0, 'aria-label': 'Logs' }, logs.map(log))
         : remark('No program logged anything.')),
@@ -120,13 +121,14 @@ function transactionStory(context, signature, answers) {
   const trace = traceOf(past, chosen);
   const outcome = outcomeOf(trace, chosenNode(context));
   const timeline = timelineCard(context, signature, trace.blocks);
-  const [ran, changed] = outcome.explanation ? executionColumns(outcome) : [];
+  const [causes, profile, names] = debugCards(context, signature, outcome);
+  const blame = blameOf(outcome);
+  const [ran, changed] = outcome.explanation ? executionColumns(outcome, { blamed: blame.index, names }) : [];
   const fork = trace.blocks.find((block) => block.fork)?.fork;
   const lost = fork && lostForkCard(context, fork);
   const columns = ran ? [ran, [compared, lost, changed]] : [compared, lost];
-  const [causes, profile] = debugCards(context, signature, outcome);
   return [
-    outcomeBanner(outcome, trace.bundle),
+    outcomeBanner(outcome, trace.bundle, blame),
     h('div', {}, causes),
     h('div', {}, timeline),
     h('div', { class: 'columns story' }, columns.map((cards) => h('div', {}, cards))),

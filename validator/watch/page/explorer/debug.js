@@ -4,7 +4,7 @@ import { figure, h, remark, table } from '../elements.js';
 import { flameGraph, unitShare } from './flame.js';
 import { addressLink, linked, queryOf, shortAddressLink, signatureLink, slotLink } from './links.js';
 import { card } from './viewpoint.js';
-/** @import { Answer, Content, Context, DebugReport, Divergence, Excerpt, Profile, StackFrame, Writer } from './types.js' */
+/** @import { Answer, Content, Context, DebugReport, Divergence, Excerpt, Profile, StackFrame, TracedFailure, Writer } from './types.js' */
 
 const FUNCTIONS_SHOWN = 50;
 
@@ -47,6 +47,16 @@ function codePlace({ stack, source }, color) {
   return h('div', { class: 'columns' }, source && sourceExcerpt(source, color), stack.length > 0 && callStack(stack));
 }
 
+/** @param {TracedFailure} failure @param {Content} notes @returns {Content} */
+function failureCard(failure, notes) {
+  return card('Where it failed',
+    h('h3', {}, 'Where it failed'),
+    h('p', {}, linked(failure.panic ? `It panicked: ${failure.panic}` : failure.message)),
+    !failure.source && failure.function && h('h4', {}, 'In ', h('code', {}, failure.function)),
+    codePlace(failure, 'bad'),
+    notes);
+}
+
 /** @param {Writer | null} writer @returns {Content} */
 function writerLinks(writer) {
   if (!writer) return 'unknown';
@@ -81,11 +91,11 @@ function profileCard(context, { programs }, profile, notes) {
 }
 
 /**
- * The cards that go above the transaction's story, and those that go below it.
+ * The cards that go above the transaction's story, those that go below it, and the names of the programs that ran.
  * @param {Context} context
  * @param {string} signature
  * @param {{ slot?: number, explanation?: { logs: string[] } }} outcome
- * @returns {[above?: Content, below?: Content]}
+ * @returns {[above?: Content, below?: Content, names?: Map<string, string | null>]}
  */
 export function debugCards(context, signature, { slot, explanation }) {
   // Builtins have no code to trace, and never log what they consumed.
@@ -105,7 +115,9 @@ export function debugCards(context, signature, { slot, explanation }) {
     mismatches.map((text) => h('p', { class: 'warn' }, `This trace may be wrong: ${text}.`)),
     report.programs.flatMap((program) => program.notes).map((note) => remark(withCommands(note))),
   ];
-  const failureCard = failure && card('Where it failed',
-    h('h3', {}, 'Where it failed'), h('p', {}, linked(failure.message)), codePlace(failure, 'bad'), notes);
-  return [[failureCard, divergence && divergenceCard(divergence)], profile && profileCard(context, report, profile, !failure && notes)];
+  return [
+    [failure && failureCard(failure, notes), divergence && divergenceCard(divergence)],
+    profile && profileCard(context, report, profile, !failure && notes),
+    new Map(report.programs.map(({ address, name }) => [address, name])),
+  ];
 }

@@ -1,7 +1,7 @@
 //! Everything that one execution of a transaction depended on, so that any process can repeat it with a trace.
 
 use super::{
-    Checked, Environment, Features, Outcome, Source, Svm, TransactionView, loading,
+    Checked, Environment, Features, Source, Svm, TransactionView, loading,
     trace::{Invocation, Registers, Sink},
     v4::tracer::Tracing,
 };
@@ -165,13 +165,13 @@ impl Recording {
             super::check(&tx, features, self.settings.compute_unit_limit, || Ok((self.nonce, self.blockhash.1)))?;
         let (outcome, invocations) = tracing.trace(sink, || self.execute(svm, features, tx, checked));
 
-        let Outcome { meta, writes, .. } = outcome?;
+        let (meta, writes) = outcome?;
         Ok(Trace {
             invocations,
             verdict: Verdict::of(&meta, true),
             logs: meta.logs.unwrap_or_default(),
             instruction_data: transaction.message.instructions().iter().map(|called| called.data.clone()).collect(),
-            writes: writes.into_iter().map(|(address, account)| (address, account.into())).collect(),
+            writes,
             return_data: meta.return_data,
         })
     }
@@ -187,7 +187,7 @@ impl Recording {
         features: &Features,
         tx: TransactionView<'_>,
         checked: Checked,
-    ) -> Result<Outcome, TransactionError> {
+    ) -> Result<(StatusMeta, Vec<(Pubkey, Account)>), TransactionError> {
         let environment = Environment {
             features,
             deployment: self.deployment_gates.clone(),
@@ -199,7 +199,8 @@ impl Recording {
             records: true,
         };
         svm.read_sysvars(&RecordedSysvars(self));
-        svm.execute(self, &environment, &[tx], &[checked]).remove(0)
+        let outcome = svm.execute(self, &environment, &[tx], &[checked]).remove(0)?;
+        Ok((outcome.meta, outcome.writes.into_iter().map(|(address, account)| (address, account.into())).collect()))
     }
 }
 

@@ -74,7 +74,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         Io::Yes,
         "protocols chain/ api/rpc validator/node validator/config validator/bootstrap validator/handles validator/backend validator/explorer validator/net validator/storage validator/os validator/faults validator/telemetry validator/queries",
     ),
-    ("validator/debug", Io::Yes, "chain/types chain/ledger chain/runtime validator/queries"),
+    ("validator/debug", Io::Yes, "chain/types chain/idl chain/ledger chain/runtime validator/queries"),
     ("validator/alloc", Io::Yes, "validator/os"),
     ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
     ("validator/queries", Io::No, "chain/types"),

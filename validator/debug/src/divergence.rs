@@ -1,6 +1,7 @@
 //! Compares two executions of one transaction: where their paths part, and which accounts they saw differently.
 
 use crate::{
+    fields::{Changes, Idls},
     report::{AccountChange, Place},
     steps::{Effect, effect},
     traced::{Call, Traced},
@@ -17,17 +18,21 @@ use sundog_types::{
     compact::{CompactCollect, CompactSort},
 };
 
-/// The most bytes of a change that are shown.
-const SHOWN_BYTES_MAX: usize = 16;
 /// Where the loader puts an account's owner, lamports, length and data, from the account's start.
-const OWNER_OFFSET: usize = 40;
-const DATA_OFFSET: usize = 88;
+pub(crate) const OWNER_OFFSET: usize = 40;
+pub(crate) const LAMPORTS_OFFSET: usize = 72;
+pub(crate) const DATA_OFFSET: usize = 88;
 
 /// An invocation and its last step that both executions share, if it has one.
 type Parting<'a> = (Call<'a>, Option<usize>);
 
 /// Where `traced` leaves the path of the other execution, and the accounts that differ, without their writers.
-pub(crate) fn compare(traced: &Traced, other: &Recording, others: &[Invocation]) -> (Place, Vec<AccountChange>) {
+pub(crate) fn compare(
+    traced: &Traced,
+    other: &Recording,
+    others: &[Invocation],
+    idls: &mut Idls,
+) -> (Place, Vec<AccountChange>) {
     let parting = traced.callees(None).find_map(|call| parting(call, others));
     let causes = parting.map(|parting| causes(parting, other)).unwrap_or_default();
 
@@ -38,7 +43,7 @@ pub(crate) fn compare(traced: &Traced, other: &Recording, others: &[Invocation])
             sysvar::clock::ID => {
                 Some(format!("{} -> {}", clock(other), clock(own))).filter(|_| clock(other) != clock(own))
             }
-            _ => describe(account(other, address), account(own, address)),
+            _ => Changes::between(account(other, address), account(own, address), idls).text(),
         };
         if let Some(change) = change {
             let is_cause = causes.contains(address);
@@ -53,6 +58,12 @@ pub(crate) fn compare(traced: &Traced, other: &Recording, others: &[Invocation])
     }
     changes.compact_sort_by_key(|change| !change.is_cause);
     (parting.map(|(call, step)| call.place(step)).unwrap_or_default(), changes)
+}
+
+/// Where `traced` leaves the path of another execution. There is no step if a program had other code.
+pub(crate) fn last_shared_step(traced: &Traced, others: &[Invocation]) -> Option<Place> {
+    let (call, step) = traced.callees(None).find_map(|call| parting(call, others))?;
+    Some(call.place(Some(step?)))
 }
 
 /// Until two executions part, their invocations have the same indexes.
@@ -118,32 +129,4 @@ fn clock(recording: &Recording) -> String {
         }
         _ => "no clock".to_owned(),
     }
-}
-
-fn describe(before: Option<&Account>, after: Option<&Account>) -> Option<String> {
-    let (before, after) = match (before, after) {
-        (Some(before), Some(after)) => (before, after),
-        (None, after) => return Some(format!("missing -> {} lamports", after?.lamports)),
-        (before, None) => return Some(format!("{} lamports -> missing", before?.lamports)),
-    };
-    let mut parts = Vec::new();
-    if before.lamports != after.lamports {
-        parts.push(format!("{} -> {} lamports", before.lamports, after.lamports));
-    }
-    if before.owner != after.owner {
-        parts.push(format!("owner {} -> {}", before.owner, after.owner));
-    }
-    if before.data.len() != after.data.len() {
-        parts.push(format!("{} -> {} bytes", before.data.len(), after.data.len()));
-    }
-
-    let mut differing = (0..before.data.len().min(after.data.len())).filter(|at| before.data[*at] != after.data[*at]);
-    if let Some(first) = differing.next() {
-        let last = differing.next_back().unwrap_or(first);
-        let shown = first..=last.min(first + SHOWN_BYTES_MAX - 1);
-        let more = if shown.contains(&last) { String::new() } else { format!(", and more up to byte {last}") };
-        let [before, after] = [before, after].map(|account| hex::encode(&account.data[shown.clone()]));
-        parts.push(format!("data at byte {first}: 0x{before} -> 0x{after}{more}"));
-    }
-    (!parts.is_empty()).then(|| parts.join("; "))
 }

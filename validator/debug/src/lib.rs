@@ -13,20 +13,28 @@
 //! Nodes only retain the state that each transaction saw. The process that asks for a [`Report`] fetches that state and
 //! executes the transaction again, so a trace never competes with consensus inside a node, and no node reads a source file.
 //!
+//! [`coverage`] traces every transaction of a suite, and [`compare`] replays each with other gates or another build.
+//!
 //! # Invariants
 //! - A profile adds up to the compute units of the traced execution.
 //! - Symbols are used only if their file has the deployed code, byte for byte.
-//! - A source file is read only if it is inside the workspace, and a build in that workspace names it.
+//! - A source file is read only if it is inside the workspace, and a build in that workspace names it or its crate.
 //!
 //! # What this crate does not know
 //! How nodes are reached, which fork won, and how a report is displayed.
 
+pub mod compare;
 mod compat;
+mod constraints;
 pub mod coverage;
 mod divergence;
 mod elf;
+mod evidence;
 mod failure;
+mod fields;
 mod flow;
+mod line_tables;
+mod logged;
 mod nodes;
 mod origin;
 mod profile;

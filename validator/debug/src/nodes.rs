@@ -1,7 +1,9 @@
 //! Asks the nodes for a transaction's executions, and chooses those to trace and to compare.
 
 use crate::{
-    divergence, failure, profile,
+    divergence, failure,
+    fields::Idls,
+    profile,
     report::{Divergence, Kind, Report, Run, Writer},
     traced::Traced,
     workspace::Workspace,
@@ -67,7 +69,7 @@ fn report(nodes: &dyn Source, workspace: &Workspace, runs: &[Run], slot: Option<
 
     let mut mismatches = traced.recording.verdict.differences(&traced.trace.verdict);
     let divergence = counterpart(runs, run).and_then(|other| {
-        let compared = compare(nodes, &traced, run, other);
+        let compared = compare(nodes, workspace, &traced, run, other);
         compared
             .map_err(|why| mismatches.push(format!("{}, but they cannot be compared: {why}", summary(run, other))))
             .ok()
@@ -94,14 +96,20 @@ fn counterpart<'a>(runs: &'a [Run], run: &Run) -> Option<&'a Run> {
     others.max_by_key(|other| (other.error != run.error, other.kind == Kind::Block, other.slot))
 }
 
-fn compare(nodes: &dyn Source, traced: &Traced, run: &Run, other: &Run) -> Result<Divergence, String> {
+fn compare(
+    nodes: &dyn Source,
+    workspace: &Workspace,
+    traced: &Traced,
+    run: &Run,
+    other: &Run,
+) -> Result<Divergence, String> {
     let recording = recording(nodes, other.node, other.id)?;
     let trace = recording.trace(|_, _, _| {}).map_err(|error| error.to_string())?;
     if let Some(difference) = recording.verdict.differences(&trace.verdict).into_iter().next() {
         return Err(difference);
     }
 
-    let (place, mut accounts) = divergence::compare(traced, &recording, &trace.invocations);
+    let (place, mut accounts) = divergence::compare(traced, &recording, &trace.invocations, &mut Idls::new(workspace));
     for account in accounts.iter_mut().filter(|account| !account.address.starts_with("Sysvar")).take(WRITERS_MAX) {
         account.writer = writer(nodes, run, &account.address)?;
         account.other_writer = writer(nodes, other, &account.address)?;

@@ -98,7 +98,7 @@ impl Traced {
     }
 
     fn name(&self, program: &Pubkey) -> Option<String> {
-        let stock = STOCK.iter().find(|(address, _)| address == program).map(|(_, name)| (*name).to_owned());
+        let stock = stock_name(program).map(str::to_owned);
         self.programs.get(program).and_then(|(found, _)| found.name.clone()).or(stock)
     }
 }
@@ -197,6 +197,10 @@ impl<'a> Call<'a> {
             is_edited,
         })
     }
+}
+
+pub(crate) fn stock_name(program: &Pubkey) -> Option<&'static str> {
+    STOCK.iter().find(|(address, _)| address == program).map(|(_, name)| *name)
 }
 
 /// The entrypoint macros expand to a panic handler in the user's file, but the cause is further down the stack.

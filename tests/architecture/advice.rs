@@ -13,6 +13,8 @@ use sundog_localnet::flags::{Flag, table::Value};
 const PRINTED_BY: &[(&str, &str)] = &[
     ("tools/localnet/", "localnet"),
     ("tools/runner/src/coverage/", "coverage"),
+    ("tools/runner/src/compare/", "compare"),
+    ("validator/debug/src/compare/", "compare"),
     ("tools/runner/", "test merge"),
     ("tools/gateway/", "test localnet"),
     ("tools/bench/", "bench"),
@@ -73,7 +75,7 @@ fn flags_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 fn has_flag(command: &Command, name: &str) -> bool {
-    let is_ignored = matches!(command.get_name(), "localnet" | "test" | "coverage")
+    let is_ignored = matches!(command.get_name(), "localnet" | "test" | "coverage" | "compare")
         && Flag::named(name).is_some_and(|flag| matches!(flag.row().value, Value::Unused(..)));
     let is_named =
         |arg: &clap::Arg| arg.get_long() == Some(name) || arg.get_all_aliases().unwrap_or_default().contains(&name);

@@ -59,7 +59,8 @@ const REPORTERS: &[&str] =
 
 /// These read only files, start nodes of their own, or give the supervisor an order. Each includes its subcommands.
 const OTHERS: &[(&str, &str)] = &[
-    ("", "anchor bench completions coverage features genesis keygen merge relay replay scenario sim surfpool test"),
+    ("", "anchor bench compare completions coverage features genesis keygen merge relay replay scenario sim"),
+    ("", "surfpool test"),
     ("ledger ", "accounts block list renew repair verify"),
     (
         "localnet ",

@@ -3,8 +3,8 @@
 //! This crate is internal, and offers no API of its own.
 //!
 //! # Design
-//! [`main`] parses the arguments and calls one of the [`commands`]. `sundog test`, `coverage`, `merge` and `bench` have
-//! crates of their own.
+//! [`main`] parses the arguments and calls one of the [`commands`]. `sundog test`, `coverage`, `compare`, `merge` and
+//! `bench` have crates of their own.
 //!
 //! # Invariants
 //! - A command speaks to running nodes as any client could: by RPC, by signals, and by files in their directory.
@@ -57,6 +57,8 @@ enum Command {
     Test(Box<sundog_runner::TestArgs>),
     /// Show the program lines that an app's tests never ran.
     Coverage(Box<sundog_runner::CoverageArgs>),
+    /// Show what upcoming feature gates or a new build change.
+    Compare(Box<sundog_runner::CompareArgs>),
     /// Merge the reports of a sharded `test`, `sim` or `sim network`.
     Merge(sundog_runner::MergeArgs),
     /// Show the localnet's health, and how to fix a problem.
@@ -173,6 +175,10 @@ pub fn main(version: &'static str) -> ExitCode {
         }
         Command::Coverage(args) => {
             code = sundog_runner::coverage(&args);
+            Ok(())
+        }
+        Command::Compare(args) => {
+            code = sundog_runner::compare(&args);
             Ok(())
         }
         Command::Merge(args) => commands::merge::run(&args),

@@ -28,6 +28,7 @@ mod app;
 mod args;
 mod attach;
 mod clusters;
+mod compare;
 mod coverage;
 mod explain;
 mod line;
@@ -48,6 +49,7 @@ mod warnings;
 
 pub use {
     args::TestArgs,
+    compare::{CompareArgs, compare},
     coverage::{CoverageArgs, coverage},
     report::{
         merge::{MergeArgs, merge},

@@ -1,0 +1,61 @@
+//! The report for a pull request.
+
+use super::words::{CAUSES_SHOWN, Findings, changes, one_line};
+
+pub fn render(findings: &Findings<'_>) -> String {
+    let mut blocks = vec![format!("### {}", escaped(&findings.headline()))];
+    for why in &findings.comparison.incomplete {
+        blocks.push(format!("**The comparison is incomplete:** {}", escaped(why)));
+    }
+
+    let mut rows = Vec::new();
+    for cause in findings.comparison.causes.iter().take(CAUSES_SHOWN) {
+        let changes = changes(&cause.transactions[0]).into_iter().map(|(what, how)| format!("{what} {how}"));
+        let mut row = vec![cause.instructions.join(", "), cause.transactions.len().to_string()];
+        row.extend([Vec::from_iter(changes).join("; "), findings.place(cause).unwrap_or_default()]);
+        row.extend(findings.file.is_none().then(|| cause.gates.join(", ")));
+        rows.push(row);
+    }
+    let mut heads = vec!["instruction", "transactions", "example of the change", "where"];
+    heads.extend(findings.file.is_none().then_some("gate"));
+    blocks.extend(table(&heads, rows));
+
+    let rows = findings.unit_rows().into_iter().map(Vec::from).collect();
+    blocks.extend(table(&["instruction", "calls", "compute units before", "after", "largest growth"], rows));
+    blocks.extend(findings.notes().iter().map(|note| escaped(note)));
+    blocks.join("\n\n")
+}
+
+fn table(heads: &[&str], rows: Vec<Vec<String>>) -> Option<String> {
+    let mut lines = vec![format!("| {} |", heads.join(" | ")), format!("|{}", "---|".repeat(heads.len()))];
+    for row in &rows {
+        lines.push(format!("| {} |", Vec::from_iter(row.iter().map(|cell| escaped(cell))).join(" | ")));
+    }
+    (!rows.is_empty()).then(|| lines.join("\n"))
+}
+
+/// An account's data must not end a cell, or become a link or a tag.
+fn escaped(text: &str) -> String {
+    let letters = Vec::from_iter(one_line(text).chars());
+    let mut escaped = String::new();
+    for (index, letter) in letters.iter().enumerate() {
+        // Markdown leaves an underscore within a word alone.
+        let is_in_word = index > 0 && letters[index - 1].is_alphanumeric();
+        if "\\`*[]<|~&$".contains(*letter) || *letter == '_' && !is_in_word {
+            escaped.push('\\');
+        }
+        escaped.push(*letter);
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_cannot_leave_its_cell() {
+        let rows = vec![vec!["a|b\n<img> [x](y) _z_ max_fee\u{1b}".to_owned()]];
+        assert_eq!(table(&["h"], rows).unwrap(), "| h |\n|---|\n| a\\|b \\<img> \\[x\\](y) \\_z_ max_fee  |");
+    }
+}

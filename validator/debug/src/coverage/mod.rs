@@ -1,29 +1,40 @@
-//! Traces everything that a cluster executes, for line coverage and for `SBF_TRACE_DIR`.
+//! Traces everything that a cluster executes, for coverage and for `SBF_TRACE_DIR`.
 //!
 //! A transaction runs in preflight, on every node, and perhaps on several forks. Its message identifies it, because a
-//! simulation needs no signature. It counts once for each line that any of its executions reached.
+//! simulation needs no signature. It counts once for each line and branch that any of its executions reached.
 
+#[cfg(test)]
+mod branch_tests;
+mod branches;
+mod decisions;
+mod jumps;
 mod lines;
+mod retrying;
 mod summary;
+mod survey;
 #[cfg(test)]
 mod tests;
 mod trace_files;
 
-pub use summary::{Coverage, FileCoverage, Share};
+pub use summary::{BranchShare, Coverage, Decision, FileCoverage, Share};
+pub use survey::Survey;
 
 use crate::{
     Workspace,
     nodes::{UNSUPPORTED, recording, run_of},
     report::{Kind, Run},
 };
-use lines::{LineId, Lines};
+use lines::{Lines, Reached};
+use retrying::Retrying;
 use std::{
     collections::{BTreeMap, VecDeque},
-    path::PathBuf,
+    path::{Path, PathBuf},
     rc::Rc,
+    sync::{Mutex, PoisonError},
 };
-use sundog_queries::{Source, Unanswered, query};
+use sundog_queries::{Reply, Source, Unanswered, executions::Executions, query};
 use sundog_runtime::bank::retained::{LANDED_MAX, SIMULATED_MAX};
+use sundog_types::Pubkey;
 
 /// Transactions that are remembered: as many as a node can still list. The oldest is forgotten.
 const TRANSACTIONS_MAX: usize = LANDED_MAX + SIMULATED_MAX;
@@ -32,23 +43,29 @@ const OUTCOMES_MAX: usize = 8;
 /// Further warnings are dropped.
 const WARNINGS_MAX: usize = 100;
 
+/// Hears of each page of executions, with the node that can still be asked for their state.
+pub type Observer = Box<dyn FnMut(&dyn Source, &Reply<Executions>) + Send>;
+
 /// Gathers the executions of any number of nodes and clusters.
 #[derive(Default)]
 pub struct Collector {
     lines: Option<Lines>,
     trace_dir: Option<PathBuf>,
+    /// The lock is never taken. It lets threads share a collector, which they could not do with a bare closure.
+    observer: Option<Mutex<Observer>>,
     /// By message hash.
     recent: BTreeMap<String, Transaction>,
     oldest_first: VecDeque<String>,
     transactions: u64,
     warnings: Vec<String>,
+    /// Whether an execution may be missing.
+    has_gap: bool,
 }
 
 #[derive(Default)]
 struct Transaction {
     outcomes: Vec<Outcome>,
-    /// The lines that it has been counted for, in order.
-    counted: Vec<LineId>,
+    reached: Reached,
 }
 
 /// Executions of one message that agree in all of this are taken to have run the same code.
@@ -66,14 +83,33 @@ impl Collector {
         Self { lines: workspace.map(Lines::new), trace_dir, ..Self::default() }
     }
 
+    /// The same collector, which also shows every page to `observer`.
+    #[must_use]
+    pub fn with_observer(self, observer: Observer) -> Self {
+        Self { observer: Some(Mutex::new(observer)), ..self }
+    }
+
+    /// The same collector, which can tell if the tests replace a build that `survey` found measurable.
+    #[must_use]
+    pub fn after(mut self, survey: &Survey) -> Self {
+        if let Some(lines) = &mut self.lines {
+            lines.measurable.clone_from(&survey.measurable);
+        }
+        self
+    }
+
     /// Traces a page of one node's executions from the ID `next` on, and returns the ID to continue with.
     ///
     /// # Errors
-    /// If the node does not respond.
+    /// If the node does not respond to several attempts.
     pub fn read_page(&mut self, node: &dyn Source, mut next: u64) -> Result<u64, Unanswered> {
+        let node = &Retrying::new(node);
         let reply = query::executions_from(next).ask(node)?.pop().ok_or(Unanswered(Vec::new()))?;
         if reply.is_supported == Some(false) {
             self.warn(UNSUPPORTED.to_owned());
+        }
+        if let Some(observer) = &mut self.observer {
+            observer.get_mut().unwrap_or_else(PoisonError::into_inner)(node, &reply);
         }
 
         for execution in reply.facts.executions {
@@ -100,7 +136,7 @@ impl Collector {
         let recording = Rc::new(recording(nodes, run.node, run.id)?);
         let (trace, write_error) = trace_files::trace(&recording, trace_dir)?;
         if let Some(why) = write_error {
-            self.warn(format!("a trace was not written ({why}); check SBF_TRACE_DIR and its disk"));
+            self.note(format!("a trace was not written ({why}); check SBF_TRACE_DIR and its disk"));
         }
         if let Some(difference) = recording.verdict.differences(&trace.verdict).into_iter().next() {
             return Err(difference);
@@ -114,11 +150,26 @@ impl Collector {
         let Some(lines) = &mut self.lines else { return Ok(()) };
         for invocation in &trace.invocations {
             if let Some(elf) = recording.elf(&invocation.program).filter(|_| !invocation.counters.is_empty()) {
-                lines.count(elf, invocation, &mut transaction.counted);
+                lines.count(elf, &invocation.program, &invocation.counters, &mut transaction.reached);
             }
         }
         self.take_notes();
         Ok(())
+    }
+
+    /// Counts the register traces that LiteSVM wrote to a directory. Each distinct call of one of the workspace's
+    /// programs counts as a transaction, since the files do not say which calls belong together.
+    pub fn read_traces(&mut self, directory: &Path) {
+        let Some(lines) = &mut self.lines else { return };
+        let workspace = lines.workspace.clone();
+        let result = trace_files::read_all(directory, &workspace, &mut |elf, counters| {
+            lines.count(elf, &Pubkey::default(), counters, &mut Reached::default());
+            self.transactions += 1;
+        });
+        self.take_notes();
+        if let Err(why) = result {
+            self.warn(format!("transactions may be missing: {why}"));
+        }
     }
 
     fn remember(&mut self, message_hash: &str) {
@@ -135,12 +186,17 @@ impl Collector {
 
     fn take_notes(&mut self) {
         for note in self.lines.as_mut().map(Lines::take_notes).unwrap_or_default() {
-            self.warn(note);
+            self.note(note);
         }
     }
 
     /// Records a reason why the result may be incomplete.
     pub fn warn(&mut self, warning: String) {
+        self.has_gap = true;
+        self.note(warning);
+    }
+
+    fn note(&mut self, warning: String) {
         if self.warnings.len() < WARNINGS_MAX && !self.warnings.contains(&warning) {
             self.warnings.push(warning);
         }
@@ -157,6 +213,7 @@ impl Collector {
     pub fn finish(mut self) -> Coverage {
         let files = self.lines.as_mut().map(Lines::files).unwrap_or_default();
         self.take_notes();
-        Coverage { transactions: self.transactions, files, warnings: self.warnings }
+        let is_complete = !self.has_gap && !self.lines.is_some_and(|lines| lines.has_gap);
+        Coverage { transactions: self.transactions, files, warnings: self.warnings, is_complete }
     }
 }

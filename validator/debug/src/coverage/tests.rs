@@ -1,7 +1,6 @@
 //! Limits and arithmetic. `tests/tracing/coverage.rs` has the tests that execute programs.
 
 use super::{lines::BUILDS_MAX, *};
-use sundog_runtime::bank::retained::Invocation;
 
 #[test]
 fn the_oldest_transaction_is_forgotten_and_late_warnings_are_dropped() {
@@ -22,7 +21,7 @@ fn only_the_newest_builds_are_kept() {
     let code_offset = crate::elf::code(&elf).unwrap().1.as_ptr().addr() - elf.as_ptr().addr();
     for version in 0..=BUILDS_MAX {
         elf[code_offset] = version as u8;
-        lines.count(&elf, &Invocation::default(), &mut Vec::new());
+        lines.count(&elf, &Pubkey::default(), &[], &mut Reached::default());
     }
     assert_eq!(lines.builds.len(), BUILDS_MAX);
 }
@@ -30,7 +29,7 @@ fn only_the_newest_builds_are_kept() {
 #[test]
 fn missed_lines_form_stretches_and_a_share_never_rounds_up() {
     let hits = [(2, 0), (5, 0), (6, 3), (7, 1), (9, 0)].into();
-    let file = FileCoverage { path: "a.rs".into(), text: String::new(), hits };
+    let file = FileCoverage { path: "a.rs".into(), text: String::new(), hits, decisions: BTreeMap::new() };
     assert_eq!(file.missed(), [(2, 5), (9, 9)]);
     assert_eq!(Share { covered: 9_999, lines: 10_000 }.to_string(), "99.9%");
     assert_eq!(Share { covered: 57, lines: 100 }.percent(), 57.0);

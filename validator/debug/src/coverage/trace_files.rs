@@ -1,11 +1,11 @@
-//! Writes register traces as LiteSVM does, for `anchor coverage` and `sbpf-coverage`.
+//! Writes register traces as LiteSVM does, for `anchor coverage` and `sbpf-coverage`, and reads those of LiteSVM.
 
-use crate::steps::INSTRUCTION_BYTES;
+use crate::{Workspace, steps::INSTRUCTION_BYTES};
 use sha2::{Digest as _, Sha256};
 use std::{
     cell::Cell,
     fs::{self, File},
-    io::{self, BufWriter, Write as _},
+    io::{self, BufReader, BufWriter, Read as _, Write as _},
     path::{Path, PathBuf},
     rc::Rc,
 };
@@ -13,6 +13,9 @@ use sundog_runtime::bank::retained::{Invocation, Recording, Registers, Trace};
 
 /// How much of the registers' hash names their files.
 const STEM_BYTES: usize = 8;
+const STEP_BYTES: usize = size_of::<Registers>();
+/// A longer trace is refused. A transaction has 1.4 million compute units, but a test may raise that limit.
+const STEPS_MAX: u64 = 1 << 26;
 
 /// Traces an execution, and writes each invocation's files if there is a directory. Also returns a failure to write.
 pub(super) fn trace(
@@ -60,4 +63,53 @@ fn write_whole(stem: &Path, extension: &str, fill: impl FnOnce(&mut File) -> io:
     let written =
         fill(&mut File::create(&partial)?).and_then(|()| fs::rename(&partial, stem.with_extension(extension)));
     written.inspect_err(|_| drop(fs::remove_file(&partial)))
+}
+
+/// Hears of a build, and of the program counter at each step of one of its calls.
+type Visit<'a> = dyn FnMut(&[u8], &[u32]) + 'a;
+
+/// Visits each trace that one of the workspace's builds left in a directory.
+///
+/// # Errors
+/// The last trace that could not be read. The others are still visited.
+pub(super) fn read_all(directory: &Path, workspace: &Workspace, visit: &mut Visit<'_>) -> Result<(), String> {
+    let unreadable = |path: &Path, error: io::Error| format!("cannot read {} ({error})", path.display());
+    let mut builds = Vec::new();
+    for file in workspace.candidates() {
+        builds.push((hex::encode(Sha256::digest(fs::read(&file).unwrap_or_default())), file));
+    }
+
+    let mut result = Ok(());
+    for entry in fs::read_dir(directory).map_err(|error| unreadable(directory, error))? {
+        let file = entry.map_err(|error| unreadable(directory, error))?.path();
+        if file.extension().is_some_and(|extension| extension == "regs")
+            && let Err(error) = read(&file, &builds, visit)
+        {
+            result = Err(unreadable(&file, error));
+        }
+    }
+    result
+}
+
+/// `builds` has the hash and the path of each build.
+fn read(registers: &Path, builds: &[(String, PathBuf)], visit: &mut Visit<'_>) -> io::Result<()> {
+    let hash = fs::read_to_string(registers.with_extension("exec.sha256"))
+        .map_err(|error| io::Error::new(error.kind(), format!("its .exec.sha256 file: {error}")))?;
+    let Some((_, build)) = builds.iter().find(|(known, _)| known == hash.trim()) else { return Ok(()) };
+
+    let file = File::open(registers)?;
+    let steps = file.metadata()?.len().div_ceil(STEP_BYTES as u64);
+    if steps > STEPS_MAX {
+        return Err(io::Error::other(format!("it has more than {STEPS_MAX} steps")));
+    }
+    let mut file = BufReader::new(file);
+    let mut counters = Vec::new();
+    for _ in 0..steps {
+        let mut step = [[0; 8]; STEP_BYTES / 8];
+        file.read_exact(step.as_flattened_mut())?;
+        let [.., counter] = step;
+        counters.push(u32::try_from(u64::from_le_bytes(counter)).unwrap_or(u32::MAX));
+    }
+    visit(&fs::read(build)?, &counters);
+    Ok(())
 }

@@ -1,0 +1,35 @@
+//! Says before the tests run which of a workspace's programs can be measured.
+
+use crate::Workspace;
+use std::fs;
+use sundog_types::Pubkey;
+
+/// The state of the builds in `target/deploy`. Each list has at most one entry for each of them.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Survey {
+    /// The names of the programs that have line tables.
+    pub measurable: Vec<String>,
+    /// The name of each other program, with the cause and the remedy.
+    pub unmeasurable: Vec<(String, String)>,
+}
+
+impl Survey {
+    /// Reads the workspace's current builds.
+    #[must_use]
+    pub fn of(workspace: &Workspace) -> Self {
+        let mut survey = Self::default();
+        for file in workspace.deployed() {
+            let mut found = workspace.symbols(&fs::read(&file).unwrap_or_default(), &Pubkey::default());
+            // A file without a name is no program, which the run itself reports.
+            let Some(name) = found.name.take() else { continue };
+            if found.has_lines() {
+                survey.measurable.push(name);
+            } else {
+                survey.unmeasurable.push((name, found.notes_for_build().join("; ")));
+            }
+        }
+        survey.unmeasurable.dedup();
+        survey
+    }
+}

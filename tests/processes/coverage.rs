@@ -129,7 +129,7 @@ fn count_traces(root: &Path) -> usize {
 fn every_kind_of_transaction_counts_once_although_three_nodes_run_it() {
     let directory = workspace();
     let root = directory.path();
-    let (code, summary, said) = cover(root, "--fail-under 20.5", 0, suite);
+    let (code, summary, said) = cover(root, "--fail-under 20.5 --fail-under-branches 10", 0, suite);
     assert_eq!((code, &summary["transactions"], &summary["warnings"]), (Some(0), &json!(4), &json!([])), "{said}");
 
     assert_eq!(hits(root, "src/lib.rs", "match tag"), Some(4));
@@ -139,16 +139,35 @@ fn every_kind_of_transaction_counts_once_although_three_nodes_run_it() {
     assert_eq!(hits(root, "src/vault.rs", "\"withdrawn\""), Some(0));
     assert_eq!(hits(root, "src/vault.rs", "pub struct"), None);
     assert_eq!(count_traces(root), 4);
+
+    // The deposit did not overflow, the withdrawal was refused, and the fee was never debited.
+    let vault = &summary["files"][1];
+    assert_eq!((&summary["complete"], &vault["path"]), (&json!(true), &json!("src/vault.rs")));
+    assert!([19, 32].iter().all(|line| vault["partial"].as_array().unwrap().contains(&json!(line))), "{vault}");
 }
 
 #[test]
 fn the_exit_code_is_that_of_failed_tests_or_says_that_too_little_ran() {
     let directory = workspace();
     for (given, expected) in [(7, 7), (0, 1)] {
-        let (code, summary, said) = cover(directory.path(), "--validators 1 --fail-under 100", given, suite);
+        let options = "--validators 1 --fail-under 100 --fail-under-branches 99";
+        let (code, summary, said) = cover(directory.path(), options, given, suite);
         assert_eq!((code, summary["failure"].is_null()), (Some(expected), given == 0), "{said}");
-        assert!(said.contains("below --fail-under 100"), "{said}");
+        assert!(said.contains("below --fail-under 100") && said.contains("below --fail-under-branches 99"), "{said}");
     }
+}
+
+#[test]
+fn a_threshold_is_not_checked_while_a_program_is_left_out() {
+    let directory = workspace();
+    let root = directory.path();
+    fs::write(root.join("target/deploy/other.so"), sbpf_v3(0)).unwrap();
+    let (code, summary, said) = cover(root, "--validators 1 --fail-under 1 --fail-under-branches 1", 0, suite);
+    assert_eq!((code, &summary["complete"]), (Some(2), &json!(false)), "{said}");
+    assert!(said.contains("--fail-under cannot be") && said.contains("--fail-under-branches cannot be"), "{said}");
+
+    // The command prints its URL first.
+    assert!(said.split("http://").next().unwrap().contains("unless the tests build other again"), "{said}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ import { figure, h, remark, table } from '../elements.js';
 import { flameGraph, unitShare } from './flame.js';
 import { addressLink, linked, queryOf, shortAddressLink, signatureLink, slotLink } from './links.js';
 import { card } from './viewpoint.js';
-/** @import { Answer, Content, Context, DebugReport, Divergence, Excerpt, Profile, StackFrame, TracedFailure, Writer } from './types.js' */
+/** @import { Answer, Content, Context, DebugReport, Divergence, Excerpt, Profile, StackFrame, Writer } from './types.js' */
 
 const FUNCTIONS_SHOWN = 50;
 
@@ -47,7 +47,7 @@ function codePlace({ stack, source }, color) {
   return h('div', { class: 'columns' }, source && sourceExcerpt(source, color), stack.length > 0 && callStack(stack));
 }
 
-/** @param {TracedFailure} failure @param {Content} notes @returns {Content} */
+/** @param {NonNullable<DebugReport['failure']>} failure @param {Content} notes @returns {Content} */
 function failureCard(failure, notes) {
   return card('Where it failed',
     h('h3', {}, 'Where it failed'),

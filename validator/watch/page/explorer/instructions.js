@@ -5,7 +5,12 @@ import { addressLink, knownName, linked, slotLink } from './links.js';
 import { STANDING_NAMES } from './rows.js';
 import { factList, fieldRows, hexBytes } from './values.js';
 import { COMMITMENTS, comparison, reaches } from './viewpoint.js';
-/** @import { Answer, Blame, Call, Content, Context, Details, Explanation, Trace } from './types.js' */
+/** @import { Answer, Call, Content, Context, Details, Explanation, Trace } from './types.js' */
+
+/**
+ * What Anchor logged about an error. `index` is the account's among those of the failing instruction.
+ * @typedef {{ account?: string, index?: number, address?: string, left?: string, right?: string }} Blame
+ */
 
 const LOGGED_ERROR = /^(?:Anchor|Program)Error (?:caused by account: (.*?)|.*?)\. Error Code: .*?\. Error Number: (\d+)\./;
 /** The code that stands for the custom error 0. Those of the runtime's own errors are above it. */

@@ -205,15 +205,11 @@ export interface Divergence {
   accounts: { address: string; is_cause: boolean; change: string; writer: Writer | null; other_writer: Writer | null }[];
 }
 
-export interface TracedFailure { message: string; stack: StackFrame[]; source: Excerpt | null; function: string | null; panic: string | null }
-/** What Anchor logged about an error. `index` is the account's among those of the failing instruction. */
-export interface Blame { account?: string; index?: number; address?: string; left?: string; right?: string }
-
 export interface DebugReport {
   unavailable: string | null;
   mismatches: string[];
   programs: { address: string; name: string | null; notes: string[] }[];
-  failure: TracedFailure | null;
+  failure: { message: string; stack: StackFrame[]; source: Excerpt | null; function: string | null; panic: string | null } | null;
   profile: Profile | null;
   divergence: Divergence | null;
 }

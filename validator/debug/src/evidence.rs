@@ -69,10 +69,10 @@ fn implementor(function: &str) -> Option<&str> {
     function.strip_prefix('<')?.split_once(" as ")?.0.rsplit("::").next()
 }
 
-/// Whether a line has code, and a token starts in this column of it. The column 0 is unknown.
+/// Whether a line has code, and a token starts in this column of it. Anchor gives no column, but its lines have a macro.
 fn can_fail_at(line: &str, column: usize) -> bool {
     let has_code = line.contains(char::is_alphanumeric) && !line.trim_start().starts_with("//");
-    let Some(index) = column.checked_sub(1) else { return has_code };
+    let Some(index) = column.checked_sub(1) else { return has_code && line.contains('!') };
 
     // The compiler counts a tab as four columns.
     let characters = Vec::from_iter(line.replace('\t', "    ").chars());
@@ -93,7 +93,7 @@ mod tests {
     #[test]
     fn a_place_in_another_crates_file_of_the_same_name_rarely_fits() {
         let columns = [0, 3, 5, 7, 13, 40].map(|column| can_fail_at("\ttotal = a + b;", column));
-        assert_eq!(columns, [true, false, true, false, true, false]);
-        assert_eq!(["", "}", "  // text"].map(|line| can_fail_at(line, 0)), [false; 3]);
+        assert_eq!(columns, [false, false, true, false, true, false]);
+        assert_eq!(["}", "  // text!", "err!(Late)"].map(|line| can_fail_at(line, 0)), [false, false, true]);
     }
 }

@@ -66,7 +66,7 @@ fn add_logged_error(failure: &mut Failure, call: Call<'_>, exit: usize) {
 
 fn add_logged_panic(failure: &mut Failure, call: Call<'_>) {
     let last_log = call.invocation.syscalls.iter().rfind(|syscall| &*syscall.name == "sol_log_");
-    let has_logged = last_log.is_some_and(|syscall| call.frames(syscall.step).iter().any(is_panic_handler));
+    let has_logged = last_log.is_some_and(|syscall| is_in_panic_handler(call, syscall.step));
     let panic = logged::panic(&logged::messages(&call.traced.trace.logs), &failure.message, has_logged);
     failure.panic = panic.message;
 
@@ -80,4 +80,11 @@ fn add_logged_panic(failure: &mut Failure, call: Call<'_>) {
     if source.is_some() {
         (failure.place.source, failure.located_by) = (source, Some(Locator::Log));
     }
+}
+
+/// The handler is reached by a call, so even without symbols a step that no call follows is part of it.
+fn is_in_panic_handler(call: Call<'_>, step: usize) -> bool {
+    let mut later = step..call.invocation.counters.len();
+    call.frames(step).iter().any(is_panic_handler)
+        || !later.any(|step| matches!(effect(call.invocation, step), Effect::Call))
 }

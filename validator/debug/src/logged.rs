@@ -4,6 +4,8 @@ use crate::report::LoggedError;
 
 /// The code that stands for the custom error 0. Those of `ProgramError`'s own variants are above it.
 const CUSTOM_ZERO: u64 = 1 << 32;
+/// What Pinocchio's panic handler logs in place of the message.
+const PINOCCHIO_PANIC: &str = "** PANICKED **";
 
 /// A place in the source, according to a program.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,7 +28,9 @@ pub(crate) fn messages(logs: &[String]) -> Vec<&str> {
     let mut running: Vec<Vec<&str>> = Vec::new();
     for line in logs {
         if let Some(message) = line.strip_prefix("Program log: ") {
-            running.last_mut().into_iter().for_each(|messages| messages.push(message));
+            if let Some(messages) = running.last_mut() {
+                messages.push(message);
+            }
             continue;
         }
         // Whatever else a program logs has a label with a colon where the runtime's lines have an address.
@@ -94,7 +98,7 @@ pub(crate) fn panic(messages: &[&str], reason: &str, has_logged: bool) -> Panic 
     let place = reason.strip_prefix("SBF program Panicked in ").and_then(|place| place.rsplit_once(" at "));
     Panic {
         claim: place.and_then(|(file, position)| claim_with_column(&format!("{file}:{position}"))),
-        message: last.filter(|_| has_logged).map(str::to_owned),
+        message: last.filter(|message| has_logged && *message != PINOCCHIO_PANIC).map(str::to_owned),
     }
 }
 
@@ -193,6 +197,7 @@ mod tests {
         let reason = "SBF program Panicked in src/a.rs at 56:30";
         assert_eq!(panic(&["overflow"], reason, true), expected(Some("overflow")));
         assert_eq!(panic(&["Instruction: Buy"], reason, false), expected(None));
+        assert_eq!(panic(&[PINOCCHIO_PANIC], reason, true), expected(None));
         assert_eq!(panic(&[], "SBF program panicked", false), Panic::default());
     }
 }

@@ -148,7 +148,8 @@ impl Workspace {
 
         let mut command = String::new();
         if self.root != self.base {
-            command = format!("cd {} && ", quoted(&self.shown(&self.root)));
+            // The whole path works from any directory.
+            command = format!("cd {} && ", quoted(&self.root.to_string_lossy()));
         }
         if self.strips() {
             command += "CARGO_PROFILE_RELEASE_STRIP=none ";

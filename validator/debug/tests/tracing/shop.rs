@@ -143,6 +143,7 @@ fn without_any_line_a_failure_has_the_users_function() {
     let failure = fail(&mut chain, UNDERFLOW);
     assert_eq!((failure.located_by, failure.function.as_deref()), (None, Some("shop::apply_coupon")));
     assert_ne!(failure.place.stack[0].frame.function, failure.function);
+    assert_eq!(failure.panic, None, "what the program logged earlier is not the panic's message");
 }
 
 #[test]
@@ -208,6 +209,9 @@ fn an_included_project_gives_its_symbols_with_paths_from_the_top() {
         let place = report.failure.unwrap().place;
         assert!(line(&place).starts_with("*total -= code"));
         assert_eq!(place.source.unwrap().file, format!("my program/{FILE}"));
-        assert_eq!(workspace.build_command(), format!("cd 'my program' && {BUILD_COMMAND}"));
+        assert_eq!(
+            workspace.build_command(),
+            format!("cd '{}' && {BUILD_COMMAND}", chain.path("my program").display())
+        );
     }
 }

@@ -55,7 +55,7 @@ enum Command {
     Localnet(Box<localnet::LocalnetArgs>),
     /// Run an app's tests under production conditions.
     Test(Box<sundog_runner::TestArgs>),
-    /// Show the program lines that an app's tests never ran.
+    /// Show the lines and branches that an app's tests never ran.
     Coverage(Box<sundog_runner::CoverageArgs>),
     /// Show what upcoming feature gates or a new build change.
     Compare(Box<sundog_runner::CompareArgs>),

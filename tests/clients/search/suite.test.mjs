@@ -21,7 +21,7 @@ function check({ status, said }, code, pattern) {
   assert.match(said, pattern);
 }
 
-test('two shards set a broken test aside, find both bugs, and print a command that repeats each', (t) => {
+test('two shards set a broken test aside, find both bugs, print a command that repeats each, and accept them', (t) => {
   const reports = mkdtempSync(join(tmpdir(), 'reports-'));
   t.after(() => rmSync(reports, { recursive: true }));
   for (const shard of ['1/2', '2/2']) {
@@ -34,6 +34,10 @@ test('two shards set a broken test aside, find both bugs, and print a command th
   const listed = findings.map(({ verdict, site }) => `${verdict} ${site.line}`);
   assert.deepEqual(listed, ['paid-twice src/payments.cjs:33', 'false-failure src/payments.cjs:40']);
   check(shell(findings[0].cause.at(-1).replace('repeat', '')), 1, /1\. paid twice/);
+
+  const accepted = `--accepted '${join(reports, 'accepted.toml')}'`;
+  check(shell(`"$SUNDOG_PROGRAM" merge '${reports}' --accept ${accepted}`), 0, /added 2 findings/);
+  check(search(`--conditions timeouts.toml --budget 800 --test payAndSignAgain ${accepted}`), 0, /accepted: paid twice/);
 });
 
 test('a test that passes without its payment is a false success', () => {

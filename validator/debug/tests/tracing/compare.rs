@@ -201,6 +201,14 @@ fn a_silently_changed_account_has_its_field_and_the_line_that_wrote_it() {
 }
 
 #[test]
+fn without_line_tables_a_silent_change_has_the_programs_own_function() {
+    let chain = chain_of(&patched(ELF, b".debug_", b".other_"), &[call(DEPOSIT, 1)]);
+    let comparison = compare(&chain, build(&patched(ELF, &ADD_AMOUNT, &sbpf::add(1, 7))));
+    let location = only_cause(&comparison).location.as_ref().unwrap();
+    assert!(location.line.is_none() && location.function.as_ref().unwrap().ends_with("::deposit"), "{location:?}");
+}
+
+#[test]
 fn changed_return_data_has_the_line_that_set_it() {
     let chain = chain_of(&patched(ELF, &LOG, &SET_RETURN_DATA), &[call(DEPOSIT, 5)]);
     let comparison = compare(&chain, build(ELF));

@@ -44,7 +44,7 @@ pub const GROUPED: &[(&str, &[Group])] = &[
 
 pub const SUNDOG: &[Group] = &[
     rows("Build and test an app", "localnet status airdrop explain test coverage compare anchor"),
-    rows("Rehearse failures", "scenario sim replay"),
+    rows("Rehearse failures", "scenario sim"),
     rows("Watch the mechanisms", "trace gulfstream poh turbine gossip tower forks monitor"),
     lists(
         "More",

@@ -5,16 +5,15 @@ use super::{
     recording::{Recording, Trace},
     v4::tracer::Tracing,
 };
-use crate::rules::Active;
 use solana_account::Account;
 use solana_transaction_error::TransactionError;
 use std::collections::{BTreeMap, VecDeque};
 use sundog_cheats::program::data_address;
 use sundog_types::Pubkey;
 
-/// The sets of gates whose programs stay loaded. The least recently used is evicted.
+/// The combinations of gates and code that stay loaded. The least recently used is evicted.
 const CACHES_MAX: usize = 8;
-/// The loaders' accounts that one cache remembers, enough for the programs of a large suite. A full cache starts again.
+/// The loaders' accounts that one cache remembers, enough for the programs of a large suite. A full cache is dropped.
 const ACCOUNTS_MAX: usize = 128;
 
 /// Gives the same results as [`Recording::trace`], for recordings of any chains in any order.
@@ -38,23 +37,19 @@ impl Replayer {
     /// # Errors
     /// If no block could hold the transaction.
     pub fn trace(&mut self, recording: &Recording) -> Result<Trace, TransactionError> {
-        let mut cache = self.take(&recording.gates).unwrap_or_else(|| Cache::new(recording));
-        if !cache.admits(recording) {
-            cache = Cache::new(recording);
-            cache.admits(recording);
+        let index = self.caches.iter().position(|cache| cache.fits(recording));
+        let mut cache = index.and_then(|index| self.caches.remove(index)).unwrap_or_else(|| Cache::new(recording));
+        for address in cache.sources(recording) {
+            cache.loaded.entry(address).or_insert_with(|| recording.accounts.get(&address).cloned());
         }
 
         let svm = cache.svm.moved_to(recording.slot, recording.epoch);
         let trace = recording.trace_on(&cache.tracing, &svm, Box::new(|_, _, _| {}));
-        self.caches.push_front(cache);
-        self.caches.truncate(CACHES_MAX);
+        if cache.loaded.len() <= ACCOUNTS_MAX {
+            self.caches.push_front(cache);
+            self.caches.truncate(CACHES_MAX);
+        }
         trace
-    }
-
-    fn take(&mut self, gates: &Active) -> Option<Cache> {
-        // Execution asks only whether a gate is active, and not since when.
-        let index = self.caches.iter().position(|cache| cache.tracing.features.active.keys().eq(gates.keys()))?;
-        self.caches.remove(index)
     }
 }
 
@@ -65,19 +60,24 @@ impl Cache {
         Self { tracing, svm, loaded: BTreeMap::new() }
     }
 
-    /// Remembers a recording's programs. Returns false if one differs from what was loaded, or if there is no room.
-    fn admits(&mut self, recording: &Recording) -> bool {
+    /// Whether it has a recording's gates, and has loaded no other code for its programs.
+    fn fits(&self, recording: &Recording) -> bool {
+        let is_current =
+            |address| self.loaded.get(&address).is_none_or(|known| known.as_ref() == recording.accounts.get(&address));
+        // Execution asks only whether a gate is active, and not since when.
+        self.tracing.features.active.keys().eq(recording.gates.keys())
+            && self.sources(recording).into_iter().all(is_current)
+    }
+
+    /// The addresses from which the SVM may load a recording's programs.
+    fn sources(&self, recording: &Recording) -> Vec<Pubkey> {
+        let mut sources = Vec::new();
         for (address, (account, _)) in &recording.accounts {
-            if !loading::is_loader(&account.owner) && !self.loaded.contains_key(address) {
-                continue;
-            }
-            for address in [Some(*address), data_address(account)].into_iter().flatten() {
-                let current = recording.accounts.get(&address);
-                if self.loaded.entry(address).or_insert_with(|| current.cloned()).as_ref() != current {
-                    return false;
-                }
+            if loading::is_loader(&account.owner) || self.loaded.contains_key(address) {
+                sources.push(*address);
+                sources.extend(data_address(account));
             }
         }
-        self.loaded.len() <= ACCOUNTS_MAX
+        sources
     }
 }

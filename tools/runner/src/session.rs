@@ -29,7 +29,6 @@ pub(crate) const BROKEN: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
 const RUNNERS: &str = "node:test, mocha, jest, vitest, AVA, tape or pytest";
-const NOTHING_TO_ACCEPT: &str = "only a suite's findings can be accepted; remove --accept";
 
 /// Runs `sundog test`.
 pub fn run(args: &TestArgs) -> ExitCode {
@@ -92,7 +91,7 @@ impl<'a> Session<'a> {
 
     /// The single run of `--inject` without `--test`. Every request counts, and the exit code judges it.
     fn inject(&mut self) -> anyhow::Result<u8> {
-        ensure!(!self.args.acceptance.accept, NOTHING_TO_ACCEPT);
+        self.args.acceptance.refuse()?;
         ensure!(self.args.product.is_empty(), "--inject alone hits any code; add --test NAME, or remove --product");
         let trial = self.trial("inject", Plan::exactly(self.args.inject.clone()))?;
         let happened = trial.record.faults();
@@ -136,6 +135,7 @@ impl<'a> Session<'a> {
             return Ok(BROKEN);
         }
         if self.profile.is_calm() {
+            self.args.acceptance.refuse()?;
             say("The profile has no faults, so no seed was run.");
             return Ok(0);
         }
@@ -187,7 +187,7 @@ impl<'a> Session<'a> {
         }
         if !is_suite || args.seeds.is_some() {
             ensure!(args.min_coverage.is_none(), "a script has no call sites to cover; remove --min-coverage");
-            ensure!(!args.acceptance.accept, NOTHING_TO_ACCEPT);
+            args.acceptance.refuse()?;
             let is_last_shard = args.shard.is_none_or(|shard| shard.index == shard.count);
             let aimed =
                 if args.seeds.is_none() && is_last_shard { aimed::faults(profile, &calm.record) } else { Vec::new() };

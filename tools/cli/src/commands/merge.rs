@@ -24,6 +24,7 @@ pub(crate) fn run(args: &MergeArgs) -> anyhow::Result<()> {
         ));
         return sundog_runner::merge(args);
     }
+    args.refuse_search_flags()?;
     shards::merge(&sweeps, &directory)
 }
 

@@ -1,6 +1,7 @@
 //! The ways in which today's mainnet differs from the test validator. The facts are those of `--like mainnet`.
 
 use super::{Lifetime, flags::BLOCKHASH_BLOCKS};
+use crate::args::LocalnetFlags;
 use std::time::Duration;
 use sundog_localnet::{FlagLine, flags::feature_choice::Like};
 
@@ -33,11 +34,15 @@ impl Difference {
         })
     }
 
-    /// The flags that give a cluster this difference alone.
-    pub fn flags(self) -> anyhow::Result<Vec<String>> {
+    /// The flags that give a cluster this difference alone, beside those that the user has `given`.
+    pub fn flags(self, given: &LocalnetFlags) -> anyhow::Result<Vec<String>> {
         Ok(match self {
             Self::Rent => vec![format!("--lamports-per-byte={}", Like::Mainnet.dated_rent().0)],
             Self::Consensus => Vec::from_iter(Like::Mainnet.runs_alpenglow().then(|| "--alpenglow".to_owned())),
+            Self::BlockhashLifetime if given.sets_slots => {
+                let slot_ms = FlagLine::parse(&given.words)?.slot_time()?.as_millis();
+                vec![format!("--blockhash-blocks={}", blockhash_time()?.as_millis().div_ceil(slot_ms))]
+            }
             Self::BlockhashLifetime => {
                 vec![
                     format!("--slot-ms={}", slot_time()?.as_millis()),
@@ -72,7 +77,9 @@ pub(super) fn add_flags(
         match (difference, instant_slot) {
             // A fork's accounts were funded for the rent of its source.
             (Difference::Rent, _) if flags.has("fork") => {}
-            (Difference::Rent | Difference::Consensus, _) => drop(flags.merge(&FlagLine::parse(&difference.flags()?)?)),
+            (Difference::Rent | Difference::Consensus, _) => {
+                flags.merge(&FlagLine::parse(&difference.flags(&LocalnetFlags::default())?)?);
+            }
             // An idle instant chain saves blocks, which would make its blockhashes last longer.
             (Difference::BlockhashLifetime, Some(slot)) if flags.has("slot-ms") => {
                 flags.set("slot-ms", slot.as_millis() as u64);
@@ -101,5 +108,15 @@ mod tests {
         assert_eq!(like_mainnet(""), "--slot-ms=50 --blockhash-blocks=600 --lamports-per-byte=2575 --alpenglow");
         let chosen = like_mainnet("--rules=3.1 --lamports-per-byte=5080 --blockhash-blocks=900");
         assert!(!chosen.contains("alpenglow") && !chosen.contains("2575") && !chosen.contains("600"), "{chosen}");
+    }
+
+    #[test]
+    fn the_flags_that_repeat_a_blockhash_lifetime_fit_the_users_slots() {
+        for (given, expected) in
+            [("--validators=1", "--slot-ms=200 --blockhash-blocks=150"), ("--slot-ms=100", "--blockhash-blocks=300")]
+        {
+            let args: crate::TestArgs = sundog_terminal::invocation::parse([given, "--", "test"]).expect("valid");
+            assert_eq!(Difference::BlockhashLifetime.flags(&args.localnet).expect("valid").join(" "), expected);
+        }
     }
 }

@@ -177,6 +177,19 @@ fn an_entry_covers_only_its_own_verdict_fault_and_place() {
 }
 
 #[test]
+fn a_lead_stays_in_view_when_the_finding_that_listed_it_is_accepted() {
+    let mut report = report(&[
+        ("drop", Some(FalseFailure), State::Settled),
+        ("slow", Some(FalseFailure), State::Likely),
+        ("delay", Some(PaidTwice), State::Settled),
+    ]);
+    let is_shown = |report: &Report| report.conclusion().iter().any(|line| line.starts_with("not repeated: false"));
+    assert!(!is_shown(&report));
+    honor(&mut report, &Accepted { entries: vec![Entry::new(FalseFailure, "drop", place())], ..Accepted::default() });
+    assert!(is_shown(&report));
+}
+
+#[test]
 fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("pay.js");
@@ -199,6 +212,8 @@ fn an_entry_is_fixed_only_if_all_its_runs_were_harmless_or_its_line_is_gone() {
     }
     fs::write(&file, REFUND).expect("saved");
     assert_eq!(said(&[], &[]), "line gone");
+    // A gRPC stream has no call site, and another shard may have tried it.
+    assert!(!Place::of(&Site { line: "(unknown line)".to_owned(), ..site(0) }).is_gone());
 
     fs::write(&file, PAY).expect("saved");
     let accepted = Accepted { entries: vec![Entry::new(FalseFailure, "mainnet-rent", place)], ..Accepted::default() };
@@ -224,6 +239,14 @@ fn a_merge_accepts_the_findings_of_all_shards_and_then_fails_only_for_new_ones()
     assert!(passes(FalseFailure, &["--accept", "--accepted", file]));
     assert!(passes(FalseFailure, &["--accepted", file]));
     assert!(!passes(PaidTwice, &["--accepted", file]));
+}
+
+#[test]
+fn a_run_without_findings_refuses_either_flag() {
+    let refusal = |accept, file: Option<&str>| AcceptArgs { accept, accepted: file.map(Into::into) }.refuse().err();
+    assert!(refusal(false, None).is_none());
+    assert!(refusal(true, None).is_some_and(|error| error.to_string().ends_with("remove --accept")));
+    assert!(refusal(false, Some("a.toml")).is_some_and(|error| error.to_string().ends_with("remove --accepted")));
 }
 
 #[test]

@@ -33,6 +33,15 @@ pub(crate) struct AcceptArgs {
     pub accepted: Option<PathBuf>,
 }
 
+impl AcceptArgs {
+    /// For a run that has no findings, on which these flags would have no effect.
+    pub fn refuse(&self) -> anyhow::Result<()> {
+        let flag = if self.accept { "--accept" } else { "--accepted" };
+        ensure!(!self.accept && self.accepted.is_none(), "only a suite's findings can be accepted; remove {flag}");
+        Ok(())
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Entry {

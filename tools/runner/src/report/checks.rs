@@ -121,7 +121,7 @@ pub(crate) fn note_fixed(report: &mut Report, accepted: &Accepted, untried: &[(S
             let was_tried = !runs.is_empty() || bears_mainnet && is_mainnets(fault);
             if untried.iter().any(|(label, at)| label == fault && *at == place)
                 || !runs.iter().all(|check| check.verdict.as_ref().is_none_or(is_harmless))
-                || !was_tried && place.exists()
+                || !was_tried && !place.is_gone()
             {
                 continue;
             }
@@ -137,11 +137,13 @@ pub(crate) fn note_fixed(report: &mut Report, accepted: &Accepted, untried: &[(S
 
 /// One line for each accepted fault and site, and for each lead that was listed under a finding that is now accepted.
 pub(super) fn excused_lines(report: &Report) -> BTreeSet<String> {
-    let has_findings = report.findings.counts().0 > 0;
+    let is_listed =
+        |(verdict, _): &(Verdict, String)| report.runs.iter().any(|run| run.failure.as_deref() == Some(verdict.name()));
     let mut lines = BTreeSet::new();
     for run in &report.runs {
         if let Some(check) = &run.check
-            && (matches!(check.state, State::Accepted(_)) || check.state == State::Likely && !has_findings)
+            && (matches!(check.state, State::Accepted(_))
+                || check.state == State::Likely && !check.verdict.iter().any(is_listed))
         {
             lines.extend(check.excuse().map(|excuse| format!("{excuse}, under {}", run.name)));
         }

@@ -75,6 +75,12 @@ pub(crate) struct Finding {
 }
 
 impl Finding {
+    pub fn new(verdict: Verdict, site: Site, fault: &str, cause: Cause, is_strict: bool) -> Self {
+        let (is_note, faults) = (!verdict.fails(is_strict), [fault.to_owned()].into());
+        let (callers, likely_sites) = Default::default();
+        Self { verdict, is_note, is_shared: false, has_advice: false, site, cause, faults, callers, likely_sites }
+    }
+
     /// Lower is worse.
     pub const fn rank(&self) -> (bool, bool, Verdict) {
         (self.is_note, self.is_shared, self.verdict)

@@ -38,6 +38,14 @@ impl MergeArgs {
     pub fn directory(&self) -> &Path {
         &self.directory
     }
+
+    /// Refuses the flags that apply only to the findings of a search.
+    ///
+    /// # Errors
+    /// If one of them was given.
+    pub fn refuse_search_flags(&self) -> anyhow::Result<()> {
+        self.acceptance.refuse()
+    }
 }
 
 /// Runs `sundog merge`.

@@ -34,7 +34,7 @@ const CLEAN_TIMELINES_MAX: usize = 8;
 const TIMELINES_MAX: usize = 64;
 
 /// The runs of one command, or of one of its shards.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Report {
     /// The command without its shard. Only reports of the same command are merged.
     pub command: String,
@@ -129,16 +129,7 @@ fn timeline(record: &Record) -> Vec<Row> {
 
 impl Report {
     pub fn new(command: String, shard: Option<Shard>) -> Self {
-        Self {
-            command,
-            shard,
-            is_finished: false,
-            runs: Vec::new(),
-            findings: Findings::default(),
-            coverage: Coverage::default(),
-            min_coverage: None,
-            fixed: BTreeSet::new(),
-        }
+        Self { command, shard, ..Self::default() }
     }
 
     pub fn add(&mut self, mut run: Run) {

@@ -44,9 +44,10 @@ impl Place {
         Self { twins_before: place.count_in(&lines[..index]), ..place }
     }
 
-    /// Whether its file still has this line.
-    pub fn exists(&self) -> bool {
-        self.count_in(&Vec::from_iter(read_source(&self.file).lines())) > self.twins_before
+    /// Whether its file no longer has this line. That cannot be known of a place that never had a source.
+    pub fn is_gone(&self) -> bool {
+        let had_source = self.code.strip_prefix("line ").is_none_or(|number| number.parse::<usize>().is_err());
+        had_source && self.count_in(&Vec::from_iter(read_source(&self.file).lines())) <= self.twins_before
     }
 
     fn count_in(&self, lines: &[&str]) -> usize {

@@ -2,7 +2,6 @@
 
 use super::{calls::have_same_effects, dependencies::Dependencies, experiment::Experiment, queue::Queue, suite::Suite};
 use crate::{
-    attach::results::Status,
     clusters::Speed,
     trial::{AGING_FAULTS, Setup, Trial, Trials},
 };
@@ -111,10 +110,7 @@ impl Batch {
 
     /// Whether another test's fault may explain how this experiment went.
     pub fn has_disturbed(&self, experiment: &Experiment, trial: &Trial, suite: &Suite<'_>) -> bool {
-        let went_as_usual = |id: &str| {
-            trial.results.test(id).is_some_and(|test| test.status == Status::Passed)
-                && have_same_effects(suite.calm, trial, id)
-        };
+        let went_as_usual = |id: &str| trial.has_passed(id) && have_same_effects(suite.calm, trial, id);
         let mut suspects = self.experiments.iter().filter(|other| may_disturb(other, experiment, &suite.dependencies));
         suspects.any(|other| !went_as_usual(&other.test))
     }

@@ -18,6 +18,11 @@ const OPEN_WORDS: &str = "pending unconfirmed unknown uncertain unsettled submit
     accepted processing progress flight waiting awaiting confirming may might";
 const FAILURE_WORDS: &str =
     "fail failed failure expired dropped rejected declined canceled cancelled unpaid reverted timeout";
+/// The other words in the name of a field that is about the payment, as `isTxSent` is and `emailSent` is not.
+const SUBJECT_WORDS: &str = "is was has have been not yet still fully in on at for to of chain onchain network cluster \
+    solana tx txs txn transaction transactions sig signature payment pay payout transfer send submit submission confirm \
+    confirmation commitment settlement execution land deposit withdrawal refund charge purchase order swap trade mint \
+    burn stake claim bundle airdrop all current last code text message";
 /// The last words of names that identify a call or describe its effort.
 const BOOKKEEPING_WORDS: &str = "id uuid order ref reference nonce attempt attempts retries retried tries polls resends \
     resent cached elapsed duration latency ms preflight";
@@ -107,11 +112,15 @@ pub(super) fn reservation(result: &CallResult) -> Option<String> {
 
 fn is_reservation(path: &str, token: &str) -> bool {
     let is_doubt = |text| has_word(text, OPEN_WORDS) || has_word(text, FAILURE_WORDS);
+    let is_about_payment = words(name(path)).iter().all(|word| states_outcome(word) || has_word(word, SUBJECT_WORDS));
     match token {
-        "false" => path == ROOT || has_word(name(path), DONE_WORDS) || has_word(name(path), STATUS_WORDS),
-        "true" => is_doubt(name(path)),
+        "false" => is_about_payment && (has_word(name(path), DONE_WORDS) || has_word(name(path), STATUS_WORDS)),
+        "true" => is_about_payment && is_doubt(name(path)),
         _ if !is_label(token) => false,
-        // Any status counts, unless it is one word that plainly means success.
+        _ if !is_about_payment => !states_outcome(path) && is_doubt(token),
+        // An address has a state too, such as 'CA'.
+        _ if token.len() == "'CA'".len() && token == token.to_uppercase() && name(path) == "state" => false,
+        // Any other status counts, unless it is one word that plainly means success.
         _ if has_word(name(path), STATUS_WORDS) => words(token).len() != 1 || !has_word(token, DONE_WORDS),
         _ => is_doubt(token),
     }

@@ -140,7 +140,10 @@ impl<'a, 'b> Search<'a, 'b> {
             "a fault did not happen: the product made no such request in that test, or the cluster did not allow it"
         );
 
-        self.outcome(&experiment, &trial, &args.test_flags()).keep(self.logbook, true);
+        let outcome = self.outcome(&experiment, &trial, &args.test_flags());
+        let is_judged = outcome.hit.is_some() || outcome.fails();
+        outcome.keep(self.logbook, true);
+        anyhow::ensure!(is_judged, "the product did not notice the fault, so nothing was checked; run it again");
         self.finish()
     }
 
@@ -379,9 +382,8 @@ impl<'a, 'b> Search<'a, 'b> {
             self.leads.add(Lead { experiment, ..lead });
             return Ok(());
         }
-        let has_repeated = outcome.finding.as_ref().is_some_and(|finding| !finding.is_note);
         let hit = outcome.hit.as_ref().filter(|_| lead.experiment.was_met(&trial.record));
-        self.leads.settle(lead, hit, has_repeated, &mut self.logbook.report);
+        self.leads.settle(lead, hit, outcome.bug().is_some(), &mut self.logbook.report);
         outcome.keep(self.logbook, true);
         self.logbook.save()
     }

@@ -9,7 +9,6 @@ use super::{
 use crate::{
     args::inject_flag,
     explain::fault_lines,
-    line::Line,
     logbook::{Logbook, warning_lines},
     report::{
         Run,
@@ -67,23 +66,11 @@ impl Outcome {
 
     /// A difference of mainnet is no planned fault, so it adds nothing to the coverage.
     pub fn of_breakage(suite: &Suite<'_>, breakage: Breakage) -> Self {
-        let Breakage { label, test, site, verdict, detail, fix, flags, trial } = breakage;
-        let cause =
-            Cause::new(&test, [Line::Result(detail), Line::Fix(fix.to_owned()), suite.args.repeat_line(&flags)]);
+        let Breakage { label, site, verdict, cause, trial } = breakage;
         let (fault, place) = (label.to_owned(), Place::of(&site));
         let check = Check { fault, place, verdict: Some((verdict, site.line.clone())), ..Check::default() };
         let run = Run { failure: None, ..Run::of(&format!("{label} at {site}"), &trial, cause.lines()) };
-        let finding = Finding {
-            verdict,
-            is_note: !verdict.fails(suite.args.strict),
-            is_shared: false,
-            has_advice: true,
-            cause,
-            faults: [label.to_owned()].into(),
-            callers: [].into(),
-            likely_sites: [].into(),
-            site,
-        };
+        let finding = Finding { has_advice: true, ..Finding::new(verdict, site, label, cause, suite.args.strict) };
         Self { hit: None, finding: Some(finding), check, run }
     }
 
@@ -184,15 +171,7 @@ pub(super) fn finding_of(
 
     let site = Site::of(judgment.request);
     let caller = judgment.request.origin.as_ref().and_then(|origin| origin.entry.clone());
-    Finding {
-        verdict: judgment.verdict,
-        is_note: !judgment.verdict.fails(is_strict),
-        is_shared: judgment.is_shared,
-        has_advice: false,
-        cause,
-        faults: [experiment.label()].into(),
-        callers: caller.into_iter().filter(|caller| *caller != site.line).collect(),
-        likely_sites: [].into(),
-        site,
-    }
+    let callers = caller.into_iter().filter(|caller| *caller != site.line).collect();
+    let finding = Finding::new(judgment.verdict, site, &experiment.label(), cause, is_strict);
+    Finding { is_shared: judgment.is_shared, callers, ..finding }
 }

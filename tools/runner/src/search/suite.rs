@@ -71,9 +71,8 @@ impl<'a> Suite<'a> {
 
     /// The tests that passed in this run with the effects that they had in the calm run.
     pub fn unchanged_in(&self, trial: &Trial) -> BTreeSet<&'a str> {
-        let has_passed = |id: &str| trial.results.test(id).is_some_and(|test| test.status == Status::Passed);
         let ids = self.calm.results.with_status(Status::Passed).map(|test| test.id.as_str());
-        ids.filter(|id| has_passed(id) && have_same_effects(self.calm, trial, id)).collect()
+        ids.filter(|id| trial.has_passed(id) && have_same_effects(self.calm, trial, id)).collect()
     }
 
     pub fn select(&self, ids: &BTreeSet<&str>) -> Selection {

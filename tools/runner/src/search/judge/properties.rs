@@ -127,6 +127,8 @@ fn correct_code() -> Vec<Story> {
         submits("result.ok=true result.status='pending'"),
         submits("result.ok=true result.isConfirmed=false"),
         submits("result.pending=true"),
+        submits("result.ok=true result.depositConfirmed=false"),
+        submits("result.ok=true result.confirmationStatus='processed'"),
         submits("result.ok=true result.kind='submitted'"),
         submits("result.signature=text"),
         (paid.clone(), Payment { sends: vec![false, true], ..timed_out.clone() }, None),
@@ -157,6 +159,14 @@ proptest! {
     #[test]
     fn an_unrelated_field_changes_no_verdict((calm, faulted, expected) in story(), fields in UNRELATED) {
         prop_assert_eq!(verdict(&passing(calm.with(&fields)), &passing(faulted.with(&fields))), expected);
+    }
+
+    #[test]
+    fn the_status_of_something_else_changes_no_verdict(
+        (calm, faulted, expected) in story(),
+        field in "result\\.(emailSent=true|taxIncluded=false|user\\.emailConfirmed=false|kycStatus='pending'|to\\.state='CA')",
+    ) {
+        prop_assert_eq!(verdict(&passing(calm.with(&field)), &passing(faulted.with(&field))), expected);
     }
 
     #[test]

@@ -3,8 +3,9 @@
 use crate::{
     attach::results::Status,
     clusters::{Difference, Speed},
+    line::Line,
     logbook::show_progress,
-    report::{coverage::Site, findings::Verdict},
+    report::{cause::Cause, coverage::Site, findings::Verdict},
     search::{calls::Call, judge::first_line, suite::Suite},
     trial::{Trial, Trials},
 };
@@ -15,14 +16,10 @@ use sundog_terminal::{tell, text::counted};
 pub(in crate::search) struct Breakage {
     /// Stands in the place of a fault's name.
     pub label: &'static str,
-    pub test: String,
     pub site: Site,
     /// A finding if the product failed, and a note if only the test did.
     pub verdict: Verdict,
-    pub detail: String,
-    pub fix: &'static str,
-    /// The flags of `sundog test` that repeat it.
-    pub flags: String,
+    pub cause: Cause,
     pub trial: Trial,
 }
 
@@ -100,9 +97,11 @@ impl Breakage {
             Difference::Consensus => "accept `finalized` wherever `confirmed` will do, and expect no vote transactions",
             Difference::BlockhashLifetime => "fetch the blockhash just before signing, and go by lastValidBlockHeight",
         };
-        let flags = format!("--conditions calm {} {}", suite.whole_suite_flags(test), difference.flags()?.join(" "));
-        let detail = format!("with {}, {what}", difference.describe()?);
-        Ok(Self { label: difference.label(), test: test.to_owned(), site, verdict, detail, fix, flags, trial })
+        let cluster = difference.flags(&suite.args.localnet)?.join(" ");
+        let repeat = suite.args.repeat_line(&format!("--conditions calm {} {cluster}", suite.whole_suite_flags(test)));
+        let result = Line::Result(format!("with {}, {what}", difference.describe()?));
+        let cause = Cause::new(test, [result, Line::Fix(fix.to_owned()), repeat]);
+        Ok(Self { label: difference.label(), site, verdict, cause, trial })
     }
 }
 

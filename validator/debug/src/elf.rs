@@ -17,6 +17,7 @@ pub enum ElfError {
     Malformed(object::Error),
     #[error("has no code to compare")]
     NoCode,
+    #[deprecated = "invalid debug information is a note, and no longer an error"]
     #[error("has invalid debug information ({0})")]
     Dwarf(gimli::Error),
 }

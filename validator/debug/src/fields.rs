@@ -33,6 +33,7 @@ pub struct Changes {
 #[non_exhaustive]
 pub struct FieldChange {
     /// `lamports`, `owner`, `size`, `executable`, a path of the IDL such as `Vault.balance`, or else `data[START..END]`.
+    /// A list whose length differs has the two lengths as its values.
     pub field: String,
     pub before: String,
     pub after: String,
@@ -91,7 +92,7 @@ impl Changes {
             self.omitted_fields += 1;
             return;
         }
-        let [before, after] = values.map(|value| shortened(value.to_string()));
+        let [before, after] = shortened(values.map(|value| value.to_string()));
         self.fields.push(FieldChange { field: field.to_owned(), text: text(&before, &after), before, after });
     }
 
@@ -104,7 +105,8 @@ impl Changes {
                     self.add_values(&format!("{path}.{name}"), old, new);
                 }
             }
-            (Value::Array(old), Value::Array(new)) if old.len() == new.len() => {
+            (Value::Array(old), Value::Array(new)) => {
+                self.add(path, [old.len(), new.len()], |old, new| format!("{path}: {old} -> {new} items"));
                 for (index, (old, new)) in old.iter().zip(new).enumerate() {
                     self.add_values(&format!("{path}[{index}]"), old, new);
                 }
@@ -126,11 +128,16 @@ impl Changes {
     }
 }
 
-fn shortened(mut text: String) -> String {
-    if let Some((end, _)) = text.char_indices().nth(SHOWN_CHARACTERS_MAX) {
-        text.replace_range(end.., "…");
-    }
-    text
+/// Cuts long values down to the part where they begin to differ.
+fn shortened(values: [String; 2]) -> [String; 2] {
+    let shared = values[0].chars().zip(values[1].chars()).take_while(|(old, new)| old == new).count();
+    let skipped = if shared < SHOWN_CHARACTERS_MAX { 0 } else { shared - SHOWN_CHARACTERS_MAX / 2 };
+    values.map(|value| {
+        let mut rest = value.chars().skip(skipped);
+        let shown = String::from_iter(rest.by_ref().take(SHOWN_CHARACTERS_MAX));
+        let [head, tail] = [skipped > 0, rest.next().is_some()].map(|is_cut| if is_cut { "…" } else { "" });
+        format!("{head}{shown}{tail}")
+    })
 }
 
 /// The IDLs of a workspace. Each is read when it is first needed, since a suite may build them.
@@ -148,10 +155,10 @@ impl Idls {
         if self.known.len() == IDLS_MAX && !self.known.contains_key(program) {
             self.known.clear();
         }
-        let target = self.workspace.target();
-        let find =
-            || fs::read_dir(target.join("idl")).ok()?.flatten().find_map(|file| read(target, &file.path(), program));
-        self.known.entry(*program).or_insert_with(find).as_ref()
+        let find_in = |target: &Path| {
+            fs::read_dir(target.join("idl")).ok()?.flatten().find_map(|file| read(target, &file.path(), program))
+        };
+        self.known.entry(*program).or_insert_with(|| self.workspace.targets().find_map(find_in)).as_ref()
     }
 }
 
@@ -200,6 +207,16 @@ mod tests {
         let many = text(&json!(vec![0; FIELDS_MAX + 3]), &json!(vec![1; FIELDS_MAX + 3]));
         assert!(many.ends_with("Book[7]: 0 -> 1; and 3 more"), "{many}");
         assert_eq!(text(&json!("é".repeat(200)), &json!(null)), format!("Book: \"{}… -> null", "é".repeat(79)));
+    }
+
+    #[test]
+    fn long_values_show_where_they_differ() {
+        let (long, kept) = ("é".repeat(200), "é".repeat(40));
+        assert_eq!(
+            text(&json!(format!("{long}a")), &json!(format!("{long}b"))),
+            format!("Book: …{kept}a\" -> …{kept}b\"")
+        );
+        assert_eq!(text(&json!([long, 1]), &json!([long, 2, 3])), "Book: 2 -> 3 items; Book[1]: 1 -> 2");
     }
 
     #[test]

@@ -110,6 +110,11 @@ impl Workspace {
         &self.target
     }
 
+    /// That directory, and those of the included projects.
+    pub(crate) fn targets(&self) -> impl Iterator<Item = &Path> {
+        self.projects().map(Self::target)
+    }
+
     /// The files that may have a program's symbols, newest first in each project.
     #[must_use]
     pub fn candidates(&self) -> Vec<PathBuf> {

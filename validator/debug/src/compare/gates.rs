@@ -15,6 +15,13 @@ use sundog_runtime::{
 
 /// The sets of gates that are tried first, because they explained another transaction. The oldest is forgotten.
 const SUSPECTS_MAX: usize = 4;
+/// The gates that concern shreds or inflation.
+const OUTSIDE_TRANSACTIONS: [&str; 4] = [
+    "chained_merkle_conflict_duplicate_proofs",
+    "full_inflation::devnet_and_testnet",
+    "verify_retransmitter_signature",
+    "vote_only_retransmitter_signed_fec_sets",
+];
 
 pub(super) type Set = Vec<&'static KnownGate>;
 
@@ -98,6 +105,10 @@ fn obstacle(gate: &KnownGate) -> Option<&'static str> {
         Some("clients read the rent before they sign; run the suite with --lamports-per-byte")
     } else if gate.name == "disable_sbpf_v0_v1_v2_deployment" {
         Some("deployments are not replayed; deploy on a chain that has it, with --activate-feature")
+    } else if gate.name.ends_with("_sbpf_v0_execution") {
+        Some("one cancels the other")
+    } else if OUTSIDE_TRANSACTIONS.contains(&gate.name) {
+        Some("they do not affect transactions")
     } else {
         None
     }

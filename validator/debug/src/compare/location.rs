@@ -101,11 +101,8 @@ fn location(place: Place, is_before: bool) -> Option<Location> {
         let at = (Some(&source.file), Some(source.line));
         place.stack.iter().find(|entry| (entry.frame.file.as_ref(), entry.frame.line) == at)
     });
-    let in_crate = place.stack.iter().find(|entry| {
-        let function = entry.frame.function.as_deref().unwrap_or_default();
-        function.trim_start_matches('<').starts_with(&format!("{}::", entry.program_name))
-    });
-    let entry = own.or(in_crate).or_else(|| place.stack.iter().find(|entry| entry.address.is_some()))?;
+    let entry =
+        own.or_else(|| place.user_frame()).or_else(|| place.stack.iter().find(|entry| entry.address.is_some()))?;
 
     let current = source.filter(|source| !source.is_edited);
     let text = current.and_then(|source| source.lines.get(source.line.checked_sub(source.first_line)? as usize));

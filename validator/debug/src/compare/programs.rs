@@ -13,13 +13,13 @@ const CHOICES_MAX: usize = 8;
 
 pub(super) struct Programs {
     pub(super) idls: Idls,
-    deploy: PathBuf,
+    workspace: Workspace,
     libraries: BTreeMap<Pubkey, Option<String>>,
 }
 
 impl Programs {
     pub(super) fn new(workspace: &Workspace) -> Self {
-        Self { idls: Idls::new(workspace), deploy: workspace.target().join("deploy"), libraries: BTreeMap::new() }
+        Self { idls: Idls::new(workspace), workspace: workspace.clone(), libraries: BTreeMap::new() }
     }
 
     /// The program's name and the instruction's. Without an IDL, the first byte usually tells instructions apart.
@@ -45,11 +45,8 @@ impl Programs {
             return known.clone();
         }
         let (_, code) = elf::code(execution.recording.elf(program)?).ok()?;
-        let has_code = |name: &String| {
-            let bytes = fs::read(self.deploy.join(format!("{name}.so"))).unwrap_or_default();
-            elf::code(&bytes).is_ok_and(|(_, built)| built == code)
-        };
-        let library = self.built().into_iter().find(has_code);
+        let has_code = |file| elf::code(&fs::read(file).unwrap_or_default()).is_ok_and(|(_, built)| built == code);
+        let library = self.built().into_iter().find_map(|(name, file)| has_code(file).then_some(name));
 
         if self.libraries.len() == LIBRARIES_MAX {
             self.libraries.clear();
@@ -59,13 +56,14 @@ impl Programs {
     }
 
     /// The libraries in `target/deploy`, shortest name first, so that a copy such as `vault-old` follows its original.
-    fn built(&self) -> Vec<String> {
-        let mut names = Vec::new();
-        for file in fs::read_dir(&self.deploy).into_iter().flatten().flatten().filter(|file| file.path().is_file()) {
-            names.extend(file.file_name().to_str().and_then(|name| name.strip_suffix(".so")).map(str::to_owned));
+    fn built(&self) -> Vec<(String, PathBuf)> {
+        let mut built = Vec::new();
+        for file in self.workspace.deployed() {
+            let name = file.file_name().and_then(|name| name.to_str()?.strip_suffix(".so")).map(str::to_owned);
+            built.extend(name.map(|name| (name, file)));
         }
-        names.sort_by_key(|name| (name.len(), name.clone()));
-        names
+        built.sort_by_key(|(name, _)| (name.len(), name.clone()));
+        built
     }
 }
 
@@ -142,9 +140,10 @@ impl Build {
         // The longest name comes first, since `vault_router` also contains `vault`. Only a build with a keypair is a
         // program of its own, and not a copy that was put beside one.
         let mut named = programs.built();
-        named.retain(|name| self.stem.contains(&name.replace('-', "_")));
-        let has_keypair = |name: &&String| programs.deploy.join(format!("{name}-keypair.json")).exists();
-        let wanted = named.iter().rfind(has_keypair).or(named.last()).cloned();
+        named.retain(|(name, _)| self.stem.contains(&name.replace('-', "_")));
+        let has_keypair =
+            |(name, file): &&(String, PathBuf)| file.with_file_name(format!("{name}-keypair.json")).exists();
+        let wanted = named.iter().rfind(has_keypair).or(named.last()).map(|(name, _)| name.clone());
 
         match (programs.library(execution, program), wanted) {
             (Some(library), Some(wanted)) if library == wanted => Fit::Named,

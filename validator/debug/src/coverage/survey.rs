@@ -26,7 +26,12 @@ impl Survey {
             if found.has_lines() {
                 survey.measurable.push(name);
             } else {
-                survey.unmeasurable.push((name, found.notes_for_build().join("; ")));
+                let mut notes = found.notes_for_build();
+                // Every build writes a keypair, so this may be a dump or a copy.
+                if !file.with_file_name(format!("{name}-keypair.json")).exists() {
+                    notes.push("if it is not built here, move it to tests/fixtures".to_owned());
+                }
+                survey.unmeasurable.push((name, notes.join("; ")));
             }
         }
         survey.unmeasurable.dedup();

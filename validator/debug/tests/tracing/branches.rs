@@ -143,7 +143,9 @@ fn the_build_command_is_not_advised_if_the_tests_undid_it() {
     assert_eq!((&before.measurable[..], before.unmeasurable.len()), (&["shop".to_owned()][..], 0));
 
     chain.write("target/deploy/shop.so", &patched(SHOP, b".debug_", b".other_"));
-    assert!(matches!(&Survey::of(&workspace).unmeasurable[..], [(_, why)] if why.contains("cargo build-sbf")));
+    assert!(
+        matches!(&Survey::of(&workspace).unmeasurable[..], [(_, why)] if why.contains("cargo build-sbf") && why.ends_with("tests/fixtures"))
+    );
     let warnings = collect(&chain, collector(&chain).after(&before)).warnings.join("\n");
     assert!(warnings.contains("for the tests too") && !warnings.contains("build-sbf"), "{warnings}");
 }

@@ -128,6 +128,7 @@ fn neither_the_same_build_nor_the_upcoming_gates_change_an_ordinary_suite() {
     assert!(gates.tried.contains(&"account_data_direct_mapping") && !gates.tried.contains(&"alpenglow"));
     assert_eq!(reason("enable_big_mod_exp_syscall"), Some("Sundog does not support them"));
     assert!(reason("set_lamports_per_byte_to_696").is_some() && reason("enable_sha512_syscall").is_none());
+    assert!(reason("disable_sbpf_v0_execution").is_some() && reason("verify_retransmitter_signature").is_some());
 }
 
 #[test]
@@ -271,6 +272,24 @@ fn a_build_is_never_compared_with_a_program_that_may_be_another() {
     land(&mut chain, &[through(ROUTER, call(DEPOSIT, 1))]);
     assert!(outcome(&chain, "old", None).contains(&format!("vault ({VAULT}) or vault ({ROUTER})")));
     assert_eq!(compare(&chain, Some(Build::new(ELF.to_vec(), "old", Some(ROUTER)).unwrap())).transactions, 1);
+}
+
+#[test]
+fn a_project_below_the_tests_supplies_the_program_and_its_names() {
+    let chain = chain_of(ELF, &[call(ACCRUE, 0), call(DEPOSIT, 1)]);
+    write_idl(&chain);
+    let top = tempfile::tempdir().unwrap();
+    let workspace = Workspace::new(top.path()).including(Workspace::new(chain.workspace.path()));
+    let compare_as = |stem| {
+        let old = Build::new(patched(ELF, &ADD_AMOUNT, &sbpf::add(1, 7)), stem, None).unwrap();
+        let mut comparer = Comparer::new(&workspace, Some(old));
+        read(&mut comparer, &chain);
+        comparer.finish()
+    };
+    assert_eq!(only_cause(&compare_as("vault")).transactions[0].accounts[0].changes.fields[0].field, "Vault.balance");
+
+    chain.write("target/deploy/shop.so", &sbpf::elf(&[EXIT]));
+    assert!(compare_as("shop").incomplete[0].contains("not a build of what the suite ran"));
 }
 
 #[test]

@@ -36,7 +36,8 @@ test('two shards set a broken test aside, find both bugs, print a command that r
   check(shell(findings[0].cause.at(-1).replace('repeat', '')), 1, /1\. paid twice/);
 
   const accepted = `--accepted '${join(reports, 'accepted.toml')}'`;
-  check(shell(`"$SUNDOG_PROGRAM" merge '${reports}' --accept ${accepted}`), 0, /added 2 findings/);
+  // The broken test is no finding, so it still fails the merge.
+  check(shell(`"$SUNDOG_PROGRAM" merge '${reports}' --accept ${accepted}`), 1, /added 2 findings[^]*calm 1\/2 FAILED[^]*\n0 findings/);
   check(search(`--conditions timeouts.toml --budget 800 --test payAndSignAgain ${accepted}`), 0, /accepted: paid twice/);
 });
 

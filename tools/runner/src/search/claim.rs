@@ -112,7 +112,7 @@ pub(super) fn reservation(result: &CallResult) -> Option<String> {
 
 fn is_reservation(path: &str, token: &str) -> bool {
     let is_doubt = |text| has_word(text, OPEN_WORDS) || has_word(text, FAILURE_WORDS);
-    let is_about_payment = words(name(path)).iter().all(|word| states_outcome(word) || has_word(word, SUBJECT_WORDS));
+    let is_about_payment = is_about_payment(path);
     match token {
         "false" => is_about_payment && (has_word(name(path), DONE_WORDS) || has_word(name(path), STATUS_WORDS)),
         "true" => is_about_payment && is_doubt(name(path)),
@@ -144,7 +144,9 @@ pub(super) fn signed_denial(result: &CallResult, error: &str) -> Option<String> 
 
 /// Whether a result hands over a signature, without a flag that says more.
 pub(super) fn is_receipt(result: &CallResult) -> bool {
-    !result.signatures.is_empty() && result.shape.iter().all(|(path, token)| token != "true" || is_bookkeeping(path))
+    let says_more =
+        |(path, token): (&String, &String)| token == "true" && is_about_payment(path) && !is_bookkeeping(path);
+    !result.signatures.is_empty() && !result.shape.iter().any(says_more)
 }
 
 pub(super) fn has_longer_list(result: &CallResult, calm: &CallResult) -> bool {
@@ -175,6 +177,10 @@ fn name(path: &str) -> &str {
 
 fn states_outcome(path: &str) -> bool {
     [STATUS_WORDS, DONE_WORDS, OPEN_WORDS, FAILURE_WORDS].iter().any(|known| has_word(name(path), known))
+}
+
+fn is_about_payment(path: &str) -> bool {
+    words(name(path)).iter().all(|word| states_outcome(word) || has_word(word, SUBJECT_WORDS))
 }
 
 fn is_bookkeeping(path: &str) -> bool {

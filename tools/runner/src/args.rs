@@ -151,7 +151,6 @@ fn seeds(text: &str) -> Result<Range<u64>, String> {
 }
 
 /// The flags of `sundog localnet` on the command line.
-#[derive(Default)]
 pub(crate) struct LocalnetFlags {
     /// The arguments of each run's localnet.
     pub words: Vec<String>,

@@ -1,7 +1,6 @@
 //! The ways in which today's mainnet differs from the test validator. The facts are those of `--like mainnet`.
 
 use super::{Lifetime, flags::BLOCKHASH_BLOCKS};
-use crate::args::LocalnetFlags;
 use std::time::Duration;
 use sundog_localnet::{FlagLine, flags::feature_choice::Like};
 
@@ -34,14 +33,13 @@ impl Difference {
         })
     }
 
-    /// The flags that give a cluster this difference alone, beside those that the user has `given`.
-    pub fn flags(self, given: &LocalnetFlags) -> anyhow::Result<Vec<String>> {
+    /// The flags that give a cluster this difference alone, beside any slot time that the user has chosen.
+    pub fn flags(self, users_slot: Option<Duration>) -> anyhow::Result<Vec<String>> {
         Ok(match self {
             Self::Rent => vec![format!("--lamports-per-byte={}", Like::Mainnet.dated_rent().0)],
             Self::Consensus => Vec::from_iter(Like::Mainnet.runs_alpenglow().then(|| "--alpenglow".to_owned())),
-            Self::BlockhashLifetime if given.sets_slots => {
-                let slot_ms = FlagLine::parse(&given.words)?.slot_time()?.as_millis();
-                vec![format!("--blockhash-blocks={}", blockhash_time()?.as_millis().div_ceil(slot_ms))]
+            Self::BlockhashLifetime if let Some(slot) = users_slot => {
+                vec![format!("--blockhash-blocks={}", blockhash_time()?.as_millis().div_ceil(slot.as_millis()))]
             }
             Self::BlockhashLifetime => {
                 vec![
@@ -78,7 +76,7 @@ pub(super) fn add_flags(
             // A fork's accounts were funded for the rent of its source.
             (Difference::Rent, _) if flags.has("fork") => {}
             (Difference::Rent | Difference::Consensus, _) => {
-                flags.merge(&FlagLine::parse(&difference.flags(&LocalnetFlags::default())?)?);
+                flags.merge(&FlagLine::parse(&difference.flags(None)?)?);
             }
             // An idle instant chain saves blocks, which would make its blockhashes last longer.
             (Difference::BlockhashLifetime, Some(slot)) if flags.has("slot-ms") => {
@@ -112,11 +110,8 @@ mod tests {
 
     #[test]
     fn the_flags_that_repeat_a_blockhash_lifetime_fit_the_users_slots() {
-        for (given, expected) in
-            [("--validators=1", "--slot-ms=200 --blockhash-blocks=150"), ("--slot-ms=100", "--blockhash-blocks=300")]
-        {
-            let args: crate::TestArgs = sundog_terminal::invocation::parse([given, "--", "test"]).expect("valid");
-            assert_eq!(Difference::BlockhashLifetime.flags(&args.localnet).expect("valid").join(" "), expected);
-        }
+        let flags = |users_slot| Difference::BlockhashLifetime.flags(users_slot).expect("valid").join(" ");
+        assert_eq!(flags(None), "--slot-ms=200 --blockhash-blocks=150");
+        assert_eq!(flags(Some(Duration::from_millis(100))), "--blockhash-blocks=300");
     }
 }

@@ -10,6 +10,7 @@ use crate::{
     trial::{Trial, Trials},
 };
 use std::collections::BTreeSet;
+use sundog_localnet::FlagLine;
 use sundog_terminal::{tell, text::counted};
 
 /// A test that fails in real time with one of mainnet's differences, and passes without it.
@@ -97,7 +98,9 @@ impl Breakage {
             Difference::Consensus => "accept `finalized` wherever `confirmed` will do, and expect no vote transactions",
             Difference::BlockhashLifetime => "fetch the blockhash just before signing, and go by lastValidBlockHeight",
         };
-        let cluster = difference.flags(&suite.args.localnet)?.join(" ");
+        let given = &suite.args.localnet;
+        let users_slot = given.sets_slots.then(|| FlagLine::parse(&given.words)?.slot_time()).transpose()?;
+        let cluster = difference.flags(users_slot)?.join(" ");
         let repeat = suite.args.repeat_line(&format!("--conditions calm {} {cluster}", suite.whole_suite_flags(test)));
         let result = Line::Result(format!("with {}, {what}", difference.describe()?));
         let cause = Cause::new(test, [result, Line::Fix(fix.to_owned()), repeat]);

@@ -84,6 +84,24 @@ fn a_place_survives_moved_lines_and_tells_equal_lines_apart() {
 }
 
 #[test]
+fn the_end_of_a_long_call_keeps_its_place_when_another_call_with_that_end_is_added() {
+    for (call, code) in [
+        ("await rpc.NAME(tx, {\n    encoding,\n  }).send();", "await rpc.sendTransaction(tx, { … }).send();"),
+        ("await rpc\n    .NAME(tx, {\n      encoding,\n    })\n    .send();", ".sendTransaction(tx, { … .send();"),
+        ("await rpc.NAME(tx)\n    // Why.\n    .send();", "await rpc.sendTransaction(tx) … .send();"),
+    ] {
+        let last_of = |methods: &[&str]| {
+            let calls = String::from_iter(methods.iter().map(|method| format!("  {}\n", call.replace("NAME", method))));
+            Place::within(&site(1 + calls.lines().count()), &format!("async function pay() {{\n{calls}}}\n"))
+        };
+        let alone = last_of(&["sendTransaction"]);
+        assert_eq!((alone.function.as_str(), alone.code.as_str()), ("pay", code));
+        assert_eq!(last_of(&["simulateTransaction", "sendTransaction"]), alone);
+        assert_eq!(last_of(&["sendTransaction", "sendTransaction"]), Place { twins_before: 1, ..alone });
+    }
+}
+
+#[test]
 fn accepting_takes_findings_and_their_likely_twins_but_no_note_or_open_lead() {
     let directory = tempfile::tempdir().expect("a directory");
     let path = directory.path().join("new/accepted.toml");

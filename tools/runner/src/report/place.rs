@@ -19,7 +19,7 @@ pub(crate) struct Place {
     pub file: String,
     /// The outermost function around the line. Empty if there is none.
     pub function: String,
-    /// The line, without its indentation.
+    /// The line, without its indentation, after the start of the call that it continues.
     pub code: String,
     /// How many equal lines come before it in that function.
     pub twins_before: usize,
@@ -40,7 +40,7 @@ impl Place {
             return Self { code: format!("line {number}"), ..place };
         };
 
-        let place = Self { function: function_around(&lines, index), code: code_of(lines[index]), ..place };
+        let place = Self { function: function_around(&lines, index), code: code_at(&lines, index), ..place };
         Self { twins_before: place.count_in(&lines[..index]), ..place }
     }
 
@@ -51,7 +51,7 @@ impl Place {
     }
 
     fn count_in(&self, lines: &[&str]) -> usize {
-        let equal = (0..lines.len()).filter(|index| code_of(lines[*index]) == self.code);
+        let equal = (0..lines.len()).filter(|index| code_at(lines, *index) == self.code);
         equal.filter(|index| function_around(lines, *index) == self.function).count()
     }
 }
@@ -70,19 +70,35 @@ fn code_of(line: &str) -> String {
     line.trim().chars().take(CODE_CHARS_MAX).collect()
 }
 
+/// With kit, every long call ends in the same `}).send();`, so such a line needs its call's start to tell it apart.
+fn code_at(lines: &[&str], index: usize) -> String {
+    let line = lines[index];
+    if !line.trim_start().starts_with([')', '}', ']', '.']) {
+        return code_of(line);
+    }
+    let start = lines[..index].iter().rfind(|above| indentation(above) <= indentation(line) && may_open(above));
+    start.map_or_else(|| code_of(line), |start| format!("{} … {}", code_of(start), code_of(line)))
+}
+
+fn indentation(line: &str) -> usize {
+    line.len() - line.trim_start().len()
+}
+
+/// A comment can have any indentation, and a closing bracket belongs to a line further up.
+fn may_open(line: &str) -> bool {
+    line.trim_start().starts_with(|first| !")}]#/*".contains(first))
+}
+
 /// Goes by indentation, which JavaScript and Python have in common.
 fn function_around(lines: &[&str], index: usize) -> String {
-    let indentation = |line: &str| line.len() - line.trim_start().len();
     let (mut depth, mut function) = (indentation(lines[index]), "");
     for line in lines[..index].iter().rev() {
-        // A comment can have any indentation, and a closing bracket belongs to a line further up.
-        let text = line.trim_start();
-        if indentation(line) >= depth || text.is_empty() || text.starts_with([')', '}', '#', '/', '*']) {
+        if indentation(line) >= depth || !may_open(line) {
             continue;
         }
         depth = indentation(line);
 
-        let Some((head, _)) = text.split_once('(') else { continue };
+        let Some((head, _)) = line.split_once('(') else { continue };
         let head = head.split(['<', ':']).next().unwrap_or(head);
         let mut words = head.split(|letter: char| !letter.is_alphanumeric() && !"_$".contains(letter));
         if !words.clone().any(|word| KEYWORDS.contains(&word)) {

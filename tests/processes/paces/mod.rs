@@ -5,6 +5,7 @@
 
 use crate::program::program;
 use std::{path::Path, process::Command};
+use tempfile::TempDir;
 
 /// Runs `sundog test` on one test of the project in this folder, and returns what it printed.
 fn sundog_test(project: &Path, test: &str, flags: &[&str]) -> String {
@@ -21,9 +22,21 @@ fn verdict<'a>(printed: &'a str, kind: &str, method: &str) -> Option<&'a str> {
     Some(line.split(char::is_numeric).next()?.trim().trim_end_matches('?'))
 }
 
+fn write_project() -> TempDir {
+    let directory = tempfile::tempdir().expect("a directory");
+    for (path, text) in
+        [("src/shop.mjs", include_str!("src/shop.mjs")), ("test/shop.test.mjs", include_str!("test/shop.test.mjs"))]
+    {
+        let path = directory.path().join(path);
+        std::fs::create_dir_all(path.parent().expect("a folder")).expect("created");
+        std::fs::write(path, text).expect("written");
+    }
+    directory
+}
+
 #[track_caller]
 fn check(test: &str, fault: &str, expected: &str) {
-    let directory = tempfile::tempdir().expect("a directory");
+    let directory = write_project();
     let project = directory.path();
     let (name, request) = fault.split_once('@').expect("a fault");
     let method = request.split(':').next().expect("a method");
@@ -33,16 +46,7 @@ fn check(test: &str, fault: &str, expected: &str) {
     };
 
     let profile = format!("faults.{kind} = {{ percent = 50{lengths} }}");
-    let files = [
-        ("src/shop.mjs", include_str!("src/shop.mjs")),
-        ("test/shop.test.mjs", include_str!("test/shop.test.mjs")),
-        ("one.toml", &profile),
-    ];
-    for (path, text) in files {
-        let path = project.join(path);
-        std::fs::create_dir_all(path.parent().expect("a folder")).expect("created");
-        std::fs::write(path, text).expect("written");
-    }
+    std::fs::write(project.join("one.toml"), profile).expect("written");
 
     let searched = sundog_test(project, test, &["--conditions=one.toml", "--jobs=1", "--budget=600"]);
     assert!(!searched.contains("did not pass on an instant chain"), "{searched}");
@@ -51,6 +55,14 @@ fn check(test: &str, fault: &str, expected: &str) {
 
     let slow = sundog_test(project, test, &["--like=mainnet", "--inject", fault]);
     assert_eq!(verdict(&slow, kind, method), Some(expected), "at mainnet's pace:\n{slow}");
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn silence_about_a_transaction_that_never_lands_is_no_pass() {
+    let faults = "drop@sendTransaction:1,silence@signatureSubscribe:1.1";
+    let printed = sundog_test(write_project().path(), "listens", &["--inject", faults]);
+    assert!(printed.contains("error: the product did not notice the fault, so nothing was checked"), "{printed}");
 }
 
 macro_rules! same_verdicts {

@@ -1,9 +1,13 @@
-//! Released items that moved here from `sundog-validator`.
+//! Released items that Sundog itself no longer uses, or that moved here from `sundog-validator`.
 
 #![allow(deprecated)]
 
-use crate::Layout;
 pub use crate::genesis::pace::{hashes_per_second, hashes_per_tick};
+use crate::{
+    Layout,
+    flags::feature_choice::FeatureChoice,
+    genesis::accounts::{AccountArgs, Brought, Progress},
+};
 use std::path::Path;
 use sundog_debug::Report;
 use sundog_net::page::Lookup;
@@ -15,6 +19,18 @@ impl Layout {
     /// The localnet's directory.
     pub fn dir(&self) -> &Path {
         &self.dir
+    }
+}
+
+impl AccountArgs {
+    /// [`Self::read_and_clone`] for a chain that starts at a forked cluster's slot, unless the flags name another.
+    pub fn read_for_fork(
+        &self,
+        features: &FeatureChoice,
+        forked_slot: Option<u64>,
+        progress: &dyn Progress,
+    ) -> anyhow::Result<Brought> {
+        self.read_like_source(features, forked_slot, None, progress)
     }
 }
 

@@ -64,7 +64,7 @@ impl ChainResolver<'_> {
 
         let gates = fork_gates::wanted(args, plan.features.rules, source);
         let mut brought =
-            args.accounts.read_for_fork(&plan.features, source.first_slot(), gates.as_ref(), &self.progress)?;
+            args.accounts.read_like_source(&plan.features, source.first_slot(), gates.as_ref(), &self.progress)?;
         if let Some(builds) = self.watched {
             brought.add_builds(builds, &plan.features);
         }

@@ -138,11 +138,11 @@ impl AccountArgs {
 
     /// The same with what is copied from another cluster.
     pub fn read_and_clone(&self, features: &FeatureChoice, progress: &dyn Progress) -> anyhow::Result<Brought> {
-        self.read_for_fork(features, None, None, progress)
+        self.read_like_source(features, None, None, progress)
     }
 
     /// The same for a chain that starts at a forked cluster's slot and with its gates, unless the flags name others.
-    pub fn read_for_fork(
+    pub(crate) fn read_like_source(
         &self,
         features: &FeatureChoice,
         forked_slot: Option<u64>,

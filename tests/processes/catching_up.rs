@@ -8,6 +8,8 @@ use sundog_storage::store::FjallStore;
 
 /// Slots that the others finalize in the meantime: seven times the distance at which a node starts to fetch in bulk.
 const AWAY_SLOTS: u64 = 500;
+/// A node writes only every 16th root, and writes none at shutdown while its root is moving.
+const WRITTEN_SLOTS: u64 = 48;
 /// Blocks that a node executes before it is killed: enough to be under way, and few enough that most are still missing.
 const GAINED_BLOCKS: usize = 100;
 /// How many slots behind the others' roots a node must be to fetch blocks in bulk.
@@ -111,7 +113,7 @@ fn nodes_that_were_away_or_are_killed_on_their_way_or_are_new_arrive_by_bulk_syn
     // The first two can finalize without the others.
     let mut localnet = Localnet::start(directory.path(), &["--slot-ms", "100", "--stakes", "1000,600,100,100"]);
     localnet.wait_until_ready();
-    until("all root blocks", || (0..4).all(|node| localnet.slot(node, "finalized") > 8));
+    until("all have a root on disk", || (0..4).all(|node| localnet.slot(node, "finalized") > WRITTEN_SLOTS));
     for node in [2, 3] {
         localnet.ask(&["stop", &node.to_string()]);
     }

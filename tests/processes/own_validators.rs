@@ -138,7 +138,9 @@ pub fn node_pids(temporary: &Path) -> Vec<u32> {
 fn no_signal_leaves_a_ledger_or_a_process() {
     let script =
         "trap '' INT; solana-test-validator --rpc-port 0 --wait; echo $$ >part; mv part started; exec sleep 9999";
-    for ending in [Signal::INT, Signal::HUP, Signal::KILL] {
+    // Under `nohup`, the runner inherits an ignored SIGHUP, and is right to keep going.
+    let ignores_hangups = Command::new("sh").args(["-c", "kill -HUP $$"]).status().expect("it runs").success();
+    for ending in [Signal::INT, if ignores_hangups { Signal::TERM } else { Signal::HUP }, Signal::KILL] {
         let [root, temporary] = [0; 2].map(|_| tempfile::tempdir().expect("a directory"));
         let mut test = Command::new(program());
         test.args(["test", "--validators", "1", "--fast", "--rpc-port", "0", "--", "sh", "-c", script]);

@@ -187,6 +187,16 @@ for (const [name, file] of [['node:test', 'test/others/waits.cjs'], ['pytest', '
     });
 }
 
+it('mocha exits beside a dead WebSocket, but only after its teardown and with its own exit code', async () => {
+    const command = ['mocha', 'test/others/failing.cjs', '--require', './test/others/lingers.cjs'];
+    const { code, output } = await run(command, { leaves_dead_socket: true });
+    assert.equal(code, 1, output);
+    assert.match(output, /1 failing[^]*torn down/);
+    assert.doesNotMatch(output, /still alive/);
+
+    assert.match((await run(command)).output, /still alive/);
+});
+
 it('time is skipped only under a Node whose timers really move', async () => {
     const probe = (sabotage) => `
         const clock = require('../../../../tools/runner/attach/node/clock.cjs');

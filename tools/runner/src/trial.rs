@@ -301,6 +301,7 @@ impl<'a> Trials<'a> {
             lift_timeouts: *setup.plan.scope() != Scope::Everything || !setup.watched.is_empty(),
             only_test: self.is_one_test.then_some(ONLY_TEST),
             skips_time: is_quick,
+            leaves_dead_socket: !setup.watched.is_empty() && setup.plan.kinds().contains(&Kind::Silence),
             redirects: &redirects,
         };
 

@@ -2,6 +2,7 @@
 'use strict';
 
 const { readFileSync } = require('node:fs');
+const { setTimeout } = require('node:timers');
 const { NO_TIMEOUT_MS, TestFile, isFileSelected, openHook } = require('./cases.cjs');
 const { markAsTest } = require('./code.cjs');
 const { runInScope } = require('./flows.cjs');
@@ -11,6 +12,8 @@ const { announceRunner, closeScope, joinSuite } = require('./scopes.cjs');
 
 const DEFINES_TESTS = /^(describe|context|suite|it|test)\b/m;
 const AFFECTS_OTHER_FILES = /^(before|after|setup|teardown|suiteSetup|suiteTeardown|global|process\.env|chai\.|use\()/m;
+/** The time for the report to be written, and for an idle web3.js to close its WebSocket. */
+const EXIT_WAIT_MS = 600;
 
 /** @type {WeakMap<object, import('./cases.cjs').TestCase>} */
 const cases = new WeakMap();
@@ -109,13 +112,20 @@ function loadFiles(mocha, _, proceed) {
     }
 }
 
+/** A client waits forever to unsubscribe from a dead WebSocket, so Mocha would never exit. @param {any} _ @param {any[]} args */
+function exitAfterTeardown(_, args) {
+    after(args, '0', () => setTimeout(() => process.exit(), EXIT_WAIT_MS).unref());
+}
+
 function install() {
     // Files given with `--require` run before Mocha loads any test file.
-    if (/\/_?mocha(\.js)?$/.test(process.argv[1] ?? '')) joinSuite();
+    const isCommand = /\/_?mocha(\.js)?$/.test(process.argv[1] ?? '');
+    if (isCommand) joinSuite();
 
     onLoad(/\/node_modules\/mocha[^/]*\/lib\/mocha\.c?js$/, ({ exports: Mocha }) => {
         patchRunnable(Mocha.Runnable.prototype);
         before(Mocha.Runner.prototype, 'run', listen);
+        if (isCommand && settings.leaves_dead_socket) before(Mocha.prototype, 'run', exitAfterTeardown);
         // A retry runs a clone.
         after(Mocha.Test.prototype, 'clone', (test, clone) => cases.set(clone, caseOf(test)));
         around(Mocha.prototype, 'loadFiles', loadFiles);

@@ -15,7 +15,7 @@ const directory = process.env._SUNDOG_ATTACH ?? '';
 /**
  * @type {{
  *     root: string, product: string[], tests: string[] | null, files: string[] | null, lift_timeouts: boolean,
- *     only_test?: string, skips_time?: boolean, redirects?: Record<string, number>,
+ *     only_test?: string, skips_time?: boolean, leaves_dead_socket?: boolean, redirects?: Record<string, number>,
  * }}
  */
 const settings = { product: [], ...JSON.parse(readFileSync(`${directory}/settings.json`, 'utf8')) };

@@ -80,6 +80,8 @@ pub(crate) struct Settings<'a> {
     /// Set under an unknown runner, whose whole run counts as the test with this name.
     pub only_test: Option<&'a str>,
     pub skips_time: bool,
+    /// Whether a fault can keep the test runner's process alive after its last hook.
+    pub leaves_dead_socket: bool,
     /// The ports that a suite may hard-code, and this job's own.
     pub redirects: &'a BTreeMap<u16, u16>,
 }

@@ -1,0 +1,5 @@
+const { it } = globalThis;
+
+it('fails', () => {
+    throw new Error('expired');
+});

@@ -1,22 +1,32 @@
 //! Compatibility with releases: `tests/released/COMMIT/` holds a localnet that a release wrote, its commands and its
 //! answers. From 6fc0530b on, a folder holds only what that release added or changed.
 
-use crate::program::{Localnet, integer, metric_page, run, until};
+use crate::{
+    cheats::address,
+    program::{Localnet, integer, metric_page, program, run, until},
+};
 use serde_json::{Value, json};
+use solana_instruction::{AccountMeta, Instruction};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
 use std::{
     collections::BTreeSet,
     fs::{self, File},
     net::TcpListener,
+    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::Command,
     sync::Arc,
+    time::Duration,
 };
 use sundog_ledger::MemoryStore;
-use sundog_net::client::Client;
+use sundog_net::client::{Client, Preflight};
+use sundog_platform::kernel::process::{Signal, signal};
 use sundog_runtime::snapshot::Import;
 use sundog_shell::config::Settings;
 use sundog_storage::snapshots::archive;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, payments, sbpf, transaction::encode_transaction};
+use tempfile::TempDir;
 
 /// The releases that are recorded whole.
 const RELEASES: [&str; 5] = ["66ceb08", "d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"];
@@ -121,6 +131,35 @@ fn merges_its_reports(release: &str, summary: &str, added: &str) {
     assert_eq!(&keys(&facts(release, "reports/report.json"), "") - &merged, BTreeSet::new());
     let junit = fs::read_to_string(released(release, "reports/report.xml")).expect("a file");
     assert_eq!(read("report.xml"), junit.replacen("<testcase", &format!("{added}<testcase"), 1));
+}
+
+#[test]
+fn the_finding_that_80887be0_accepted_is_still_accepted() {
+    let project = tempfile::tempdir().expect("a directory");
+    let path = |name: &str| project.path().join(name);
+    fs::copy(released("80887be0", "reports/shard-1-of-1.json"), path("shard-1-of-1.json")).expect("a copy");
+    let merge = |flags: &[&str], code: i32| {
+        let mut command = Command::new(program());
+        let output = command.args(["merge", "."]).args(flags).current_dir(project.path()).output().expect("it starts");
+        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!(output.status.code(), Some(code), "{said}");
+        said
+    };
+    assert!(merge(&[], 1).contains("1. false failure at src/pay.cjs:16"));
+
+    // A release leaves the reason for the team to fill in.
+    let accepted = fs::read_to_string(released("80887be0", "sundog-accepted.toml")).expect("a file");
+    let accepted = accepted.replace(r#"reason = """#, r#"reason = "We refund these.""#);
+    fs::write(path("sundog-accepted.toml"), &accepted).expect("a file");
+    let said = merge(&[], 0);
+    for fault in ["gateway-timeout", "lost-response"] {
+        assert!(said.contains(&format!("accepted: false failure (We refund these.), under {fault} ")), "{said}");
+    }
+    let report: Value = serde_json::from_slice(&fs::read(path("report.json")).expect("a report")).expect("JSON");
+    assert_eq!(missing(&facts("80887be0", "answers.json")["report.json"], &keys(&report, "")), [""; 0]);
+
+    merge(&["--accept"], 0);
+    assert_eq!(fs::read_to_string(path("sundog-accepted.toml")).expect("a file"), accepted, "it is listed only once");
 }
 
 #[test]
@@ -239,7 +278,24 @@ fn the_fork_cache_that_e25bbc3b_wrote_works_offline() {
     forks_from_its_cache("e25bbc3b");
 }
 
-fn forks_from_its_cache(release: &str) {
+#[test]
+fn the_fork_cache_that_80887be0_wrote_gives_an_offline_fork_the_gates_of_its_source() {
+    let directory = forks_from_its_cache("80887be0");
+    let genesis = directory.path().join("localnet/genesis.bin").display().to_string();
+    let ended = run(&["features", "--genesis", &genesis, "--json"].map(str::to_owned));
+    assert!(ended.status.success(), "{}", ended.stderr);
+    let listed: Value = serde_json::from_str(&ended.stdout).expect("JSON");
+    let gates = listed["features"].as_array().expect("a list");
+
+    // The source had one gate that the defaults lacked, and lacked one that they had.
+    for (id, is_active) in facts("80887be0", "gates.json").as_object().expect("by address") {
+        let gate = gates.iter().find(|gate| gate["address"] == id.as_str()).expect("a known gate");
+        assert_eq!(gate["active"], *is_active, "{gate}");
+    }
+}
+
+/// Returns the directory that holds the stopped fork as `localnet`.
+fn forks_from_its_cache(release: &str) -> TempDir {
     let directory = tempfile::tempdir().expect("a directory");
     let cache = directory.path().join("cache.jsonl");
     fs::copy(released(release, "fork-cache.jsonl"), &cache).expect("a copy");
@@ -249,6 +305,7 @@ fn forks_from_its_cache(release: &str) {
     std::thread::spawn(move || source.incoming().for_each(drop));
     let flags = ["--fork", &url, "--fork-cache", cache.to_str().expect("UTF-8")];
     serves_the_released_accounts(release, &directory.path().join("localnet"), &flags);
+    directory
 }
 
 fn serves_the_released_accounts(release: &str, directory: &Path, flags: &[&str]) {
@@ -326,6 +383,101 @@ fn the_retention_that_6fc0530b_remembered_is_in_force_and_its_new_fields_remain(
     let variables = [("$DIR", directory.path().display().to_string()), ("$SIGNATURE", signature)];
     prints_every_key(&promised["while running"], &variables);
     localnet.down();
+}
+
+/// The example vault's instructions.
+const DEPOSIT: u8 = 0;
+const WITHDRAW: u8 = 1;
+
+fn vault_payer() -> Keypair {
+    Keypair::new_from_array([1; 32])
+}
+
+/// Makes a workspace that has built the example vault, and returns the flags that load it with an empty safe.
+fn vault_workspace(root: &Path) -> Vec<String> {
+    const ELF: &str = "target/deploy/vault.so";
+    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/examples/vault");
+    for (from, to) in [("src/lib.rs", "src/lib.rs"), ("src/vault.rs", "src/vault.rs"), ("vault.so", ELF)] {
+        fs::create_dir_all(root.join(to).parent().expect("a parent")).expect("a directory");
+        fs::copy(example.join(from), root.join(to)).expect("a copy");
+    }
+    let data = ["AAAAAAAAAAA=", "base64"];
+    let safe = json!({"lamports": 10_000_000, "data": data, "owner": address(2), "executable": false, "rentEpoch": 0});
+    fs::write(root.join("safe.json"), json!({"pubkey": address(3), "account": safe}).to_string()).expect("a file");
+
+    let [safe, elf] = ["safe.json", ELF].map(|name| root.join(name).display().to_string());
+    let (payer, vault) = (vault_payer().pubkey().to_string(), address(2));
+    ["--fast", "--mint", &payer, "--account", "-", &safe, "--bpf-program", &vault, &elf].map(str::to_owned).to_vec()
+}
+
+/// Calls the vault with an amount of 5, and returns the signature once the call has landed, even as a failure.
+fn call_vault(client: &Client, tag: u8) -> String {
+    let accounts = vec![AccountMeta::new(address(3).parse().expect("an address"), false)];
+    let instruction = Instruction::new_with_bincode(address(2).parse().expect("an address"), &(tag, 5_u64), accounts);
+    let blockhash = client.latest_blockhash().expect("a blockhash").value.blockhash;
+    let transaction = encode_transaction(&payments::signed(&vault_payer(), &[instruction], blockhash));
+    let signature = client.send_transaction(&transaction, Preflight::Skip, None).expect("it is accepted");
+    assert!(client.confirm(&signature, Duration::from_secs(120)).expect("a status").is_some(), "it is confirmed");
+    signature
+}
+
+#[test]
+fn the_fields_that_80887be0_added_for_peers_and_for_failures_remain() {
+    let project = tempfile::tempdir().expect("a directory");
+    let (flags, directory) = (vault_workspace(project.path()), project.path().join("localnet"));
+    let flags: Vec<&str> = flags.iter().map(String::as_str).chain(["--stakes", "900,100"]).collect();
+    let mut localnet = Localnet::start(&directory, &flags);
+    localnet.wait_until_ready();
+
+    // The safe is empty, so the program fails.
+    let signature = call_vault(&app(&localnet, 0), WITHDRAW);
+    let promised = facts("80887be0", "answers.json");
+    let variables = [("$DIR", directory.display().to_string()), ("$SIGNATURE", signature)];
+    prints_every_key(&promised["while running"], &variables);
+    serves_every_route(&localnet, &promised["routes"]);
+
+    // `failed` appears only after a node has ended without being asked to.
+    let pid = u32::try_from(integer(&localnet.cluster()["nodes"][1]["pid"])).expect("a process id");
+    signal(pid, Signal::KILL).expect("it runs");
+    until("cluster.json lists the crashed node", || localnet.cluster()["failed"] == json!([1]));
+    assert_eq!(missing(&promised["cluster.json"], &keys(&localnet.cluster(), "")), [""; 0]);
+    localnet.down();
+}
+
+#[test]
+fn the_fields_that_80887be0_added_for_comparisons_and_for_coverage_remain() {
+    const NAME: &str = "released::the_fields_that_80887be0_added_for_comparisons_and_for_coverage_remain";
+    const IS_SUITE: &str = "RELEASED_TEST_IS_SUITE";
+    // The suite is this test, so nothing else needs to be installed.
+    if std::env::var_os(IS_SUITE).is_some() {
+        call_vault(&Client::new(&std::env::var("SOLANA_RPC_URL").expect("the runner sets it")), DEPOSIT);
+        return;
+    }
+
+    let project = tempfile::tempdir().expect("a directory");
+    let flags = vault_workspace(project.path());
+    // The earlier build does nothing, so the deposit is a difference.
+    fs::write(project.path().join("old.so"), sbpf::elf(&[sbpf::set(0, 0), sbpf::EXIT])).expect("a file");
+
+    for promised in facts("80887be0", "answers.json")["with a suite"].as_array().expect("a list") {
+        let line = promised["command"].as_str().expect("text");
+        let mut command = Command::new(program());
+        command.args(line.split(' ')).args("--json --rpc-port 0 --validators 1 --instant".split(' ')).args(&flags);
+        command.arg("--").arg(std::env::current_exe().expect("a file")).args(["--exact", NAME]);
+        command.current_dir(project.path()).env(IS_SUITE, "1").env_remove("CARGO_TARGET_DIR");
+        let output = command.output().expect("it starts");
+
+        // A comparison that finds a difference exits with 1.
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(matches!(output.status.code(), Some(0 | 1)), "{line}: {said}");
+        let printed = keys(&serde_json::from_slice(&output.stdout).expect(&said), "");
+        assert_eq!(missing(&promised["keys"], &printed), [""; 0], "{line} no longer prints these: {said}");
+    }
+}
+
+#[test]
+fn the_fields_of_the_stress_search_of_80887be0_remain() {
+    prints_every_key(&facts("80887be0", "answers.json")["when stopped"], &[]);
 }
 
 /// The arguments of a process, with a space after each flag and each value.
@@ -416,6 +568,12 @@ fn the_recordings_that_releases_made_replay_to_their_end() {
         replays_its_recording(release, "recording");
     }
     replays_its_recording("6fc0530b", "recording-alpenglow");
+}
+
+#[test]
+fn the_recordings_that_80887be0_made_replay_to_their_end_under_both_protocols() {
+    replays_its_recording("80887be0", "recording");
+    replays_its_recording("80887be0", "recording-alpenglow");
 }
 
 fn replays_its_recording(release: &str, name: &str) {
@@ -539,13 +697,38 @@ fn knows_every_method(localnet: &Localnet, methods: &Value) {
 #[test]
 fn every_command_and_flag_of_a_release_is_still_taken() {
     let read = |release| fs::read_to_string(released(release, "commands.txt")).expect("a file");
-    let commands = RELEASES.map(read).concat() + &read("6fc0530b");
+    let commands = RELEASES.map(read).concat() + &read("6fc0530b") + &read("80887be0");
     assert!(commands.lines().count() > 200);
     for command in std::collections::BTreeSet::from_iter(commands.lines()) {
         // `--help` ends the command after all arguments before it were parsed.
         let ended = run(&command.split(' ').chain(["--help"]).map(str::to_owned).collect::<Vec<_>>());
         assert!(ended.status.success(), "sundog {command}: {}", ended.stderr);
     }
+}
+
+#[test]
+fn every_flag_that_80887be0_took_under_the_name_agave_validator_is_still_taken() {
+    let lines = fs::read_to_string(released("80887be0", "agave-commands.txt")).expect("a file");
+    assert!(lines.lines().count() > 20);
+    for line in lines.lines() {
+        let mut command = Command::new(program());
+        let output = command.arg0("agave-validator").args(line.split(' ')).arg("--help").output().expect("it starts");
+        assert!(output.status.success(), "agave-validator {line}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+}
+
+#[test]
+fn the_setting_that_80887be0_added_is_still_read_from_a_file_and_from_the_environment() {
+    // `Settings` cannot hold it, so the binary is asked what it has read.
+    let max_peers = |command: &mut Command| {
+        let output = command.arg("--print-config").output().expect("it starts");
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let printed: toml::Table = String::from_utf8_lossy(&output.stdout).parse().expect("TOML");
+        printed.get("max-peers").and_then(toml::Value::as_integer)
+    };
+    let file = released("80887be0", "validator.toml");
+    assert_eq!(max_peers(Command::new(program()).args(["validator", "--config"]).arg(file)), Some(2));
+    assert_eq!(max_peers(Command::new(program()).arg("validator").env("SUNDOG_MAX_PEERS", "3")), Some(3));
 }
 
 #[test]

@@ -64,3 +64,13 @@ impl Encoding {
         Ok(())
     }
 }
+
+/// The bytes from `offset` to the end of the message that it falls into, among messages of [`Encoding::append`].
+pub(crate) fn rest_of_message(messages: &[u8], offset: usize) -> &[u8] {
+    let mut end = 0;
+    while end < offset {
+        let &[_, a, b, c, d] = messages[end..].first_chunk().expect("every message has a header");
+        end += 1 + size_of::<u32>() + u32::from_be_bytes([a, b, c, d]) as usize;
+    }
+    &messages[offset..end]
+}

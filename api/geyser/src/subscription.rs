@@ -5,7 +5,7 @@
 
 use crate::{
     Peer,
-    batch::{BATCH_BYTES, Batch, Encoding},
+    batch::{BATCH_BYTES, Batch, Encoding, rest_of_message},
     filters::Filters,
     journal::estimated_bytes,
     peer::Guard,
@@ -167,8 +167,13 @@ impl Task {
         let limit = if memory.bytes > PAUSED_BYTES_MAX { READ_TIMEOUT } else { Duration::MAX };
         let encoding = self.encoding;
         loop {
-            for part in batch.bytes.chunks(READ_BYTES_MIN) {
-                timeout(limit, self.send(part)).await.map_err(|_| self.reader.lagged())??;
+            if let Some(sent) = self.send_unless_stalled(&batch.bytes, limit).await? {
+                // A client that gets part of a message reports that instead of the status, which says where to resume.
+                let end = Some(rest_of_message(&batch.bytes, sent)).filter(|end| end.len() <= PIECE_BYTES);
+                let (end, status) = (end.unwrap_or_default().to_vec(), self.reader.lagged());
+                drop((batch, memory));
+                self.send(&end).await?;
+                return Err(status);
             }
             drop(batch.bytes);
             let Some(rest) = batch.rest else { break };
@@ -176,6 +181,25 @@ impl Task {
         }
         self.reader = reader;
         Ok(())
+    }
+
+    /// Returns how many of the bytes were sent if the client takes longer than `limit` for [`READ_BYTES_MIN`].
+    async fn send_unless_stalled(&self, bytes: &[u8], limit: Duration) -> Result<Option<usize>, Status> {
+        let mut sent = 0;
+        for part in bytes.chunks(READ_BYTES_MIN) {
+            let send_part = async {
+                for piece in part.chunks(PIECE_BYTES) {
+                    self.send(piece).await?;
+                    sent += piece.len();
+                }
+                Ok::<(), Status>(())
+            };
+            match timeout(limit, send_part).await {
+                Ok(result) => result?,
+                Err(_) => return Ok(Some(sent)),
+            }
+        }
+        Ok(None)
     }
 
     async fn reserve_step(&mut self) -> Result<(Step, Reservation), Status> {

@@ -47,8 +47,11 @@ struct Fixture {
 impl Fixture {
     /// A node whose slot 1 writes one account.
     async fn new(budget_bytes: usize, account_bytes: usize) -> Self {
+        Self::writing(budget_bytes, vec![write(1, vec![7; account_bytes], None)]).await
+    }
+
+    async fn writing(budget_bytes: usize, writes: Vec<AccountWrite>) -> Self {
         let node = Node::new();
-        let writes = vec![write(1, vec![7; account_bytes], None)];
         node.freeze(FrozenBlock {
             details: Arc::new(BlockDetails { writes, ..BlockDetails::default() }),
             ..block(1, 0)
@@ -118,9 +121,28 @@ async fn stalled_streams_stay_within_the_budget_and_end_with_the_slot_to_resume_
     sleep(Duration::from_secs(60)).await;
     assert!(fixture.budget.taken() < MIB / 16);
     for mut updates in stalled {
-        let status = next_account(&mut updates).await.expect_err("it was cut off");
+        // tonic reports the incomplete message, and keeps the node's status in the trailers.
+        assert_eq!(next_account(&mut updates).await.expect_err("it was cut off").code(), Code::Internal);
+        let trailers = updates.trailers().await.expect("they arrived").expect("there are some");
+        let status = Status::from_header_map(&trailers.into_headers()).expect("a status");
         assert!(status.code() == Code::Internal && status.message().ends_with("from_slot 1"), "{status}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stalled_stream_of_small_messages_ends_after_a_whole_one() {
+    let fixture = Fixture::writing(8 * MIB, (1..=240).map(|key| write(key, vec![7; 10_000], None)).collect()).await;
+    let mut updates = subscribe(&mut fixture.connect().await).await.expect("room");
+    sleep(Duration::from_secs(60)).await;
+    assert!(fixture.budget.taken() < MIB / 16);
+
+    let status = loop {
+        match next_account(&mut updates).await {
+            Ok(bytes) => assert_eq!(bytes, 10_000),
+            Err(status) => break status,
+        }
+    };
+    assert!(status.code() == Code::Internal && status.message().ends_with("from_slot 1"), "{status}");
 }
 
 #[tokio::test(start_paused = true)]

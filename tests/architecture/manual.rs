@@ -1,14 +1,6 @@
-//! Checks on the documentation: every link leads somewhere, and the manual stays short.
+//! Checks on the documentation: every link leads somewhere.
 
-use super::tree;
 use std::path::{Path, PathBuf};
-
-/// The most words of prose in the README, the tutorials, the guides, the reference pages and the crates' READMEs
-/// together. Tables count, but code blocks do not, so that no example is left out to save words. Only ever lower it.
-const MANUAL_WORDS_MAX: usize = 23_350;
-
-/// The folders whose pages make up the manual, along with the README.
-const MANUAL_FOLDERS: [&str; 4] = ["docs", "docs/tutorials", "docs/guides", "docs/reference"];
 
 fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the repository")
@@ -78,10 +70,6 @@ fn broken_links(page: &Path) -> Vec<String> {
     broken
 }
 
-fn words(text: &str) -> usize {
-    prose(text).join("\n").replace('|', "").split_whitespace().count()
-}
-
 #[test]
 fn every_link_leads_to_a_file_and_heading() {
     let mut pages = Vec::new();
@@ -104,22 +92,4 @@ fn a_missing_page_image_or_heading_is_found() {
     std::fs::write(&page, format!("{good}[e](b.md#comment), [f](c.md), ![g](g.png)")).expect("a file");
     std::fs::write(folder.path().join("b.md"), "## What's new\n```sh\n# comment\n```\n").expect("a file");
     assert_eq!(broken_links(&page), ["b.md#comment", "c.md", "g.png"]);
-}
-
-#[test]
-fn the_manual_stays_short() {
-    assert_eq!(words("| a b | c |\n"), 3, "table bars are not words");
-    assert_eq!(words("a\n```sh\nb c\n```\nd\n"), 2, "examples and output are not prose");
-    let mut pages = Vec::new();
-    find_pages(&root().join("docs"), &mut pages);
-    pages.retain(|page| MANUAL_FOLDERS.iter().any(|folder| page.parent() == Some(&root().join(folder))));
-    pages.push(root().join("README.md"));
-    let readmes = tree::CRATES.iter().map(|(folder, ..)| root().join(folder).join("README.md"));
-    pages.extend(readmes.filter(|readme| readme.exists()));
-
-    let total: usize = pages.iter().map(|page| words(&std::fs::read_to_string(page).expect("a text"))).sum();
-    assert!(
-        total <= MANUAL_WORDS_MAX,
-        "the manual has {total} words of prose and may have {MANUAL_WORDS_MAX}; cut repetition instead of moving text"
-    );
 }

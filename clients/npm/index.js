@@ -33,6 +33,7 @@ const ASK_EVERY_MS = 50;
 const EXIT_MS = 30_000;
 /** How many of the program's last lines an error quotes. */
 const LAST_LINES = 20;
+const NOT_RUNNING = 'the localnet is not running any more';
 const SNAPSHOT_OPTIONS = [
   'file',
   'includeProgramAccounts',
@@ -354,11 +355,18 @@ class Localnet extends FaultCommands {
    * }}
    */
   #cluster() {
+    this.#requireRunning();
     try {
       return JSON.parse(readFileSync(join(this.directory, 'cluster.json'), 'utf8'));
     } catch {
-      throw this.#failed('the localnet is not running any more');
+      throw this.#failed(NOT_RUNNING);
     }
+  }
+
+  /** A localnet that was killed leaves `cluster.json` behind, and another one may have its ports by now. */
+  #requireRunning() {
+    // The keeper removes this directory before it exits, which shows even while the event loop is busy.
+    if (!this.#isRunning || !existsSync(this.#temporary)) throw this.#failed(NOT_RUNNING);
   }
 
   /** @param {string} purpose */
@@ -385,6 +393,7 @@ class Localnet extends FaultCommands {
    * @param {unknown[]} params
    */
   async #request(url, method, params) {
+    this.#requireRunning();
     const body = stringify({ jsonrpc: '2.0', id: 1, method, params });
     const { status, statusText, text } = await post(url, body, this.#timeoutMs);
     if (status !== 200) throw new LocalnetError(`${method}: HTTP ${status} ${text.trim() || statusText}`);

@@ -74,3 +74,15 @@ fn a_localnet_ends_with_a_test_process_that_is_killed() {
     let (pid, directory): (u32, PathBuf) = serde_json::from_reader(report).unwrap();
     until("the node and its files are gone", || !is_running(pid) && !directory.exists());
 }
+
+#[test]
+fn a_killed_localnet_is_reported_as_not_running() {
+    let localnet = builder().validators(1).start().unwrap();
+    let control: serde_json::Value =
+        serde_json::from_slice(&std::fs::read(localnet.directory().join("control.json")).unwrap()).unwrap();
+    signal(control["pid"].as_u64().unwrap() as u32, Signal::KILL).unwrap();
+    until("its node has ended too", || localnet.nodes().is_err());
+
+    assert!(localnet.call("getSlot", json!([])).unwrap_err().message.contains("no longer running"));
+    assert!(localnet.fund(address(3), 1_000_000_000).unwrap_err().message.contains("no localnet is running"));
+}

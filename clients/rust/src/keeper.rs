@@ -11,6 +11,7 @@ use std::{
     os::unix::process::CommandExt as _,
     path::Path,
     process::{Child, Command, Stdio},
+    sync::{Mutex, PoisonError},
     time::{Duration, Instant},
 };
 use tempfile::TempDir;
@@ -39,7 +40,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
 pub struct Keeper {
-    shell: Child,
+    shell: Mutex<Child>,
     scratch: TempDir,
 }
 
@@ -55,7 +56,7 @@ impl Keeper {
         let log = File::create(scratch.path().join(LOG))?;
         // The script signals its whole group, and must survive Ctrl-C to clean up.
         command.process_group(0).stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log);
-        Ok(Self { shell: command.spawn()?, scratch })
+        Ok(Self { shell: Mutex::new(command.spawn()?), scratch })
     }
 
     /// Also prints the start's warnings, such as those about flags that have no effect.
@@ -83,6 +84,12 @@ impl Keeper {
         Ok(())
     }
 
+    /// Whether the localnet has exited, or the shell that would report that is gone.
+    pub fn has_ended(&self) -> bool {
+        let mut shell = self.shell.lock().unwrap_or_else(PoisonError::into_inner);
+        !self.read(EXIT).is_empty() || matches!(shell.try_wait(), Ok(Some(_)))
+    }
+
     /// An error that quotes the localnet's warnings and errors.
     pub fn failure(&self, summary: &str) -> Error {
         Error::new(format!("{summary}\n{}", self.read(LOG)).trim_end())
@@ -95,11 +102,12 @@ impl Keeper {
 
 impl Drop for Keeper {
     fn drop(&mut self) {
+        let shell = self.shell.get_mut().unwrap_or_else(PoisonError::into_inner);
         // Closing the pipe is not enough. On macOS, a process that another thread starts can inherit it.
-        if let Some(pipe) = &mut self.shell.stdin {
+        if let Some(pipe) = &mut shell.stdin {
             let _ = pipe.write_all(b"\n");
         }
-        let _ = self.shell.wait();
+        let _ = shell.wait();
     }
 }
 
@@ -117,7 +125,7 @@ mod tests {
         let keeper = Keeper::spawn(command, scratch).unwrap();
         keeper.wait_until_ready(Duration::from_secs(120)).unwrap();
 
-        let _inherited = keeper.shell.stdin.as_ref().unwrap().as_fd().try_clone_to_owned().unwrap();
+        let _inherited = keeper.shell.lock().unwrap().stdin.as_ref().unwrap().as_fd().try_clone_to_owned().unwrap();
         drop(keeper);
         assert!(!path.exists());
     }

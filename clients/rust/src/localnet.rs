@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use std::{
     ffi::OsStr,
     fmt::Display,
+    fs::File,
     path::{Path, PathBuf},
     process::Command,
     time::Duration,
@@ -97,8 +98,10 @@ impl Localnet {
     /// Calls a JSON-RPC method, such as a cheatcode, at [`Self::rpc_url`].
     ///
     /// # Errors
-    /// If there is no response, or it is an error.
+    /// If the localnet has stopped, there is no response, or it is an error.
     pub fn call(&self, method: &str, params: Value) -> Result<Value, Error> {
+        self.read_cluster()?;
+
         // No proxy can reach this machine's own addresses.
         let request = ureq::post(self.rpc_url()).config().proxy(None).timeout_global(Some(self.timeout)).build();
         let mut response: Value = request
@@ -144,7 +147,15 @@ impl Localnet {
 
     fn read_cluster(&self) -> Result<Value, Error> {
         let bytes = std::fs::read(self.directory.join("cluster.json")).unwrap_or_default();
-        serde_json::from_slice(&bytes).map_err(|_| self.keeper.failure("the localnet is no longer running"))
+        let cluster = serde_json::from_slice(&bytes).ok().filter(|_| !self.has_ended());
+        cluster.ok_or_else(|| self.keeper.failure("the localnet is no longer running"))
+    }
+
+    /// A localnet that was killed leaves `cluster.json` behind, and another one may have its ports by now.
+    fn has_ended(&self) -> bool {
+        // Its processes hold this lock. Some file systems grant every lock, so the keeper must have seen it end too.
+        let is_unlocked = File::open(self.directory.join("lock")).is_ok_and(|lock| lock.try_lock_shared().is_ok());
+        is_unlocked && self.keeper.has_ended()
     }
 }
 

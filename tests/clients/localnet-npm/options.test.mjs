@@ -1,7 +1,8 @@
 // Every option either has its effect, or is named in a warning.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
@@ -103,4 +104,22 @@ test('with conditions, the URLs for apps are those of the gateway', async () => 
   } finally {
     await localnet.stop();
   }
+});
+
+test('a localnet that was killed is reported as not running, although its files are there', async (t) => {
+  const directory = mkdtempSync(join(tmpdir(), 'sundog-options-'));
+  const localnet = await Localnet.start({ directory, validators: 1, instant: true });
+  t.after(() => rmSync(directory, { recursive: true, force: true }));
+
+  const cluster = join(directory, 'cluster.json');
+  const { pid } = JSON.parse(readFileSync(cluster, 'utf8')).nodes[0];
+  const supervisor = Number(execFileSync('ps', ['-o', 'ppid=', '-p', String(pid)], { encoding: 'utf8' }));
+  process.kill(supervisor, 'SIGSTOP');
+  process.kill(pid, 'SIGKILL');
+  process.kill(supervisor, 'SIGKILL');
+  await localnet.stop();
+
+  assert.ok(existsSync(cluster));
+  assert.throws(() => localnet.rpcUrl, /not running any more/);
+  await assert.rejects(localnet.fund(WALLET), /not running any more/);
 });

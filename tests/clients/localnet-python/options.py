@@ -1,6 +1,8 @@
 """Every option either has its effect, or is named in a warning."""
 
 import json
+import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -107,3 +109,19 @@ class Options(unittest.TestCase):
             gateway = json.loads(Path(localnet.directory, "cluster.json").read_bytes())["gateway"]
             self.assertEqual((localnet.rpc_url, localnet.ws_url), (gateway["rpc"], gateway["websocket"]))
             self.assertTrue(localnet.fund(WALLET))
+
+    def test_a_localnet_that_was_killed_is_reported_as_not_running_although_its_files_are_there(self):
+        with tempfile.TemporaryDirectory() as directory:
+            localnet = Localnet(directory=directory, validators=1, instant=True)
+            cluster = Path(directory, "cluster.json")
+            pid = json.loads(cluster.read_bytes())["nodes"][0]["pid"]
+            supervisor = int(subprocess.check_output(["ps", "-o", "ppid=", "-p", str(pid)]))
+            os.kill(supervisor, signal.SIGSTOP)
+            os.kill(pid, signal.SIGKILL)
+            os.kill(supervisor, signal.SIGKILL)
+            localnet.stop()
+
+            self.assertTrue(cluster.exists())
+            for action in [lambda: localnet.rpc_url, lambda: localnet.fund(WALLET)]:
+                with self.assertRaisesRegex(LocalnetError, "not running any more"):
+                    action()

@@ -6,6 +6,7 @@ with Localnet(fast=True) as localnet:
 
 import atexit
 import contextlib
+import fcntl
 import json
 import os
 import re
@@ -53,6 +54,7 @@ ASK_EVERY_S = 0.05
 # How many of the program's last lines an error quotes.
 LAST_LINES = 20
 METHOD_NOT_FOUND = -32601
+NOT_RUNNING = "the localnet is not running any more"
 
 
 @dataclass(frozen=True)
@@ -290,10 +292,24 @@ class Localnet(Cheatcodes, FaultCommands):
 
     def _cluster(self) -> Any:
         """What `cluster.json` says now: nodes come, go and move while the localnet runs."""
+        self._require_running()
         try:
             return json.loads(Path(self.directory, "cluster.json").read_bytes())
         except FileNotFoundError:
-            raise self._failed("the localnet is not running any more") from None
+            raise self._failed(NOT_RUNNING) from None
+
+    def _require_running(self) -> None:
+        """A localnet that was killed leaves `cluster.json` behind, and another one may have its ports by now."""
+        # Its processes hold this lock. Some file systems grant every lock, so the keeper must have ended too.
+        try:
+            with Path(self.directory, "lock").open("rb") as lock:
+                fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            return
+        except OSError:
+            pass
+        if self._keeper.poll() is not None:
+            raise self._failed(NOT_RUNNING)
 
     def _app_url(self, service: str) -> str:
         cluster = self._cluster()
@@ -315,6 +331,7 @@ class Localnet(Cheatcodes, FaultCommands):
         return self._request(self._running_node("apply a cheatcode")["rpc"], f"surfnet_{name}", given)
 
     def _request(self, url: str, method: str, params: list[Any]) -> Any:
+        self._require_running()
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).encode()
         request = urllib.request.Request(url, body, {"content-type": "application/json"})
         # No proxy can reach this machine's own addresses.

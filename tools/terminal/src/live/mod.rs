@@ -12,6 +12,7 @@ use ratatui::{
 use std::{
     env,
     io::{self, IsTerminal as _},
+    mem::ManuallyDrop,
     process::{Command, Stdio},
     sync::mpsc::{SyncSender, sync_channel},
     thread,
@@ -66,7 +67,9 @@ pub fn show_with_links(
     is_over: &dyn Fn() -> bool,
     links: &dyn Fn() -> Vec<String>,
 ) -> io::Result<()> {
-    let shown = ratatui::try_init().and_then(|terminal| run(terminal, source, quit, is_over, links));
+    // Dropping it would panic once the terminal has been closed, and `leave` does the same work.
+    let terminal = ratatui::try_init().map(ManuallyDrop::new);
+    let shown = terminal.and_then(|mut terminal| run(&mut terminal, source, quit, is_over, links));
     leave();
     shown
 }
@@ -79,7 +82,7 @@ pub fn text(glance: Glance, columns: usize) -> String {
 }
 
 fn run(
-    mut terminal: DefaultTerminal,
+    terminal: &mut DefaultTerminal,
     source: Source,
     quit: &'static str,
     is_over: &dyn Fn() -> bool,
@@ -91,6 +94,9 @@ fn run(
     let (tell, news) = sync_channel(NEWS_MAX);
     let notes = tell.clone();
     thread::Builder::new().name("follow".into()).spawn(move || follow(source, &notes))?;
+    let (typed, inputs) = sync_channel(0);
+    thread::Builder::new().name("keys".into()).spawn(move || read_input(&typed))?;
+
     while !is_over() {
         if view.links.is_empty() {
             view.links = links();
@@ -108,7 +114,7 @@ fn run(
             let area = frame.area();
             frame.render_widget(Text::from(lines::screen(&view, area.width.into(), area.height.into())), area);
         })?;
-        let Some(Event::Key(key)) = event::poll(EVERY)?.then(event::read).transpose()? else { continue };
+        let Some(Event::Key(key)) = inputs.recv_timeout(EVERY).unwrap_or(Ok(None))? else { continue };
         match (view.press(key), remote.clone(), tell.clone()) {
             (Some(Wish::Quit), ..) => break,
             (Some(Wish::Open(link)), ..) => {
@@ -123,6 +129,17 @@ fn run(
         }
     }
     Ok(())
+}
+
+/// Passes on each event, and `None` now and then to find out whether the view has ended. This needs a thread of its own,
+/// because crossterm never returns from reading a terminal that has been closed.
+fn read_input(inputs: &SyncSender<io::Result<Option<Event>>>) {
+    loop {
+        let input = event::poll(EVERY).and_then(|is_there| is_there.then(event::read).transpose());
+        if inputs.send(input).is_err() {
+            return;
+        }
+    }
 }
 
 fn follow(mut source: Source, news: &SyncSender<News>) {

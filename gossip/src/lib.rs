@@ -33,7 +33,8 @@
 //! | tracks its peers' slots | [`peer_slots`] | `ClusterSlots` |
 //! | assembles duplicate proofs | [`duplicates`] | `DuplicateShredHandler` |
 //!
-//! A new node pulls from its [entrypoints](pull::entrypoints), and falls back on peers from its last run. After a
+//! A new node pulls from its [entrypoints](pull::entrypoints), and falls back on peers from its last run.
+//! [`EntrypointNames`] tells the caller when to resolve an entrypoint's host name again. After a
 //! restart, the cluster still holds its old values, so it continues from their indexes and wallclocks. If it sees a
 //! newer instance with the same identity, it tells its caller to stop.
 //!
@@ -106,6 +107,7 @@ pub use ingress::{Checked, check, check_all, check_with, rate_limiter::PacketLim
 pub use machine::{Gossip, held};
 pub use metrics::Metrics;
 pub use ports::{Effect, Input};
+pub use pull::names::EntrypointNames;
 pub use wire::bloom;
 pub use wire::value::{CrdsData, CrdsValue};
 

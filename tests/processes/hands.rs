@@ -172,3 +172,63 @@ fn hints_use_the_cargo_alias_when_cargo_runs_the_program() {
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(said.contains("`cargo localnet`"), "{said}");
 }
+
+/// Starts a localnet with this disposition of SIGHUP, whatever the tests' own is, and returns once it is ready.
+#[cfg(target_os = "linux")]
+fn ready_with(disposition: &str, directory: &Path) -> Start {
+    let mut command = Command::new("env");
+    command.arg(disposition).arg(program()).args(["localnet", "--rpc-port=0", "--validators=1", "--fast", "--dir"]);
+    command.arg(directory).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+
+    let mut start = Start(command.spawn().expect("the program starts"));
+    let mut lines = BufReader::new(start.0.stdout.as_mut().expect("a pipe")).lines().map_while(Result::ok);
+    assert!(lines.any(|line| line.starts_with("localnet ready")));
+    start
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_closed_terminal_stops_a_localnet_in_order_unless_it_runs_under_nohup() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut foreground = ready_with("--default-signal=HUP", directory.path());
+
+    // The kernel and the shell each send one.
+    signal(foreground.0.id().into(), Signal::HUP);
+    let mut stderr = BufReader::new(foreground.0.stderr.as_mut().expect("a pipe")).lines().map_while(Result::ok);
+    assert!(stderr.any(|line| line.starts_with("stopping")));
+    signal(foreground.0.id().into(), Signal::HUP);
+    let (status, said) = foreground.ended();
+    assert!(status.success() && !directory.path().join("cluster.json").exists(), "{status}: {said}");
+
+    let detached = ready_with("--ignore-signal=HUP", directory.path());
+    for ignored in [Signal::HUP, Signal::USR1] {
+        signal(detached.0.id().into(), ignored);
+    }
+    let place = directory.path().to_str().expect("UTF-8");
+    let paid = run(&["airdrop", "1", &crate::cheats::address(9), "--dir", place].map(str::to_owned));
+    assert!(paid.status.success(), "{}", paid.stderr);
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn closing_the_terminal_of_the_live_view_stops_a_localnet_in_order() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = |name| directory.path().join("localnet").join(name);
+
+    // `script` holds the other end of the terminal, so killing it closes that.
+    let line = r#"stty rows 40 cols 120; exec env --default-signal=HUP "$PROGRAM" localnet --rpc-port=0 --fast"#;
+    let mut command = Command::new("script");
+    command.args(["--quiet", "--command", line, "screen", "--flush"]).current_dir(directory.path());
+    command.env("PROGRAM", program()).env("SHELL", "/bin/sh").env("TERM", "xterm").env_remove("CI");
+    let terminal = Start(command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().expect("util-linux has it"));
+
+    let screen =
+        || String::from_utf8_lossy(&std::fs::read(directory.path().join("screen")).unwrap_or_default()).into_owned();
+    until("the view shows the nodes", || screen().contains("\x1b[?1049h") && screen().contains("node-2"));
+    until("they have started", || file("cluster.json").exists());
+    signal(terminal.0.id().into(), Signal::KILL);
+
+    let lock = std::fs::File::open(file("lock")).expect("it runs");
+    until("its processes have ended", || lock.try_lock_shared().is_ok());
+    assert!(!file("cluster.json").exists() && !file("control.json").exists());
+}

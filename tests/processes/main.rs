@@ -58,6 +58,7 @@ mod sim;
 mod spy;
 #[cfg(target_os = "linux")]
 mod stalled_disk;
+mod standalone;
 mod state_sync;
 mod stranger;
 mod sync_refusals;

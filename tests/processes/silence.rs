@@ -2,10 +2,17 @@
 
 use super::{
     cheats::{address, start},
-    program::{Ended, integer, run},
+    program::{Ended, Localnet, integer, program, run, until},
 };
+use serde_json::{Value, json};
 use solana_keypair::Keypair;
-use std::{fs, path::Path, thread};
+use std::{
+    fs,
+    io::Read as _,
+    path::Path,
+    process::{Command, Stdio},
+    thread,
+};
 use sundog_platform::kernel::process::{self, Signal};
 use sundog_types::Signature;
 
@@ -49,6 +56,7 @@ const READERS: &[&str] = &[
     "localnet resume-clock",
     "validator exit --force --ledger LEDGER",
     "validator monitor --ledger LEDGER",
+    "validator ready --ledger LEDGER",
     "validator wait-for-restart-window --ledger LEDGER",
     "validator set-identity --ledger LEDGER KEYPAIR",
 ];
@@ -68,6 +76,18 @@ const OTHERS: &[(&str, &str)] = &[
     ),
     ("localnet ", "corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition"),
     ("localnet ", "pace skew skip slow-disk spoil truncate withhold"),
+];
+
+/// Some of the orders for the supervisor, which all take the same way to it.
+const ORDERS: &[&str] = &[
+    "localnet add",
+    "localnet add --stake 1",
+    "localnet dashboard",
+    "localnet kill 0",
+    "localnet restart --hard-fork",
+    "localnet save a",
+    "localnet set-identity 0 KEYPAIR",
+    "localnet stop",
 ];
 
 fn unlisted(command: &clap::Command, parent: &str) -> Vec<String> {
@@ -200,4 +220,66 @@ fn every_command_fails_without_a_localnet() {
     let directory = tempfile::tempdir().unwrap();
     let name = directory.path().file_name().unwrap().to_str().unwrap();
     check(&[VIEWS, READERS, REPORTERS].concat(), directory.path(), |ended| fails_naming(ended, &[name]));
+}
+
+/// Starts a localnet and kills it, so that its files still name its processes and ports.
+fn leave_killed_localnet(directory: &Path) {
+    let localnet = start(directory, &["--cheatcodes", "--validators", "1"]);
+    let node = integer(&localnet.cluster()["nodes"][0]["pid"]) as u32;
+    drop(localnet);
+    until("its node has ended too", || !process::is_running(node));
+    assert!(directory.join("cluster.json").exists());
+}
+
+/// Asserts that every command says that nothing runs in `project/localnet`, whether it is given that or finds it.
+fn all_say_that_none_is_running(project: &Path) {
+    let says_so = |ended: &Ended| fails_naming(ended, &["no localnet is running in", "no validator responds in"]);
+    check(&[VIEWS, READERS, REPORTERS, ORDERS].concat(), &project.join("localnet"), says_so);
+
+    // Without a localnet, the last two would try the usual ports.
+    for command in ["status", "monitor", "gossip"] {
+        let output = Command::new(program()).arg(command).current_dir(project).output().unwrap();
+        assert!(String::from_utf8_lossy(&output.stderr).contains("no localnet is running in"), "{output:?}");
+    }
+}
+
+#[test]
+fn every_command_says_that_a_killed_localnet_is_not_running() {
+    let project = tempfile::tempdir().unwrap();
+    leave_killed_localnet(&project.path().join("localnet"));
+    all_say_that_none_is_running(project.path());
+}
+
+#[test]
+fn no_command_reaches_the_localnet_that_has_the_ports_and_ids_of_a_killed_one() {
+    let [project, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let killed = project.path().join("localnet");
+    leave_killed_localnet(&killed);
+    let other: Localnet = start(elsewhere.path(), &["--cheatcodes", "--validators", "1"]);
+
+    // Waiting for the system to reuse them would be a race, so the old files get the other localnet's numbers.
+    let read = |directory: &Path, name| serde_json::from_slice::<Value>(&fs::read(directory.join(name)).unwrap());
+    for (name, fields) in [("cluster.json", &["nodes", "page"][..]), ("control.json", &["port", "pid", "page"])] {
+        let (mut stale, current) = (read(&killed, name).unwrap(), read(elsewhere.path(), name).unwrap());
+        fields.iter().for_each(|field| stale[field] = current[field].clone());
+        fs::write(killed.join(name), stale.to_string()).unwrap();
+    }
+
+    all_say_that_none_is_running(project.path());
+    let balance = other.call(0, "getBalance", &json!([address(9), {"commitment": "processed"}]));
+    assert_eq!(balance.expect("it still runs")["value"], 0);
+}
+
+#[test]
+fn a_command_that_keeps_watching_ends_when_its_localnet_is_killed() {
+    let directory = tempfile::tempdir().unwrap();
+    let localnet = start(directory.path(), &["--validators", "1"]);
+    let mut command = Command::new(program());
+    command.args(["gossip", "--watch", "--json", "--timeout=120", "--dir"]).arg(directory.path());
+    let mut watcher = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    watcher.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+
+    drop(localnet);
+    let output = watcher.wait_with_output().unwrap();
+    assert!(String::from_utf8_lossy(&output.stderr).contains("no localnet is running in"), "{output:?}");
 }

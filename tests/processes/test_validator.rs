@@ -155,3 +155,21 @@ fn an_unconfirmed_block_is_served_only_if_faults_were_asked_for() -> anyhow::Res
     }
     Ok(())
 }
+
+#[test]
+fn an_airdrop_beyond_the_faucets_million_sol_is_signed_and_fails_on_chain() -> anyhow::Result<()> {
+    let project = Project::new();
+    let started = project.run(&["--rpc-port=0", "--validators=1", "--fast", "--wait=120"]);
+    assert!(started.status.success(), "{started:?}");
+    let cluster: Value = serde_json::from_slice(&fs::read(project.0.path().join("test-ledger/cluster.json"))?)?;
+    let client = Client::new(cluster["nodes"][0]["rpc"].as_str().expect("a URL"));
+
+    let signature = client.request_airdrop(&crate::cheats::address(9), 1_000_001 * crate::cheats::SOL)?;
+    let mut status = Value::Null;
+    until("it lands", || {
+        status = client.call("getSignatureStatuses", &json!([[signature]])).expect("a response")["value"][0].take();
+        !status.is_null()
+    });
+    assert_eq!(status["err"], json!({"InstructionError": [0, {"Custom": 1}]}));
+    Ok(())
+}

@@ -30,12 +30,14 @@ mod liars;
 mod liveness;
 mod lost;
 mod lost_towers;
+mod moving_peers;
 mod network;
 mod oracle;
 mod outages;
 mod partitions;
 mod promises;
 mod proofs;
+mod readiness;
 mod released_faults;
 mod restart;
 mod scenarios;
@@ -95,11 +97,20 @@ fn identity(world: &World, host: usize) -> Pubkey {
 
 /// Asserts what must hold in every world at any time.
 fn holds(world: &World) {
+    is_safe(world);
+    oracle::lockouts_kept(world);
+}
+
+/// The same under either protocol. Only Tower BFT has lockouts.
+fn holds_under(setup: sundog_validator::sim::Setup, world: &World) {
+    if setup.alpenglow.is_some() { is_safe(world) } else { holds(world) }
+}
+
+fn is_safe(world: &World) {
     assert_eq!(world.outcome().conflict, None, "seed {}", world.config.seed);
     assert_eq!(world.violation(), None, "seed {}", world.config.seed);
     assert!(world.signed_twice().is_empty(), "two versions of {:?} were signed", world.signed_twice());
     for (number, host) in world.hosts.iter().enumerate() {
         assert!(host.refrozen.is_empty(), "node {number} froze two versions of {:?}", host.refrozen);
     }
-    oracle::lockouts_kept(world);
 }

@@ -20,7 +20,7 @@ use sundog_types::{
 pub use crate::history::{AddressWindow, History};
 pub use crate::submission::{AirdropRefusal, Submission, SubmitRefusal};
 pub use sundog_cheats::Timeline;
-pub use sundog_types::health::{Health, Leaderless};
+pub use sundog_types::health::{Health, Leaderless, Readiness};
 
 /// What never changes while a node runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -97,6 +97,15 @@ pub trait Chain: Send + Sync {
     }
     /// Whether the node keeps up.
     fn health(&self) -> Health;
+    /// Whether the node follows its cluster. By default, that is judged by its health alone.
+    fn readiness(&self) -> Readiness {
+        match self.health() {
+            Health::Ok => Readiness::Following,
+            Health::Behind(slots) => Readiness::Behind { slots },
+            Health::Waiting { percent, .. } => Readiness::AwaitingSupermajority { online_percent: percent },
+            Health::Unknown | Health::Leaderless(_) => Readiness::Starting,
+        }
+    }
     /// Every node known to gossip, this one included.
     fn peers(&self) -> Arc<Vec<Peer>>;
     /// The other nodes, with their live facts if this node tracks those.
@@ -204,6 +213,10 @@ pub trait Chain: Send + Sync {
     /// # Errors
     /// If there is no faucet or it refuses.
     fn airdrop(&self, to: &Pubkey, lamports: u64, blockhash: Option<Hash>) -> Result<Signature, AirdropRefusal>;
+    /// Whether [`Self::airdrop`] waits for another process, which may take seconds.
+    fn has_remote_faucet(&self) -> bool {
+        false
+    }
 }
 
 /// A blockhash, and the last block height at which it can be used (protocol/transactions.md#age).

@@ -1,13 +1,16 @@
 //! Answers to plain GET requests.
 
 use crate::{
-    chain::{Chain, Health},
+    chain::{Chain, Health, Readiness},
     commitment::Commitment,
     methods::{circulating_supply, providers::jito::tips::tip_floor},
     peers,
 };
 use serde_json::{Value, json};
 use sundog_types::vote::is_simple_vote;
+
+/// Where a node says whether it follows its cluster.
+pub const READY_PATH: &str = "/ready";
 
 /// How the paths of the files that nodes fetch from each other begin.
 const FILE_PREFIXES: [&str; 4] = ["/genesis.tar.bz2", "/snapshot", "/incremental-snapshot", "/roots"];
@@ -23,6 +26,12 @@ pub struct Page {
 }
 
 impl Page {
+    /// The response of [`READY_PATH`] (protocol/rpc.md#readiness).
+    #[must_use]
+    pub fn of_readiness(readiness: Readiness) -> Self {
+        Self { status: if readiness.is_ready() { 200 } else { 503 }, body: format!("{readiness}\n") }
+    }
+
     /// The media type of its body.
     #[must_use]
     pub fn media_type(&self) -> &'static str {
@@ -35,6 +44,7 @@ impl Page {
 pub fn get(chain: &dyn Chain, path: &str) -> Page {
     let body = match path.trim_end_matches('/') {
         "/health" => health(chain).to_owned(),
+        READY_PATH => return Page::of_readiness(chain.readiness()),
         "/api/v1/openapi.json" => include_str!("openapi.json").to_owned(),
         "/api/v1/node/info" => node_info(chain).to_string(),
         peers::PATH => json!(chain.peer_list()).to_string(),

@@ -87,10 +87,13 @@ impl Work {
         (!self.bundle_ids.is_empty()).then(|| self.bundle_ids.join(","))
     }
 
-    /// Whether the next call waits for the cluster or for a fork's source, which takes seconds.
+    /// Whether the next call waits for the cluster, a fork's source or a remote faucet, which takes seconds.
     #[must_use]
     pub fn will_wait(&self, chain: &dyn Chain) -> bool {
         let Some(call @ Call::Method { method, params, .. }) = self.calls.as_slice().first() else { return false };
+        if method == "requestAirdrop" && chain.has_remote_faucet() {
+            return true;
+        }
         let imports = || self.is_local && fork::needs_source(chain, method, params.as_ref());
         chain.cheater().is_some() && (call.is_cheat() || methods::may_wait(chain, method) || imports())
     }

@@ -85,6 +85,11 @@ impl Gossip {
         self.rounds.is_heartbeat_due = true;
     }
 
+    /// Replaces the entrypoints, after their [host names](crate::EntrypointNames) have resolved to other addresses.
+    pub fn set_entrypoints(&mut self, now: Now, addresses: &[SocketAddr]) {
+        self.entrypoints.set_addresses(now, addresses);
+    }
+
     /// Turns [`Self::message_log`] on or off.
     pub const fn set_message_log(&mut self, is_enabled: bool) {
         self.recorder.set_enabled(is_enabled);

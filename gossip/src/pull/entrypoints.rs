@@ -27,7 +27,7 @@ const FAST_START_RETRY: Duration = Duration::from_millis(15);
 const EAGER_PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When an entrypoint's node counts as gone. It publishes every 7.5 s, so this allows for a lost value.
-const SILENT_AFTER: Duration = Duration::from_secs(20);
+pub(super) const SILENT_AFTER: Duration = Duration::from_secs(20);
 
 /// How long we wait for the entrypoints before we fall back on known peers.
 const FALLBACK_AFTER: Duration = Duration::from_secs(2);
@@ -39,6 +39,7 @@ const WARN_AFTER: Duration = Duration::from_secs(5);
 
 /// Schedules pull requests to entrypoints and known peers.
 pub struct Entrypoints {
+    our_address: Option<SocketAddr>,
     entrypoints: Vec<Entrypoint>,
     /// `None` while at least one entrypoint is responding.
     silent_since: Option<Now>,
@@ -54,6 +55,7 @@ pub struct Entrypoints {
     probed: Option<SocketAddr>,
 }
 
+#[derive(Clone, Copy)]
 struct Entrypoint {
     address: SocketAddr,
     /// `None` until we learn which node listens there.
@@ -69,17 +71,10 @@ impl Entrypoints {
     #[must_use]
     pub fn new(config: &GossipConfig, our_id: &Pubkey, now: Now) -> Self {
         let our_address = config.contact.addresses.gossip;
-
-        let mut entrypoints: Vec<Entrypoint> = Vec::new();
-        for &address in &config.entrypoints {
-            if Some(address) != our_address && entrypoints.iter().all(|other| other.address != address) {
-                entrypoints.push(Entrypoint { address, identity: None, attempts: 0, next_pull: now, last_ping: None });
-            }
-        }
-
         let known = config.known.iter().filter(|peer| peer.identity != *our_id && Some(peer.gossip) != our_address);
-        Self {
-            entrypoints,
+        let mut entrypoints = Self {
+            our_address,
+            entrypoints: Vec::new(),
             silent_since: Some(now),
             known: known.copied().take(KNOWN_MAX).collect(),
             next_known_pull: now,
@@ -87,6 +82,20 @@ impl Entrypoints {
             probe_cursor: 0,
             probe_interval: RETRY_MAX,
             probed: None,
+        };
+        entrypoints.set_addresses(now, &config.entrypoints);
+        entrypoints
+    }
+
+    /// Replaces the entrypoints. One that stays keeps its identity and its backoff, and a new one is due at once.
+    pub(crate) fn set_addresses(&mut self, now: Now, addresses: &[SocketAddr]) {
+        let previous = std::mem::take(&mut self.entrypoints);
+        for &address in addresses {
+            if Some(address) == self.our_address || self.has_address(address) {
+                continue;
+            }
+            let new = Entrypoint { address, identity: None, attempts: 0, next_pull: now, last_ping: None };
+            self.entrypoints.push(previous.iter().copied().find(|kept| kept.address == address).unwrap_or(new));
         }
     }
 
@@ -354,5 +363,16 @@ mod tests {
         );
         one.note_contact(&contact(6, 1).0);
         assert!(one.has_node(&contact(6, 1).0.from), "another node took the address over");
+    }
+
+    #[test]
+    fn a_new_address_is_asked_at_once_and_a_replaced_one_never_again() {
+        let table = Table::new(ME, Limits::default());
+        let mut node = entrypoints(&[1, 2], &[]);
+        node.note_contact(&contact(5, 2).0);
+
+        node.set_addresses(START, &[at(3), at(2), at(3)]);
+        assert_eq!(node.due(START, false, &table), [at(3)]);
+        assert!(node.has_node(&contact(5, 2).0.from) && !node.has_address(at(1)));
     }
 }

@@ -8,6 +8,7 @@
 mod budget;
 pub mod entrypoints;
 pub mod filters;
+pub mod names;
 mod response;
 
 use crate::config::{GossipConfig, YOUNG_FOR};

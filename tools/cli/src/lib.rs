@@ -162,6 +162,17 @@ fn parse_or_exit(version: &'static str) -> Cli {
 
 /// Runs the command that the arguments name. `--version` prints `version`.
 pub fn main(version: &'static str) -> ExitCode {
+    #[cfg(target_os = "linux")]
+    if std::process::id() == 1 {
+        match sundog_platform::kernel::init::supervise() {
+            Ok(code) => return code,
+            Err(error) => tell(format_args!("warning: as process 1, this command cannot reap orphans ({error})")),
+        }
+    }
+    run(version)
+}
+
+fn run(version: &'static str) -> ExitCode {
     let opened = events::open();
     let cli = parse_or_exit(version);
     // macOS allows 256 open files, which a ledger and a few connections exceed.
@@ -216,7 +227,9 @@ pub fn main(version: &'static str) -> ExitCode {
         Ok(()) => code,
         Err(error) => {
             let problem = Problem::of(&error).reworded(&Invocation::of_this_process());
-            tell(format_args!("error: {problem}"));
+            let line = sundog_shell::logging::line(tracing::Level::ERROR, &problem.to_string());
+            sundog_shell::logging::copy(&line);
+            tell(line);
             Event::Error(&problem).emit();
             ExitCode::FAILURE
         }

@@ -45,6 +45,15 @@ impl Faucet {
         Self { keypair, airdrops: Mutex::new(Airdrops::new()) }
     }
 
+    /// Refuses an amount that is too large, or that the faucet cannot pay.
+    pub(crate) fn check(&self, bank: &Bank, lamports: u64) -> Result<(), AirdropRefusal> {
+        if lamports > AIRDROP_LAMPORTS_MAX {
+            let sol = AIRDROP_LAMPORTS_MAX / 1_000_000_000;
+            return Err(AirdropRefusal::Refused(format!("The faucet pays at most {sol} SOL at a time; ask for less")));
+        }
+        check_funds(bank, &self.keypair.pubkey(), lamports)
+    }
+
     /// Signs and submits a transfer. It uses the client's `blockhash` if that is still valid.
     pub(crate) fn airdrop(
         &self,
@@ -52,14 +61,8 @@ impl Faucet {
         request: &Request,
         blockhash: Option<Hash>,
     ) -> Result<Signature, AirdropRefusal> {
-        if request.lamports > AIRDROP_LAMPORTS_MAX {
-            let sol = AIRDROP_LAMPORTS_MAX / 1_000_000_000;
-            return Err(AirdropRefusal::Refused(format!("The faucet pays at most {sol} SOL at a time; ask for less")));
-        }
-
         let view = node.view();
         let bank = &view.confirmed;
-        check_funds(bank, &self.keypair.pubkey(), request.lamports)?;
 
         let node_index = view.peers.iter().filter(|peer| peer.identity < view.identity()).count();
         let candidates = match blockhash {

@@ -10,8 +10,8 @@ use std::{
 use sundog_rpc::chain::{AirdropRefusal, Submission};
 use sundog_types::{Hash, Signature};
 
-/// How long the faucet may take for each step. Other calls wait for this thread, so we give up early.
-const TIMEOUT: Duration = Duration::from_secs(2);
+/// How long the faucet may take for each step, as in Agave. The call has a thread of its own, so it holds up no other.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The only kind of request that a faucet knows.
 const AIRDROP_TAG: u32 = 0;
@@ -27,21 +27,30 @@ pub(crate) fn airdrop(
     let bank = &view.confirmed;
     let blockhash = blockhash.filter(|hash| bank.is_blockhash_valid(hash)).unwrap_or_else(|| bank.last_blockhash());
 
-    let (bytes, signature) = ask(faucet, request, &blockhash).map_err(|error| {
-        AirdropRefusal::Refused(format!(
-            "The faucet at {faucet} signed no airdrop ({error}); check that solana-faucet runs there, and its limits"
-        ))
-    })?;
+    let (bytes, signature) = ask(faucet, request, &blockhash, TIMEOUT).map_err(|error| refusal(faucet, &error))?;
 
     let last_valid_block_height = bank.last_valid_block_height(&blockhash);
     node.submit(Submission { bytes, signature, last_valid_block_height, retries_max: None })?;
     Ok(signature)
 }
 
-fn ask(faucet: SocketAddr, request: &Request, blockhash: &Hash) -> io::Result<(Vec<u8>, Signature)> {
-    let mut stream = TcpStream::connect_timeout(&faucet, TIMEOUT)?;
-    stream.set_read_timeout(Some(TIMEOUT))?;
-    stream.set_write_timeout(Some(TIMEOUT))?;
+fn refusal(faucet: SocketAddr, error: &io::Error) -> AirdropRefusal {
+    let what = match error.kind() {
+        // Unix reports a socket's timeout as `WouldBlock`.
+        io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock => {
+            format!("did not respond within {} s", TIMEOUT.as_secs())
+        }
+        _ => format!("signed no airdrop ({error})"),
+    };
+    AirdropRefusal::Refused(format!(
+        "The faucet at {faucet} {what}; check that solana-faucet runs there, and its limits"
+    ))
+}
+
+fn ask(faucet: SocketAddr, request: &Request, blockhash: &Hash, timeout: Duration) -> io::Result<(Vec<u8>, Signature)> {
+    let mut stream = TcpStream::connect_timeout(&faucet, timeout)?;
+    stream.set_read_timeout(Some(timeout))?;
+    stream.set_write_timeout(Some(timeout))?;
 
     let fields = (AIRDROP_TAG, request.lamports, request.to, blockhash);
     stream.write_all(&bincode::serialize(&fields).expect("a request serializes"))?;
@@ -82,5 +91,13 @@ mod tests {
             changed[index] ^= 0xFF;
             let _ = read_transaction(&changed[..]);
         }
+    }
+
+    #[test]
+    fn a_silent_faucet_is_reported_as_not_responding() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let (address, request) = (silent.local_addr().unwrap(), Request { to: Pubkey::default(), lamports: 1 });
+        let error = ask(address, &request, &Hash::default(), Duration::from_millis(1)).unwrap_err();
+        assert!(refusal(address, &error).to_string().contains("did not respond within 10 s"), "{error}");
     }
 }

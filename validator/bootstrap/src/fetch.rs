@@ -18,7 +18,7 @@ use sundog_runtime::GenesisConfig;
 use sundog_storage::{files, store::FjallStore};
 
 /// How long nodes with JSON-RPC are looked for in gossip if there is no genesis without them.
-const SEARCH: Duration = Duration::from_secs(60);
+pub(crate) const SEARCH: Duration = Duration::from_secs(60);
 /// The same if only a snapshot is wanted.
 const SHORT_SEARCH: Duration = Duration::from_secs(15);
 /// How long peers are tried again after the last part has come.

@@ -18,7 +18,7 @@ use sundog_net::{
     sockets::Sockets,
 };
 use sundog_types::Hash;
-use tokio::sync::mpsc::Sender;
+use tokio::{sync::mpsc::Sender, task::AbortHandle};
 
 /// How long the node waits before it asks a silent entrypoint again. The wait doubles each time.
 const ASK_FIRST: Duration = Duration::from_secs(1);
@@ -98,11 +98,22 @@ pub fn check_expected(settings: &Settings, genesis: Hash, ours: u16) -> Result<(
 /// # Errors
 /// As [`check_ports`] and [`public_address`].
 pub async fn introduce(settings: &Settings, sockets: &Sockets, shred_version: u16) -> anyhow::Result<IpAddr> {
+    introduce_with(settings, sockets, shred_version, || public_address(settings, settings.bind_address())).await
+}
+
+/// The same, with another way to find the public address. It may block.
+///
+/// # Errors
+/// As [`introduce`].
+pub async fn introduce_with(
+    settings: &Settings,
+    sockets: &Sockets,
+    shred_version: u16,
+    find_address: impl FnOnce() -> Result<IpAddr, JoinError>,
+) -> anyhow::Result<IpAddr> {
     let (listener, bind) = (tokio::net::TcpListener::from_std(sockets.ip_echo.try_clone()?)?, settings.bind_address());
     let echo = tokio::spawn(ip_echo::serve(listener, shred_version, Arc::default()));
-    let public = tokio::task::block_in_place(|| {
-        check_ports(settings, sockets, bind).and_then(|()| public_address(settings, bind))
-    });
+    let public = tokio::task::block_in_place(|| check_ports(settings, sockets, bind).and_then(|()| find_address()));
     echo.abort();
     let _ = echo.await;
     Ok(public?)
@@ -177,36 +188,78 @@ fn named(unreached: &[Unreached]) -> String {
     unreached.iter().map(Unreached::to_string).collect::<Vec<_>>().join(", ")
 }
 
+/// Starts [`ChainChecks`] for entrypoints whose addresses never change.
+pub fn compare_chains(entrypoints: &[SocketAddr], chain: Chain, fail: &Sender<anyhow::Error>, faults: &Faults) {
+    ChainChecks::start(entrypoints, chain, fail, faults);
+}
+
 /// Asks every entrypoint in the background which chain it is on, until it answers, since it may start later than this
 /// node. An entrypoint on another chain ends the process, unless another one has already proved to be on ours.
-pub fn compare_chains(entrypoints: &[SocketAddr], chain: Chain, fail: &Sender<anyhow::Error>, faults: &Faults) {
-    let agreed = Arc::new(AtomicBool::new(false));
-    for entrypoint in entrypoints {
-        let (entrypoint, agreed, fail) = (*entrypoint, Arc::clone(&agreed), fail.clone());
-        let faults = faults.clone();
-        tokio::spawn(async move {
-            let judged = loop {
-                let answer = ask_until_answered(entrypoint, &faults).await;
-                match judge(entrypoint, answer, chain) {
-                    Err(error) if chain.restarting => {
-                        tracing::warn!("{error}; it may not have been restarted yet, retrying");
-                        tokio::time::sleep(ASK_RESTARTING).await;
-                    }
-                    judged => break judged,
-                }
-            };
-            match judged {
-                Ok(true) => {
-                    agreed.store(true, Ordering::Release);
-                    tracing::info!(%entrypoint, shred_version = chain.shred_version, "the entrypoint is on our chain");
-                }
-                Ok(false) => {}
-                Err(error) if agreed.load(Ordering::Acquire) => tracing::warn!("{error}"),
-                Err(error) => {
-                    let _ = fail.send(error.into()).await;
-                }
+pub struct ChainChecks {
+    chain: Chain,
+    fail: Sender<anyhow::Error>,
+    faults: Faults,
+    running: Vec<(SocketAddr, AbortHandle)>,
+}
+
+impl ChainChecks {
+    /// Must be called within a runtime. The checks go on when the result is dropped.
+    pub fn start(entrypoints: &[SocketAddr], chain: Chain, fail: &Sender<anyhow::Error>, faults: &Faults) -> Self {
+        let mut checks = Self { chain, fail: fail.clone(), faults: faults.clone(), running: Vec::new() };
+        checks.add(entrypoints, false);
+        checks
+    }
+
+    /// Follows a change of addresses. A node of another cluster may have got an old one, so those are not asked any more.
+    /// A new one on another chain gets only a warning, because DNS must not be able to end a running node.
+    pub fn set_entrypoints(&mut self, entrypoints: &[SocketAddr]) {
+        for (_, check) in self.running.extract_if(.., |(address, _)| !entrypoints.contains(address)) {
+            check.abort();
+        }
+        self.add(entrypoints, true);
+    }
+
+    fn add(&mut self, entrypoints: &[SocketAddr], only_warns: bool) {
+        let agreed = Arc::new(AtomicBool::new(only_warns));
+        for &entrypoint in entrypoints {
+            if self.running.iter().any(|(address, _)| *address == entrypoint) {
+                continue;
             }
-        });
+            let check =
+                check_chain(entrypoint, self.chain, Arc::clone(&agreed), self.fail.clone(), self.faults.clone());
+            self.running.push((entrypoint, tokio::spawn(check).abort_handle()));
+        }
+    }
+}
+
+async fn check_chain(
+    entrypoint: SocketAddr,
+    chain: Chain,
+    agreed: Arc<AtomicBool>,
+    fail: Sender<anyhow::Error>,
+    faults: Faults,
+) {
+    let judged = loop {
+        let answer = ask_until_answered(entrypoint, &faults).await;
+        match judge(entrypoint, answer, chain) {
+            Err(error) if chain.restarting => {
+                tracing::warn!("{error}; it may not have been restarted yet, retrying");
+                tokio::time::sleep(ASK_RESTARTING).await;
+            }
+            judged => break judged,
+        }
+    };
+
+    match judged {
+        Ok(true) => {
+            agreed.store(true, Ordering::Release);
+            tracing::info!(%entrypoint, shred_version = chain.shred_version, "the entrypoint is on our chain");
+        }
+        Ok(false) => {}
+        Err(error) if agreed.load(Ordering::Acquire) => tracing::warn!("{error}"),
+        Err(error) => {
+            let _ = fail.send(error.into()).await;
+        }
     }
 }
 
@@ -315,5 +368,21 @@ mod tests {
         let error = checked.await.expect("no panic").unwrap_err().to_string();
         let named = format!("UDP port {port} (--tvu-port) cannot be reached");
         assert!(error.contains(&named) && error.contains("--port-check"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn another_chain_at_a_former_or_later_address_does_not_end_the_process() {
+        for (at_start, later) in [(true, true), (true, false), (false, true)] {
+            let echo = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+            let entrypoints = [echo.local_addr().expect("bound")];
+            tokio::spawn(ip_echo::serve(echo, 8, Arc::default()));
+
+            let (fail, mut failed) = tokio::sync::mpsc::channel(1);
+            let listed = |is_listed| if is_listed { &entrypoints[..] } else { &[] };
+            let mut checks = ChainChecks::start(listed(at_start), CHAIN, &fail, &Faults::off());
+            checks.set_entrypoints(listed(later));
+            drop((fail, checks));
+            assert_eq!(failed.recv().await.is_some(), at_start && later);
+        }
     }
 }

@@ -5,6 +5,7 @@
 //! # Design
 //!
 //! ```text
+//!   entrypoints   looks up their host names, and waits for one to respond
 //!   spy           listens to gossip without running a node
 //!   reachability  finds loopback addresses where another machine must connect
 //!   joining       checks the entrypoints' shred version, and that they can reach this node
@@ -19,6 +20,7 @@
 //! The running node and its threads.
 
 mod ancestry;
+pub mod entrypoints;
 mod error;
 pub mod fetch;
 pub mod joining;

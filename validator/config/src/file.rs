@@ -22,6 +22,8 @@ use toml::{
 const SIMILARITY_MIN: f64 = 0.8;
 /// The most characters of a wrong value that an error shows.
 const SHOWN_MAX: usize = 60;
+/// The one key whose values may be host names.
+const ENTRYPOINTS: &str = "entrypoints";
 
 /// What is wrong in a file, and at which byte.
 #[derive(Debug)]
@@ -36,7 +38,12 @@ impl Settings {
     /// # Errors
     /// Also if the file has one of those, since it would have no effect.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
-        let AllSettings { base, extra } = AllSettings::read(path)?;
+        let AllSettings { base, extra, entrypoint_names } = AllSettings::read(path)?;
+        if let Some(name) = entrypoint_names.first() {
+            let message =
+                format!("`Settings` cannot hold the entrypoint {name}; read the file with `AllSettings::read`");
+            return Err(ConfigError::Parse { path: path.into(), message });
+        }
         if let Some(key) = Table::try_from(extra).unwrap_or_default().keys().next() {
             let message = format!("`{key}` is not part of `Settings`; read the file with `AllSettings::read`");
             return Err(ConfigError::Parse { path: path.into(), message });
@@ -73,6 +80,9 @@ impl AllSettings {
         }
         let mut values = Table::try_from(self.base)?;
         values.extend(Table::try_from(self.extra)?);
+        if let Some(Value::Array(entrypoints)) = values.get_mut(ENTRYPOINTS) {
+            entrypoints.extend(self.entrypoint_names.into_iter().map(Value::String));
+        }
         Ok(explain(&values))
     }
 }
@@ -191,6 +201,13 @@ fn lenient(key: &Arg, value: &Value) -> Option<AllSettings> {
 
 /// Settings with only this key set, if the value is of the right type.
 fn exact(key: &Arg, value: Value) -> Option<AllSettings> {
+    if name(key) == ENTRYPOINTS {
+        let entrypoints = value.as_array()?.iter().map(|item| item.as_str()?.parse().ok());
+        let mut settings = AllSettings::default();
+        settings.set_entrypoints(entrypoints.collect::<Option<Vec<_>>>()?);
+        return Some(settings);
+    }
+
     // Each table refuses the keys of the other.
     let table = Table::from_iter([(name(key), value)]);
     if let Ok(base) = table.clone().try_into() {
@@ -237,7 +254,8 @@ fn accepted(key: &Arg) -> String {
     match kind {
         "FILE" | "DIR" => "a path in quotes".to_owned(),
         "IP" => "an IP address in quotes, such as \"127.0.0.1\"".to_owned(),
-        "IP:PORT" => "addresses with ports, such as [\"127.0.0.1:8000\"]".to_owned(),
+        "HOST:PORT" => "addresses with ports, such as [\"127.0.0.1:8000\"]".to_owned(),
+        "FORMAT" => "\"text\" or \"json\"".to_owned(),
         "HASH" => "a hash in base58, in quotes".to_owned(),
         "BOOL" => "true or false".to_owned(),
         _ => {
@@ -274,7 +292,7 @@ fn explain(values: &Table) -> String {
                 let _ = writeln!(text, "{name} = {value}");
             }
             None => {
-                let quoted = ["FILE", "DIR", "IP", "HASH"];
+                let quoted = ["FILE", "DIR", "IP", "HASH", "FORMAT"];
                 let quoted = key.get_value_names().is_some_and(|names| quoted.iter().any(|kind| names == [*kind]));
                 let _ = writeln!(text, "# {name} = {}", if quoted { "\"…\"" } else { "…" });
             }
@@ -420,5 +438,16 @@ mod tests {
         assert_eq!(Settings::read(&path).expect("valid").identity, Some(directory.path().join("id.json")));
         let absent = Settings::read(&directory.path().join("absent.toml")).expect_err("absent").to_string();
         assert!(absent.contains("absent.toml does not exist; check the name"), "{absent}");
+    }
+
+    #[test]
+    fn entrypoint_names_are_read_printed_and_overridden_together_with_the_addresses() {
+        let read = |text: &str| parse(&Text::decode(text.as_bytes())).expect("valid");
+        let file = read("entrypoints = ['seed:8000', '10.0.0.1:8000']");
+        assert_eq!((file.base.entrypoints().len(), &file.entrypoint_names[..]), (1, &["seed:8000".to_owned()][..]));
+
+        let printed = read("rpc-port = 7").over(file.clone()).documented().expect("TOML");
+        assert!(printed.contains("\nentrypoints = [\"10.0.0.1:8000\", \"seed:8000\"]\n"), "{printed}");
+        assert!(read("entrypoints = ['10.0.0.2:8000']").over(file).entrypoint_names.is_empty());
     }
 }

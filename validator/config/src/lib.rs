@@ -12,13 +12,14 @@
 //! # What this crate does not know
 //! How a node is started or run.
 
+pub mod entrypoints;
 mod file;
 pub mod limits;
 mod ports;
 mod settings;
 
 pub use file::{documented, documented_defaults};
-pub use settings::{AllSettings, ExtraSettings, Settings};
+pub use settings::{AllSettings, ExtraSettings, LogFormat, Settings};
 
 use std::{
     collections::BTreeSet,
@@ -74,7 +75,15 @@ impl Settings {
     /// # Errors
     /// If a setting is missing or two contradict each other.
     pub fn validate(self) -> Result<Self, ConfigError> {
-        let joins = self.entrypoints.as_ref().is_some_and(|entrypoints| !entrypoints.is_empty());
+        self.validate_with_names(false)
+    }
+
+    /// The same for a node that may also have entrypoints with host names, which need not have resolved yet.
+    ///
+    /// # Errors
+    /// As for [`Self::validate`].
+    pub fn validate_with_names(self, has_entrypoint_names: bool) -> Result<Self, ConfigError> {
+        let joins = has_entrypoint_names || !self.entrypoints().is_empty();
         for (key, given) in [
             ("identity", self.identity.is_some()),
             ("ledger", self.ledger.is_some()),

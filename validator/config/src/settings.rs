@@ -1,7 +1,7 @@
 //! Every setting, each written once.
 
-use super::env_name;
-use clap::Args;
+use super::{entrypoints::Entrypoint, env_name};
+use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use std::{
     any::Any,
@@ -103,23 +103,50 @@ macro_rules! settings {
     };
 }
 
+/// How a log is written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum LogFormat {
+    Text,
+    Json,
+}
+
 /// Both tables, as one file holds them.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct AllSettings {
     pub base: Settings,
     pub extra: ExtraSettings,
+    /// The entrypoints that are `HOST:PORT` with a host name. `base` has those that are IP addresses.
+    pub entrypoint_names: Vec<String>,
 }
 
 impl AllSettings {
     /// Joins the two tables.
     #[must_use]
     pub const fn new(base: Settings, extra: ExtraSettings) -> Self {
-        Self { base, extra }
+        Self { base, extra, entrypoint_names: Vec::new() }
     }
 
-    pub(crate) fn over(self, below: Self) -> Self {
-        Self::new(self.base.over(below.base), self.extra.over(below.extra))
+    /// These settings, and those of `below` for keys that are not set here.
+    #[must_use]
+    pub fn over(self, below: Self) -> Self {
+        let entrypoint_names =
+            if self.base.entrypoints.is_some() { self.entrypoint_names } else { below.entrypoint_names };
+        Self { base: self.base.over(below.base), extra: self.extra.over(below.extra), entrypoint_names }
+    }
+
+    /// Replaces the entrypoints, whether they are addresses or names.
+    pub fn set_entrypoints(&mut self, entrypoints: impl IntoIterator<Item = Entrypoint>) {
+        let addresses = self.base.entrypoints.insert(Vec::new());
+        self.entrypoint_names.clear();
+        for entrypoint in entrypoints {
+            match entrypoint {
+                Entrypoint::Address(address) => addresses.push(address),
+                Entrypoint::Name(name) => self.entrypoint_names.push(name),
+            }
+        }
     }
 
     pub(crate) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
@@ -129,12 +156,18 @@ impl AllSettings {
 
 settings! {
     /// The table for new settings. [`Settings`] cannot gain a field, because released programs may list all of its fields.
+    /// Its rows have no default, because `Settings::read` must accept what `--print-config` writes.
     #[non_exhaustive]
     pub struct ExtraSettings;
 
     /// Maximum number of peers to keep QUIC connections with, preferring entrypoints and then stake. The others get
     /// shreds and transactions over UDP. Clients, bulk sync and Alpenglow's votes do not count. Default: no limit.
     max_peers: usize as "COUNT";
+    /// The format of the log: `text`, or `json` for one object on each line. Default: text.
+    log_format: LogFormat as "FORMAT";
+    /// Size in mebibytes at which the file of --log is rotated to FILE.1, replacing the previous one. 0 leaves rotation to
+    /// another program, such as logrotate. Default: 32.
+    log_mib: u32 as "MIB";
 }
 
 settings! {
@@ -169,9 +202,9 @@ settings! {
     /// The address that all sockets bind to and that the node advertises.
     bind_address: IpAddr as "IP" = IpAddr::V4(Ipv4Addr::LOCALHOST);
     /// Gossip addresses of running nodes; the first node of a cluster has none. Repeat the flag, or separate with
-    /// commas. The flag and the environment variable also accept host names.
+    /// commas. A host name stands for all of its addresses, and is resolved again while the node runs.
     #[arg(long = "entrypoint", visible_alias = "entrypoints", value_delimiter = ',', value_parser = resolve)]
-    entrypoints: Vec<SocketAddr> as "IP:PORT" = Vec::new();
+    entrypoints: Vec<SocketAddr> as "HOST:PORT" = Vec::new();
     /// Gossip port (UDP). For this and every other port, 0 lets the OS choose. A default port that is busy is replaced by
     /// a free one, except for 8899 and 8900.
     gossip_port: u16 as "PORT" = 8_000;

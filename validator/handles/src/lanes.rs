@@ -12,7 +12,7 @@ use std::{
         Arc, Condvar, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 use sundog_gulfstream::Source;
 use sundog_net::inbox::Inbox;
@@ -100,6 +100,8 @@ struct Queues {
     is_closed: bool,
     /// Whether the node has ended and takes no more inputs.
     node_gone: bool,
+    /// When the node last asked for input.
+    taken_at: Option<Instant>,
 }
 
 impl Queues {
@@ -230,6 +232,12 @@ impl Lanes {
         self.shared().close();
     }
 
+    /// How long ago the node last asked for input. It is zero until the node first does.
+    #[must_use]
+    pub fn unread_for(&self) -> Duration {
+        lock(&self.shared().queues).taken_at.map_or(Duration::ZERO, |at| at.elapsed())
+    }
+
     /// Inputs dropped because the lane was full.
     #[must_use]
     pub fn dropped(&self, lane: Lane) -> u64 {
@@ -314,7 +322,9 @@ impl Ends {
     /// Takes the inputs that wait, most important first; if there are none, waits for at most `timeout`. False once
     /// nobody can send any more.
     pub fn take(&self, timeout: Duration, taken: &mut Vec<Input>) -> bool {
+        let now = Instant::now();
         let mut queues = lock(&self.shared.queues);
+        queues.taken_at = Some(now);
         queues.prehashed_taken.clear();
         self.take_ready(&mut queues, taken);
         if !taken.is_empty() {

@@ -24,4 +24,5 @@ pub mod lanes;
 pub mod new_view;
 pub mod notes;
 pub mod policies;
+pub mod readiness;
 pub mod shell;

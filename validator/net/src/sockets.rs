@@ -45,6 +45,8 @@ pub struct Placement {
     pub metrics_address: Option<IpAddr>,
     /// Sockets without a fixed port get the first free one in this range, whatever they prefer.
     pub port_range: Option<Range<u16>>,
+    /// Without `port_range`, a socket whose preferred port is busy gets the first free one in this range.
+    pub fallback_range: Option<Range<u16>>,
 }
 
 /// Every socket of a validator.
@@ -124,11 +126,10 @@ impl Sockets {
         let grpc = grpc.port.is_some().then_some(grpc);
         for service in required.iter_mut().chain(grpc).filter(|service| service.udp.is_none() && service.tcp.is_none())
         {
-            if let (None, Some(range)) = (service.port, &placement.port_range) {
-                service.bind_within(ip, range)?;
-                continue;
-            }
-            let port = service.bind(ip, 0)?;
+            let port = match placement.port_range.as_ref().or(placement.fallback_range.as_ref()) {
+                Some(range) if service.port.is_none() => service.bind_within(ip, range)?,
+                _ => service.bind(ip, 0)?,
+            };
             if let Some(busy) = service.busy {
                 tracing::warn!("port {busy} is taken, so --{} is {port}", service.key);
             }
@@ -227,11 +228,11 @@ impl Service {
     }
 
     /// Binding is the only test for a free port that cannot race with another node in the same range.
-    fn bind_within(&mut self, ip: IpAddr, range: &Range<u16>) -> anyhow::Result<()> {
+    fn bind_within(&mut self, ip: IpAddr, range: &Range<u16>) -> anyhow::Result<u16> {
         for port in range.clone() {
             match self.bind(ip, port) {
                 Err(error) if error.is::<PortTaken>() => {}
-                bound => return bound.map(drop),
+                bound => return bound,
             }
         }
         bail!("no port in the range {}-{} is free for --{}; choose a wider range", range.start, range.end, self.key)

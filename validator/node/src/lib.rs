@@ -46,6 +46,7 @@ mod outbox;
 mod policies;
 mod ports;
 mod producer;
+mod readiness;
 pub mod recovery;
 pub mod rejoin;
 mod replay;

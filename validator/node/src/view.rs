@@ -6,6 +6,7 @@ use crate::{
         obstacle::Obstacle,
         report::{Report, VoteView},
     },
+    readiness::ReadinessTracker,
     waiting::Attendance,
 };
 use std::{
@@ -23,7 +24,7 @@ use sundog_types::{
     Now, Pubkey, Slot,
     consensus_report::{ForksFacts, Round, TowerFacts},
     executed::ExecutedTransaction,
-    health::{Health, Leaderless},
+    health::{Health, Leaderless, Readiness},
     peer::Peer,
     schedule::Leaders,
     stages::Histogram,
@@ -267,6 +268,18 @@ impl View {
         }
         if self.vote_view.is_reconfirming { Health::Unknown } else { Health::Ok }
     }
+
+    /// Whether the node follows its cluster. Unlike [`Self::health`], this notices that the node is cut off.
+    #[must_use]
+    pub fn readiness(&self) -> Readiness {
+        self.vote_view.readiness
+    }
+
+    /// How many other nodes were heard from lately. [`Self::peers`] keeps a silent validator for a whole epoch.
+    #[must_use]
+    pub fn online_peers(&self) -> usize {
+        self.vote_view.online_peers
+    }
 }
 
 impl std::fmt::Debug for View {
@@ -375,6 +388,7 @@ pub(crate) struct Publisher {
     pub(crate) replay_times: Histogram,
     pub(crate) activity: Activity,
     pub(crate) last_busy_slot: Slot,
+    pub(crate) readiness: ReadinessTracker,
     /// The obstacles that are in the log and still last.
     logged: Vec<Obstacle>,
 }

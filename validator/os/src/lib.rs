@@ -15,6 +15,7 @@ mod compat;
 pub mod cores;
 pub mod kernel;
 pub mod signals;
+pub mod systemd;
 pub mod usage;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

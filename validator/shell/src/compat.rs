@@ -8,7 +8,8 @@ use sundog_node::{Effect, Node};
 /// Runs a Tower BFT node until nobody can send it input any more, or its feed is closed. An Alpenglow node's first vote
 /// sends a reason to [`World::stop`] instead.
 pub fn run(node: Node, recording: Writer, ends: &Ends, world: &World, effects: Vec<Effect>) {
-    Driver { world, votes: None, registry: None, failover: None, pause_file: None }.run(node, recording, ends, effects);
+    Driver { world, votes: None, registry: None, failover: None, pause_file: None, entrypoints: None }
+        .run(node, recording, ends, effects);
 }
 
 /// The modules of [`crate::run`] that are now in other crates.

@@ -1,28 +1,33 @@
 //! A log file of bounded size: a full one is moved aside, and replaces the one that was moved aside before.
+//! Another program may rotate it too, as logrotate does.
 
 use crate::files::{self, FileError};
 use std::{
     fs::{self, File},
     io::{self, BufRead as _, BufReader},
+    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
+    sync::mpsc,
     time::Duration,
 };
+use sundog_platform::signals::ReopenSignal;
 
 /// The size at which a log is moved aside: six hours of a node with slots of 400 ms. Both files together are a few
 /// percent of such a node's ledger.
-const BYTES_MAX: u64 = 32 << 20;
-/// How often the size is checked. A node under load writes a few megabytes in between.
+pub const DEFAULT_MIB: u32 = 32;
+/// How often the file is checked. A node under load writes a few megabytes in between.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// The log of a process.
 #[derive(Clone, Debug)]
 pub struct LogFile {
     path: PathBuf,
+    bytes_max: u64,
 }
 
 impl LogFile {
     pub fn new(path: &Path) -> Self {
-        Self { path: path.into() }
+        Self { path: path.into(), bytes_max: u64::from(DEFAULT_MIB) << 20 }
     }
 
     /// The file that holds the older lines.
@@ -30,37 +35,62 @@ impl LogFile {
         self.path.with_added_extension("1")
     }
 
+    /// Sets the size at which the file is moved aside. With 0, it never is.
+    #[must_use]
+    pub fn rotating_at(self, mib: u32) -> Self {
+        Self { bytes_max: if mib == 0 { u64::MAX } else { u64::from(mib) << 20 }, ..self }
+    }
+
     /// Redirects this process's standard error to the file, for as long as the process lives.
     pub fn take_stderr(self) -> Result<(), FileError> {
+        self.keep_open(|file| sundog_platform::kernel::stdio::redirect_stderr(&file))
+    }
+
+    /// Opens the file for `write_to`, and again whenever it is full, has been moved, or SIGUSR1 arrives.
+    pub fn keep_open(self, write_to: impl Fn(File) -> io::Result<()> + Send + 'static) -> Result<(), FileError> {
         if let Some(directory) = self.path.parent() {
             files::make_directory(directory)?;
         }
         let refused = |source| FileError::Io { path: self.path.clone(), source };
-        self.open().and_then(|file| sundog_platform::kernel::stdio::redirect_stderr(&file)).map_err(refused)?;
+        let mut opened = self.open().map_err(refused)?;
+        opened.try_clone().and_then(&write_to).map_err(refused)?;
+
         let log = self.clone();
-        let looks = move || {
+        let (listening, is_listening) = mpsc::sync_channel(1);
+        let follow = move || {
+            // The signal has a runtime of its own, which cannot be created within the caller's.
+            let mut signal = match ReopenSignal::listen() {
+                Ok(signal) => signal,
+                Err(error) => return drop(listening.send(Err(error))),
+            };
+            let _ = listening.send(Ok(()));
             loop {
-                std::thread::sleep(LOOK_EVERY);
+                let is_asked = signal.wait(LOOK_EVERY);
                 // A disk that refuses may accept later; until then the log continues in the same file.
-                if let Ok(Some(file)) = log.turn(BYTES_MAX) {
-                    let _ = sundog_platform::kernel::stdio::redirect_stderr(&file);
+                if let Ok(Some(file)) = log.turn(&opened, is_asked)
+                    && file.try_clone().and_then(&write_to).is_ok()
+                {
+                    opened = file;
                 }
             }
         };
-        std::thread::Builder::new().name("log".into()).spawn(looks).map_err(refused)?;
-        Ok(())
+        std::thread::Builder::new().name("log".into()).spawn(follow).map_err(refused)?;
+        is_listening.recv().unwrap_or(Ok(())).map_err(refused)
     }
 
     fn open(&self) -> io::Result<File> {
         File::options().create(true).append(true).open(&self.path)
     }
 
-    /// Moves the file aside if it is larger than `bytes_max`, and returns the new one.
-    fn turn(&self, bytes_max: u64) -> io::Result<Option<File>> {
-        if fs::metadata(&self.path)?.len() <= bytes_max {
+    /// Returns the file to write to instead of `opened`, if there is one. A full file is moved aside first.
+    fn turn(&self, opened: &File, is_asked: bool) -> io::Result<Option<File>> {
+        let opened = opened.metadata()?;
+        let is_in_place = fs::metadata(&self.path).is_ok_and(|at| (at.dev(), at.ino()) == (opened.dev(), opened.ino()));
+        if is_in_place && opened.len() > self.bytes_max {
+            fs::rename(&self.path, self.older())?;
+        } else if is_in_place && !is_asked {
             return Ok(None);
         }
-        fs::rename(&self.path, self.older())?;
         self.open().map(Some)
     }
 
@@ -85,12 +115,12 @@ mod tests {
     #[test]
     fn a_log_that_is_full_is_put_aside_and_read_across_the_cut() {
         let directory = tempfile::tempdir().expect("a directory");
-        let log = LogFile::new(&directory.path().join("validator.log"));
+        let log = LogFile { bytes_max: 100, ..LogFile::new(&directory.path().join("validator.log")) };
         assert!(log.lines().is_err(), "there is none yet");
         let mut file = log.open().expect("a file");
         for number in 0..100 {
             writeln!(file, "line {number}").expect("room");
-            if let Some(next) = log.turn(100).expect("it may be renamed") {
+            if let Some(next) = log.turn(&file, false).expect("it may be renamed") {
                 // What is written between the two steps is not lost.
                 writeln!(file, "late {number}").expect("room");
                 file = next;
@@ -116,5 +146,21 @@ mod tests {
         fs::write(&path, b"one\r\n\xff\xfe\ntwo").expect("a file");
         let lines: Vec<String> = LogFile::new(&path).lines().expect("a log").collect();
         assert_eq!(lines, ["one", "\u{fffd}\u{fffd}", "two"]);
+    }
+
+    #[test]
+    fn a_log_is_opened_again_on_request_and_once_it_is_moved_or_replaced() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let log = LogFile::new(&directory.path().join("validator.log")).rotating_at(0);
+        let reopens = |file: &File, is_asked| log.turn(file, is_asked).expect("it can be opened").is_some();
+
+        let first = log.open().expect("a file");
+        first.set_len(1 << 30).expect("a sparse file");
+        assert!(!reopens(&first, false) && reopens(&first, true));
+        assert!(!log.older().exists(), "it is never full");
+
+        fs::rename(&log.path, directory.path().join("yesterday")).expect("it is ours");
+        assert!(reopens(&first, false) && log.path.exists());
+        assert!(reopens(&first, false), "another file has its name now");
     }
 }

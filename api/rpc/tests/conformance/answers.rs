@@ -600,6 +600,9 @@ fn plain_pages_tell_health_and_supply() {
     assert_eq!(page(Health::Ok, "/health"), ok("ok"));
     assert_eq!(page(Health::Behind(1), "/health"), ok("behind"));
     assert_eq!(page(Health::Unknown, "/health"), ok("unknown"));
+    assert_eq!(page(Health::Ok, "/ready"), ok("following: this node is confirming new blocks\n"));
+    let behind = Page { status: 503, body: "behind: this node is 40 slots behind the cluster\n".to_owned() };
+    assert_eq!(page(Health::Behind(40), "/ready"), behind);
     assert_eq!(page(Health::Ok, "/v0/total-supply"), ok("500000000.000000001"));
     let paths = ["/", "/other", "/v0/other", "/incremental-snapshot.tar.bz2", "/roots/7"];
     assert_eq!(paths.map(|path| page(Health::Ok, path).status), [405, 405, 405, 404, 404]);

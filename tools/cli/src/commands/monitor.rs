@@ -1,9 +1,9 @@
 //! `sundog monitor`: the live view of a cluster that runs elsewhere.
 
 use crate::query::member;
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use clap::Args;
-use std::path::PathBuf;
+use std::{cell::OnceCell, net::SocketAddr, path::PathBuf};
 use sundog_localnet::{
     Layout,
     ports::RPC_PORT,
@@ -12,9 +12,9 @@ use sundog_localnet::{
 };
 use sundog_net::{
     client::{Client, Commitment},
-    page::{Remote, Source, Stock},
+    page::{FOREIGN_HOST, Remote, Source, Stock},
 };
-use sundog_terminal::{invocation::meant, live, say, screen::Screen};
+use sundog_terminal::{live, say, screen::Screen};
 use sundog_watch::Glance;
 
 /// How often a cluster is asked before it is printed once: rates need more than a second.
@@ -28,7 +28,7 @@ const ROUNDS: usize = 4;
   sundog monitor http://10.0.0.5:8899")]
 pub struct MonitorArgs {
     /// The JSON-RPC URL of any Solana node, or the dashboard URL of a Sundog node or localnet. Default: the localnet in
-    /// DIR, or else the node at 127.0.0.1:8899.
+    /// DIR, or the node at 127.0.0.1:8899 if there has never been one.
     url: Option<String>,
     /// The localnet's directory. Default: the nearest localnet, here or above.
     #[arg(long, value_name = "DIR", conflicts_with = "url")]
@@ -40,18 +40,40 @@ pub struct MonitorArgs {
 
 /// Runs `sundog monitor`.
 pub fn run(args: &MonitorArgs) -> anyhow::Result<()> {
-    let mut source = match (&args.url, &args.dir) {
-        (Some(url), _) => at(url.trim())?,
-        (None, Some(dir)) => Source::Page(control::page(&Layout::new(&meant(dir)))?),
-        (None, None) => match control::page(&Layout::new(&member::directory(None))) {
-            Ok(remote) => Source::Page(remote),
-            Err(absent) => at("127.0.0.1").or(Err(absent))?,
-        },
+    let layout = Layout::new(&member::directory(args.dir.as_deref()));
+    let is_localnet = args.url.is_none() && member::is_meant(args.dir.as_deref(), &layout);
+    let source = match &args.url {
+        Some(url) => at(url.trim())?,
+        None if is_localnet => Source::Page(control::page(&layout)?),
+        None => at("127.0.0.1").or(Err(control::absent(&layout)))?,
     };
-    if !args.no_tui && live::is_possible() {
-        let interrupt = Interrupt::listen(live::leave)?;
-        return Ok(live::show(source, "quit", &|| interrupt.is_asked())?);
+
+    // Another localnet may get the dashboard's port once this one has ended.
+    let check = || {
+        ensure!(!is_localnet || !control::has_ended(&layout), control::absent(&layout));
+        Ok(())
+    };
+    if args.no_tui { print_once(source) } else { watch(source, &check) }
+}
+
+/// Shows the node at a JSON-RPC address until the user quits or `check` fails.
+pub(super) fn watch_node(address: SocketAddr, check: &dyn Fn() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    watch(at(&address.to_string())?, check)
+}
+
+fn watch(source: Source, check: &dyn Fn() -> anyhow::Result<()>) -> anyhow::Result<()> {
+    if !live::is_possible() {
+        return print_once(source);
     }
+
+    let interrupt = Interrupt::listen(live::leave)?;
+    let failure = OnceCell::new();
+    let is_over = || interrupt.is_asked() || check().is_err_and(|error| failure.set(error).is_ok());
+    live::show(source, "quit", &is_over)?;
+    failure.into_inner().map_or(Ok(()), Err)
+}
+
+fn print_once(mut source: Source) -> anyhow::Result<()> {
     let (mut glance, mut rounds) = (Glance::default(), 0);
     while rounds < ROUNDS {
         let batch = source.notes()?;
@@ -76,6 +98,7 @@ fn at(address: &str) -> anyhow::Result<Source> {
     let Err(error) = Client::new(&url).ledger_slot(Commitment::Processed) else {
         return Ok(Source::Rpc(Box::new(Stock::new(&url))));
     };
+    ensure!(!Client::new(&url).get(&url).is_ok_and(|page| page == FOREIGN_HOST), FOREIGN_HOST);
     Remote::new(&url)
         .notes()
         .or(Err(error))

@@ -33,6 +33,12 @@ pub fn directory(given: Option<&Path>) -> PathBuf {
     given.map_or_else(search::nearest, meant)
 }
 
+/// Whether a command means the localnet in its [`directory`], even if that has stopped. Otherwise it may try the usual
+/// ports, where any cluster may be.
+pub(crate) fn is_meant(given: Option<&Path>, layout: &Layout) -> bool {
+    given.is_some() || layout.plan().exists() || layout.control().exists()
+}
+
 impl Member {
     fn dir(&self) -> PathBuf {
         directory(self.dir.as_deref())

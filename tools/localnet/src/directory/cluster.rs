@@ -2,7 +2,7 @@
 
 use super::{gateway::GatewayInfo, overview::Overview};
 use crate::{Layout, supervisor::control};
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io::ErrorKind, path::Path};
 use sundog_faults::Network;
@@ -85,15 +85,18 @@ struct Failures {
 }
 
 impl Cluster {
+    /// Reads `cluster.json`, unless the localnet that wrote it has ended.
     pub fn read(path: &Path) -> anyhow::Result<Self> {
         Ok(Self::read_with_failed(path)?.0)
     }
 
     /// Also returns the nodes that exited without being asked to.
     pub(crate) fn read_with_failed(path: &Path) -> anyhow::Result<(Self, BTreeSet<usize>)> {
+        let layout = Layout::new(path.parent().unwrap_or(Path::new("")));
+        ensure!(!control::has_ended(&layout), control::absent(&layout));
+
         let text = match std::fs::read(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                let layout = Layout::new(path.parent().unwrap_or(Path::new("")));
                 if control::answers(&layout) {
                     bail!("the localnet in {} is starting; try again in a few seconds", layout.dir.display());
                 }

@@ -46,6 +46,11 @@ impl Layout {
         self.dir.join("lock")
     }
 
+    /// Whether the lock shows that no process of a localnet is left. The system releases it however they end.
+    pub(crate) fn is_unlocked(&self) -> bool {
+        std::fs::File::open(self.lock()).is_ok_and(|lock| lock.try_lock_shared().is_ok())
+    }
+
     /// What is wrong with a localnet that runs in the background.
     pub fn log(&self) -> PathBuf {
         self.dir.join("localnet.log")

@@ -31,7 +31,8 @@ fn search(here: &Path, names: &[&Path]) -> Option<PathBuf> {
         let is_trusted = |name: &Path| directory == here || owner(&directory.join(name)) == owner(here);
         for name in names {
             let layout = Layout::new(&directory.join(name));
-            if (layout.control().exists() || layout.cluster().exists()) && is_trusted(name) {
+            let is_listed = layout.control().exists() || layout.cluster().exists();
+            if is_listed && is_trusted(name) && !layout.is_unlocked() {
                 return Some(upward.join(name));
             }
         }
@@ -66,6 +67,7 @@ mod tests {
         assert_eq!(found_after("mine/control.json").as_deref(), Some("../../mine"));
         assert_eq!(found_after("app/mine/plan.json").as_deref(), Some("../mine"));
         assert_eq!(found_after("app/anchors/control.json").as_deref(), Some("../anchors"));
+        assert_eq!(found_after("app/anchors/lock").as_deref(), Some("../mine"), "its processes have gone");
         assert_eq!(found_after("app/src/mine/plan.json").as_deref(), Some("mine"));
     }
 }

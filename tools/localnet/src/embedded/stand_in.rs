@@ -77,6 +77,8 @@ impl Request {
 
     /// Sends it, and passes on the replies until `is_done` returns true or the runner hangs up.
     fn send(&self, mut is_done: impl FnMut(&Reply) -> bool) -> anyhow::Result<()> {
+        // The signal that makes nodes reopen their logs may be sent to every `sundog` process.
+        sundog_platform::signals::ReopenSignal::listen()?;
         let mut signals = BlockingSignals::listen()?;
         let stream = UnixStream::connect(env::var_os(SOCKET).unwrap_or_default());
         let mut stream = stream.context("the `sundog test` that provides this command has ended")?;

@@ -81,7 +81,8 @@ pub struct StartArgs {
     #[arg(long, value_name = "HASHES", value_parser = notation::hashes_per_tick)]
     pub(crate) hashes_per_tick: Option<u64>,
     /// Slots per epoch, at least 32. As in Agave, a cluster halts when its leader schedule runs out: after a full epoch
-    /// without a new root, or 128 slots if epochs are shorter. Default: 8,192.
+    /// without a new root, or 128 slots if epochs are shorter. Default: 8,192, or 432,000 under the name
+    /// `solana-test-validator`.
     #[arg(long, value_parser = crate::genesis::epoch_slots)]
     pub(crate) slots_per_epoch: Option<u64>,
     /// Inflation, paid to stakers and validators at the end of each epoch. Default: none, or Agave's 8% under the

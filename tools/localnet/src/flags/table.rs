@@ -113,8 +113,9 @@ macro_rules! flags {
     };
 }
 
-const ADDRESSES: &str = "the nodes share this machine, and advertise the address that they listen on";
-const AIRDROPS: &str = "every node serves airdrops over JSON-RPC, up to 1,000,000 SOL at a time";
+const ADDRESSES: &str =
+    "the nodes advertise the address that they listen on; for other machines to join, pass it as --bind-address";
+const AIRDROPS: &str = "every node serves airdrops over JSON-RPC, and limits no client";
 const ALWAYS_ON: &str = "blockSubscribe and voteSubscribe are always on";
 const BIGTABLE: &str = "each node stores blocks in its own ledger";
 const GEYSER: &str = "Geyser plugins are not supported; each node serves Yellowstone gRPC, node-0 on 8903";

@@ -8,14 +8,19 @@ pub const NAME: &str = "solana-test-validator";
 pub const DIR: &str = "test-ledger";
 /// The stake of its one validator.
 pub const STAKE_SOL: u64 = 1_000_000;
+/// What its faucet has without `--faucet-sol`.
+pub(crate) const FAUCET_SOL: u64 = 1_000_000;
+/// The length of its epochs, which is mainnet's.
+pub(crate) const SLOTS_PER_EPOCH: u64 = 432_000;
 /// Where its faucet listens without `--faucet-port`.
 pub const FAUCET_PORT: u16 = 9_900;
 
 const LOG: &str = "validator.log";
+const VOTE_KEYPAIR: &str = "vote-account-keypair.json";
 /// Its files, and their counterparts in a localnet. Links stay correct across resets and log rotation.
 pub const LINKS: [(&str, &str); 5] = [
     ("validator-keypair.json", "node-0/identity.json"),
-    ("vote-account-keypair.json", "node-0/vote-account.json"),
+    (VOTE_KEYPAIR, "node-0/vote-account.json"),
     ("stake-account-keypair.json", "node-0/stake-account.json"),
     ("faucet-keypair.json", "faucet.json"),
     (LOG, "node-0/validator.log"),
@@ -31,9 +36,14 @@ pub fn is_called_as(name: &str) -> bool {
     env::args_os().next().is_some_and(|program| Path::new(&program).file_stem().is_some_and(|stem| stem == name))
 }
 
-/// Whether a directory holds a ledger that Agave's test validator wrote.
+/// Whether a directory holds a ledger that Agave's test validator or `solana-genesis` wrote.
 pub fn has_agave_ledger(layout: &Layout) -> bool {
     layout.dir.join("rocksdb").is_dir() && layout.genesis().exists() && !layout.plan().exists()
+}
+
+/// Whether Agave's test validator would resume the ledger in a directory. It replaces any other, even without `--reset`.
+pub(crate) fn would_resume(layout: &Layout) -> bool {
+    layout.dir.join(VOTE_KEYPAIR).exists()
 }
 
 /// Removes the keys and the log link of Agave's test validator, as its own `--reset` does.

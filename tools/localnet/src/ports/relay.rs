@@ -68,6 +68,9 @@ impl Drop for Relay {
 pub fn serve(routes: &str) -> anyhow::Result<()> {
     let routes: Vec<(SocketAddr, u16)> =
         serde_json::from_str(routes).context("only `sundog test` runs this command")?;
+    // The signal that makes nodes reopen their logs may be sent to every `sundog` process.
+    sundog_platform::signals::ReopenSignal::listen()?;
+
     let bound = routes.into_iter().try_for_each(listen).map_err(|error| format!("{error:#}"));
     writeln!(io::stdout(), "{}", serde_json::to_string(&bound)?)?;
     io::copy(&mut io::stdin(), &mut io::sink())?;

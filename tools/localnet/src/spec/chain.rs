@@ -5,8 +5,9 @@ use crate::{
     Layout, StartArgs,
     directory::{ChainSpec, Found, or_another_directory},
     events::{self, Code, Problem},
-    flags::{Flag, chain_settings, environment::Environment, inflation, test_validator},
+    flags::{Flag, Persona, chain_settings, environment::Environment, inflation, test_validator},
     genesis::{
+        LAMPORTS_PER_SOL,
         accounts::{Brought, Console, GateDoubt, SourceFacts, wallet},
         plan::Plan,
         workspace::Builds,
@@ -33,9 +34,12 @@ impl ChainResolver<'_> {
         let Self { args, layout, .. } = *self;
         let place = layout.dir.display();
         if !args.reset && test_validator::has_agave_ledger(layout) {
-            let cause = format!("{place} contains an Agave ledger, which Sundog cannot resume; pass ");
-            let problem = Problem::new(Code::CannotResume).text(cause).flag(Flag::Reset).fixes_it();
-            bail!(or_another_directory(problem.text(" to replace it")));
+            if args.persona != Persona::TestValidator || test_validator::would_resume(layout) {
+                let cause = format!("{place} contains an Agave ledger, which Sundog cannot resume; pass ");
+                let problem = Problem::new(Code::CannotResume).text(cause).flag(Flag::Reset).fixes_it();
+                bail!(or_another_directory(problem.text(" to replace it")));
+            }
+            (self.notify)(&format!("{place} has a genesis but no test validator ledger; replacing the genesis"));
         }
 
         let wallet = wallet(environment.home.as_deref(), args.solana_settings.as_deref())?;
@@ -74,6 +78,9 @@ impl ChainResolver<'_> {
         brought.cheatcodes = args.wants_cheatcodes();
         if !args.accounts.has_mint() {
             brought.fund(wallet);
+        }
+        if args.persona == Persona::TestValidator {
+            brought.faucet_lamports.get_or_insert(test_validator::FAUCET_SOL * LAMPORTS_PER_SOL);
         }
 
         let settings = match plan.agave {

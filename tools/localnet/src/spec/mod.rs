@@ -57,6 +57,8 @@ pub(crate) struct RunSpec {
     pub has_faults: bool,
     /// Whether apps see only confirmed blocks, because they expect a single validator.
     pub hides_forks: bool,
+    /// Whether an airdrop that the faucet cannot pay fails on chain, as in Agave, instead of being refused.
+    pub signs_any_airdrop: bool,
     pub has_fork: bool,
     /// The profile of `--conditions`, with its name.
     pub conditions: Option<(String, GatewayPlan)>,
@@ -142,6 +144,7 @@ impl RunSpec {
         let mut warnings = no_op::warnings(&args.given);
         let ports = ports::resolve(args, conditions.is_some(), &mut warnings)?;
         let mut notices = workspace::idl_warnings(&workspace::root());
+        notices.extend(ports::localhost_notice(args));
         notices.extend(ports::container_notice(args).filter(|_| environment.is_container));
 
         // A mistake in these flags is reported where the accounts are read.
@@ -157,6 +160,7 @@ impl RunSpec {
             ports,
             has_faults,
             hides_forks: args.persona != Persona::Sundog && !settings.faults && conditions.is_none(),
+            signs_any_airdrop: args.persona == Persona::TestValidator,
             has_fork: settings.fork.fork.is_some(),
             lagging_nodes: conditions.as_ref().map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
             conditions,

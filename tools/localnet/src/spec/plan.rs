@@ -58,7 +58,9 @@ impl Plan {
             stake_scale: kept.and_then(|kept| kept.stake_scale),
             slot_ms,
             hashes_per_tick: args.hashes_per_tick.or_else(|| kept?.hashes_per_tick),
-            slots_per_epoch: args.slots_per_epoch.unwrap_or_else(|| kept.map_or(8_192, |kept| kept.slots_per_epoch)),
+            slots_per_epoch: args
+                .slots_per_epoch
+                .unwrap_or_else(|| kept.map_or(default_slots_per_epoch(args), |kept| kept.slots_per_epoch)),
             inflation: args.inflation.or(kept.map(|kept| kept.inflation)).unwrap_or(inflation::default_kind(args)),
             features,
             fanout: args.fanout.or_else(|| unless_forgotten(Flag::Fanout)?.fanout),
@@ -87,6 +89,14 @@ impl Plan {
             Flag::LedgerMib => self.ledger_mib.map(u64::from),
             _ => None,
         }
+    }
+}
+
+fn default_slots_per_epoch(args: &StartArgs) -> u64 {
+    if args.persona == Persona::TestValidator {
+        test_validator::SLOTS_PER_EPOCH
+    } else {
+        sundog_runtime::genesis::DEFAULT_SLOTS_PER_EPOCH
     }
 }
 

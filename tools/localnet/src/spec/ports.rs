@@ -7,7 +7,11 @@ use crate::{
     ports::PortSpec,
 };
 use anyhow::{Context as _, bail};
-use std::{collections::BTreeMap, net::Ipv4Addr, ops::Range};
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, Ipv4Addr, Ipv6Addr},
+    ops::Range,
+};
 
 pub fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<String>) -> anyhow::Result<PortSpec> {
     let mut websocket = args.websocket_port.filter(|port| *port != 0);
@@ -57,6 +61,14 @@ pub fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<String>) 
 fn range(text: &str) -> Option<Range<u16>> {
     let (start, end) = text.split_once('-')?;
     Some(start.trim().parse().ok()?..end.trim().parse().ok()?).filter(|range| range.start > 0 && !range.is_empty())
+}
+
+/// Agave's test validator serves RPC on every address whatever `--bind-address` says, so scripts keep using localhost.
+pub fn localhost_notice(args: &StartArgs) -> Option<String> {
+    let is_localhost = |ip: &IpAddr| *ip == Ipv4Addr::LOCALHOST || *ip == Ipv6Addr::LOCALHOST;
+    let ip = args.bind_address.filter(|ip| !ip.is_unspecified() && !is_localhost(ip))?;
+    let flag = args.persona.spell(Flag::BindAddress);
+    Some(format!("RPC listens on {ip} only, so localhost does not respond; use that address, or pass {flag} 0.0.0.0"))
 }
 
 /// A container's published ports do not lead to its loopback address. Free ports are not meant to be published.

@@ -4,7 +4,7 @@ use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
-use sundog_platform::signals::BlockingSignals;
+use sundog_platform::signals::{BlockingSignals, ReopenSignal};
 use sundog_terminal::tell;
 
 /// The exit code that a shell reports for a program ended by Ctrl-C.
@@ -17,6 +17,9 @@ pub struct Interrupt(Arc<AtomicBool>);
 impl Interrupt {
     /// Starts to listen. A second request means that the user is in a hurry: `at_once` is run, and the process ends.
     pub fn listen(at_once: impl FnOnce() + Send + 'static) -> std::io::Result<Self> {
+        // `pkill -USR1 sundog` asks the nodes to reopen their logs, and reaches this process too.
+        ReopenSignal::listen()?;
+
         let interrupt = Self::default();
         let asked = interrupt.clone();
         let mut signals = BlockingSignals::listen()?;

@@ -21,6 +21,7 @@ use std::{
     process::Command,
 };
 use sundog_net::bound::Bound;
+use sundog_platform::systemd;
 use sundog_types::Hash;
 
 /// Bulk sync connections that a node accepts from the one address that all nodes share: as many as it accepts in total.
@@ -59,6 +60,7 @@ pub struct Launcher {
     ip: IpAddr,
     record_mib: Option<u32>,
     hides_forks: bool,
+    signs_any_airdrop: bool,
     /// Where the nodes get the accounts of a fork, and the file that caches them.
     fork_source: Option<String>,
     pub fork_cache: Option<PathBuf>,
@@ -78,6 +80,7 @@ impl Launcher {
             ip: run.ports.ip,
             record_mib: run.record_mib,
             hides_forks: run.hides_forks,
+            signs_any_airdrop: run.signs_any_airdrop,
             fork_cache: fork.as_ref().map(Fork::cache_path),
             fork_source: fork.map(Fork::serve).transpose()?,
             warnings: Vec::new(),
@@ -122,7 +125,9 @@ impl Launcher {
         let Registry { layout, cluster, .. } = registry;
         let mut command = Command::new(&self.program);
         // The localnet outlives a failed node, whose error must not read as its own. It has also resolved its options.
-        for variable in Flag::all().filter_map(|flag| flag.row().variable).chain([events::VARIABLE]) {
+        for variable in
+            Flag::all().filter_map(|flag| flag.row().variable).chain([events::VARIABLE, systemd::SOCKET_VARIABLE])
+        {
             command.env_remove(variable);
         }
         // The URL has a token, so it stays off the command line.
@@ -162,6 +167,7 @@ impl Launcher {
         command.arg("--port-taken-file").arg(layout.of_node(node, PORT_TAKEN));
         command.arg("--pause-file").arg(layout.of_node(node, WAS_PAUSED));
         command.args(self.hides_forks.then_some("--hide-forks"));
+        command.args(self.signs_any_airdrop.then_some("--sign-any-airdrop"));
         command.args(match boot {
             Boot::Normal => Vec::new(),
             Boot::VoteWithoutTower => vec!["--vote-without-tower=true".to_owned()],

@@ -70,7 +70,7 @@ impl NodeProcess {
         Ok(Some(why(&last, &status.to_string())))
     }
 
-    /// Whether it has ended because somebody signaled it. A node exits with 0 after SIGTERM or SIGINT.
+    /// Whether it has ended because somebody signaled it. A node exits with 0 after SIGTERM, SIGINT or SIGHUP.
     pub fn was_signaled(&mut self) -> bool {
         let Ok(Some(status)) = self.child.try_wait() else { return false };
         status.success() || status.signal().is_some_and(|number| ENDING_SIGNALS.contains(&number))
@@ -119,11 +119,20 @@ fn why(last: &str, status: &str) -> String {
     if let Some(remedy) = agave::remedy(last) {
         return format!("{remedy} ({status})");
     }
-    let tells = |line: &&str| line.starts_with("error: ") || line.contains(" panicked at ");
-    match last.lines().rev().find(tells) {
-        Some(line) => format!("{} ({status})", line.trim_start_matches("error: ")),
+    match last.lines().rev().find_map(fatal_error) {
+        Some(error) => format!("{error} ({status})"),
         None => format!("{status}, and its log shows no cause; was it killed, or is the disk full?"),
     }
+}
+
+/// The error or panic with which a process ends, if this line of its log is one.
+fn fatal_error(line: &str) -> Option<String> {
+    // In a JSON log, the command's own messages have the bare target.
+    if let Ok(event) = serde_json::from_str::<serde_json::Value>(line) {
+        let is_fatal = event["level"] == "ERROR" && event["target"] == "sundog";
+        return event["message"].as_str().filter(|_| is_fatal).map(str::to_owned);
+    }
+    line.strip_prefix("error: ").or(line.contains(" panicked at ").then_some(line)).map(str::to_owned)
 }
 
 /// Sends a signal to a process that this one started and has not waited for, so its id cannot belong to another yet.
@@ -147,5 +156,12 @@ mod tests {
         let long = "slot\n".repeat(100_000) + "thread 'node' panicked at a.rs:1\n";
         std::fs::write(&log, long).expect("written");
         assert!(why(0).starts_with("thread 'node' panicked at a.rs:1"));
+    }
+
+    #[test]
+    fn a_json_log_gives_the_same_cause() {
+        let log = r#"{"level":"ERROR","message":"no space","target":"sundog"}
+            {"level":"ERROR","message":"a write failed","target":"sundog_storage"}"#;
+        assert_eq!(why(log, "exit status: 1"), "no space (exit status: 1)");
     }
 }

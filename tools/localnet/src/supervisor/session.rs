@@ -40,6 +40,7 @@ use std::{
 };
 use sundog_debug::coverage::Collector;
 use sundog_net::page::Source;
+use sundog_platform::systemd::{self, Notification};
 use sundog_storage::files;
 use sundog_terminal::{live, tell};
 
@@ -85,7 +86,8 @@ impl<'a> Session<'a> {
             if run.ports.named.get(&Flag::FaucetPort) == Some(&0) {
                 frontend.terminal.warn(&format!("the faucet listens on {}", listener.local_addr()?));
             }
-            faucet::serve(listener, files::read_keypair(&run.layout.faucet())?)?;
+            let lamports_max = if run.signs_any_airdrop { u64::MAX } else { faucet::LAMPORTS_MAX };
+            faucet::serve(listener, files::read_keypair(&run.layout.faucet())?, lamports_max)?;
         }
 
         Ok(Self {
@@ -237,6 +239,9 @@ impl<'a> Session<'a> {
         }
         if self.watch.ready && std::mem::take(&mut self.owes_ready) {
             Event::Ready.emit();
+            if let Err(error) = systemd::notify(Notification::Ready) {
+                self.terminal.warn(&format!("cannot notify systemd ({error}); check {}", systemd::SOCKET_VARIABLE));
+            }
         }
         Ok(())
     }

@@ -189,6 +189,38 @@ fn an_agave_ledger_is_replaced_only_by_a_reset() -> anyhow::Result<()> {
 }
 
 #[test]
+fn the_test_validator_replaces_a_genesis_unless_it_has_a_vote_key_beside_it() -> anyhow::Result<()> {
+    let project = Project { as_test_validator: true, ..Project::with_fixtures(&[]) };
+    fs::create_dir(project.file("rocksdb"))?;
+    fs::write(project.file("genesis.bin"), "Agave's")?;
+    fs::write(project.file("vote-account-keypair.json"), "Agave's")?;
+    assert!(project.start(&[]).is_err_and(|why| why.to_string().contains("contains an Agave ledger")));
+
+    fs::remove_file(project.file("vote-account-keypair.json"))?;
+    project.start(&[])?;
+    assert!(project.notices.borrow().contains("replacing the genesis"));
+
+    let created = project.genesis().hash();
+    project.start(&[])?;
+    assert_eq!(project.genesis().hash(), created, "from then on, it resumes");
+    Ok(())
+}
+
+#[test]
+fn the_test_validator_has_agaves_faucet_and_epochs_unless_flags_name_others() -> anyhow::Result<()> {
+    for (flags, faucet_sol, slots) in
+        [(&[][..], 1_000_000, 432_000), (&["--faucet-sol=7", "--slots-per-epoch=64"], 7, 64)]
+    {
+        let project = Project { as_test_validator: true, ..Project::with_fixtures(&[]) };
+        project.start(flags)?;
+        let genesis = project.genesis();
+        assert_eq!(genesis.accounts[&project.key("faucet.json")].lamports, faucet_sol * LAMPORTS_PER_SOL);
+        assert_eq!(genesis.epoch_schedule.slots_per_epoch, slots);
+    }
+    Ok(())
+}
+
+#[test]
 fn a_genesis_holds_many_large_accounts() -> anyhow::Result<()> {
     const { assert!(MAX_GENESIS_BYTES > 512 << 20) };
     let project = Project::with_fixtures(&[]);

@@ -411,3 +411,45 @@ fn a_container_is_told_how_to_publish_its_ports() {
     assert!(notices(Persona::Sundog, &["--bind-address=0.0.0.0"]).ends_with("pass --dashboard-bind-address 0.0.0.0"));
     assert_eq!(notices(Persona::Sundog, &["--bind-address=0.0.0.0", "--dashboard-bind-address=0.0.0.0"]), "");
 }
+
+#[test]
+fn a_notice_says_when_localhost_stops_responding() {
+    for (address, is_told) in [("192.168.0.7", true), ("127.0.0.2", true), ("127.0.0.1", false), ("0.0.0.0", false)] {
+        let args = in_directory(Path::new("absent"), &["--bind-address", address]).unwrap();
+        let spec = LocalnetSpec::resolve(args, &Environment::default(), &Interrupt::default()).unwrap();
+        assert_eq!(spec.run.notices.concat().ends_with("pass --bind-address 0.0.0.0"), is_told, "{address}");
+    }
+}
+
+/// What a start resolves to, without its messages.
+fn resolved(rig: &Rig, persona: Persona, line: &str) -> String {
+    let args = StartArgs { persona, ..rig.args(line) };
+    let LocalnetSpec { chain, run, .. } =
+        LocalnetSpec::resolve(args, &rig.environment, &Interrupt::default()).expect(line);
+    let brought = chain.genesis.expect("a new chain");
+    let switches = [run.has_faults, run.hides_forks, run.signs_any_airdrop, run.streams_log, chain.resets];
+    let settings = (json!(chain.plan), brought.faucet_lamports, brought.inflation, brought.accounts);
+    format!("{:?}", (settings, switches, run.output, run.ports, run.time_limit, run.fingerprints))
+}
+
+proptest::proptest! {
+    #![proptest_config(proptest::test_runner::Config::with_cases(8))]
+
+    #[test]
+    fn an_option_without_an_effect_changes_nothing_that_is_resolved(
+        persona in proptest::sample::select(vec![Persona::Sundog, Persona::TestValidator]),
+        others in proptest::sample::subsequence(
+            vec!["--reset", "--quiet", "--faults", "--fast", "--rpc-port 9100", "--bind-address 0.0.0.0", "--faucet-sol 7"],
+            0..=7,
+        ),
+    ) {
+        let (rig, line) = (Rig::new(), others.join(" "));
+        let without = resolved(&rig, persona, &line);
+        for flag in Flag::all() {
+            if let Kind::Unused(fewest, ..) = flag.row().value {
+                let line = format!("{line} {flag}{}", " 1".repeat(fewest));
+                proptest::prop_assert_eq!(&resolved(&rig, persona, &line), &without, "{}", line);
+            }
+        }
+    }
+}

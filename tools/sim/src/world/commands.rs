@@ -1,7 +1,7 @@
 //! Injects faults into a world. [`World::act`] takes the commands of `sundog localnet`, and the other public methods
 //! change the network, a clock or a process directly.
 
-use super::{World, hard_fork};
+use super::{World, addresses::Dns, hard_fork};
 use crate::{Play as _, cuts::Cuts};
 use solana_signer::Signer as _;
 use std::{iter, sync::Arc, time::Duration};
@@ -64,6 +64,24 @@ impl World {
     /// Ends the partition, and restores the links that were cut in one direction.
     pub fn heal(&mut self) {
         self.engine.cuts = Cuts::default();
+    }
+
+    /// Has every node that starts from now on find its entrypoints by name. Each of the `names` stands for those of its
+    /// hosts that are up, and DNS caches every answer for `cache_lifetime`, even an empty one.
+    pub fn use_entrypoint_names(&mut self, names: &[&[usize]], cache_lifetime: Duration) {
+        self.dns = Dns::new(names, cache_lifetime);
+    }
+
+    /// Gives a stopped host the addresses that [`Port::address`](crate::Port::address) makes from `location`, as a
+    /// restarted pod gets new ones. Every host starts at the location of its index.
+    ///
+    /// # Panics
+    /// If the host is up, or another one is at that location.
+    pub fn relocate(&mut self, host: usize, location: usize) {
+        assert!(!self.hosts[host].is_up(), "node-{host} must be down to move");
+        let occupant = self.locations.host_at(location, self.hosts.len());
+        assert!(occupant.is_none_or(|other| other == host), "location {location} is taken");
+        self.locations.set(host, location);
     }
 
     /// Sets the error of a host's wall clock in milliseconds; 0 corrects it. Moving it forward also moves the monotonic

@@ -3,7 +3,7 @@
 //!
 //! The `compat_` calls implement the released `Host::fault`, and do nothing unless it is set.
 
-use super::{World, event::Event, faults::Path, host::Host, host::disk::WriteOutcome, workers};
+use super::{World, addresses::Client, event::Event, faults::Path, host::Host, host::disk::WriteOutcome, workers};
 use crate::{Play, Port, engine::Engine};
 use bytes::Bytes;
 use solana_signer::Signer as _;
@@ -12,7 +12,7 @@ use sundog_faults::{Fault, Flow};
 use sundog_gulfstream::Source;
 use sundog_node::{Done, Effect, Input, Job, Socket};
 use sundog_turbine::{Route, Sender};
-use sundog_types::{Effects, Pubkey};
+use sundog_types::{Effects, Pubkey, peer::Peer};
 use xxhash_rust::xxh3::xxh3_64;
 
 impl Play for World {
@@ -79,8 +79,14 @@ impl Play for World {
             match effect {
                 Effect::SendUdp { socket, to, bytes } => self.send_udp(host, socket, to, bytes),
                 Effect::SendShred { addresses, shred, .. } => self.route_shred(host, addresses, shred),
-                Effect::SendTransactions { to, transactions, .. } => self.send_transactions(host, &to, transactions),
-                Effect::SendVote { to, bytes, .. } => self.send_votor_message(host, &to, bytes),
+                Effect::SendTransactions { to, address, transactions } => {
+                    if let Some(to) = self.find_host(&to, address) {
+                        self.send_transactions(host, to, transactions);
+                    }
+                }
+                Effect::SendVote { to, address, bytes } => {
+                    self.send_votor_message(host, self.find_host(&to, address), bytes)
+                }
                 Effect::Sync(effect) => self.sync(host, effect),
                 Effect::Run(job) => self.run_job(host, job),
                 Effect::Poh(input) => {
@@ -103,7 +109,10 @@ impl Play for World {
                         WriteOutcome::PowerCut => return self.kill(host),
                     }
                 }
-                Effect::Publish(view) => self.hosts[host].view = Some(view),
+                Effect::Publish(view) => {
+                    self.resolve_entrypoints(host, &view.peers);
+                    self.hosts[host].view = Some(view);
+                }
                 Effect::Event(event) => {
                     tracing::info_span!("node", host, ms = now.mono_us / 1_000).in_scope(|| event.log());
                     self.hosts[host].observe(&event);
@@ -166,7 +175,7 @@ impl World {
             Socket::Repair => Port::Repair,
             Socket::ServeRepair => Port::ServeRepair,
         };
-        let from = source_port.address(host);
+        let from = self.locations.address(host, source_port);
 
         // The destination port decides how the receiver interprets the bytes.
         let Some((to, port)) = self.resolve(to) else { return };
@@ -182,10 +191,10 @@ impl World {
     }
 
     /// Sends an Alpenglow vote or certificate.
-    fn send_votor_message(&mut self, host: usize, to: &Pubkey, bytes: Bytes) {
+    fn send_votor_message(&mut self, host: usize, to: Option<usize>, bytes: Bytes) {
         self.checkers.check_votor_message(host, &bytes);
 
-        let Some(to) = self.find_host(to) else { return };
+        let Some(to) = to else { return };
         let from = self.hosts[host].identity.pubkey();
         self.send(Path { from: host, to, flow: Flow::Votes }, bytes, |bytes| Input::Vote { from, bytes });
     }
@@ -199,9 +208,11 @@ impl World {
     }
 
     /// Transactions travel on QUIC streams, which need a connection but are immune to random packet loss.
-    fn send_transactions(&mut self, from: usize, to: &Pubkey, packets: Vec<Bytes>) {
+    fn send_transactions(&mut self, from: usize, to: usize, packets: Vec<Bytes>) {
         let flow = Flow::Transactions;
-        let Some(to) = self.find_host(to).filter(|to| self.can_connect(from, *to, flow)) else { return };
+        if !self.can_connect(from, to, flow) {
+            return;
+        }
 
         let bytes = packets.iter().map(Bytes::len).sum();
         if let Some(extra) = self.faults.delay(Path { from, to, flow }, bytes, self.engine.now(), &mut self.rng) {
@@ -229,7 +240,7 @@ impl World {
                 self.deliver(host, delay, Input::Sync(Opened { link: client_end, peer, address, dialed: true }));
 
                 let peer = self.hosts[host].identity.pubkey();
-                let address = Port::ServeRepair.address(host);
+                let address = self.locations.address(host, Port::ServeRepair);
                 self.deliver(to, delay, Input::Sync(Opened { link: server_end, peer, address, dialed: false }));
             }
             Effect::Send { link, frame } => {
@@ -251,10 +262,29 @@ impl World {
 
     /// The host and socket behind an address, if this world has that host.
     fn resolve(&self, address: SocketAddr) -> Option<(usize, Port)> {
-        Port::resolve(address).filter(|(host, _)| *host < self.hosts.len())
+        let (location, port) = Port::resolve(address)?;
+        Some((self.locations.host_at(location, self.hosts.len())?, port))
     }
 
-    fn find_host(&self, identity: &Pubkey) -> Option<usize> {
-        self.hosts.iter().position(|host| host.identity.pubkey() == *identity)
+    /// The host at an address, if it has the identity that a QUIC handshake expects.
+    fn find_host(&self, identity: &Pubkey, address: SocketAddr) -> Option<usize> {
+        self.resolve(address).map(|(host, _)| host).filter(|host| self.hosts[*host].identity.pubkey() == *identity)
+    }
+
+    /// Gives a node the current addresses of its entrypoints, if they have names.
+    fn resolve_entrypoints(&mut self, host: usize, peers: &[Peer]) {
+        if !self.dns.is_in_use() {
+            return;
+        }
+
+        let now = self.engine.now();
+        let listens = |host: usize| self.hosts[host].is_up().then(|| self.locations.address(host, Port::Gossip));
+        let listening = Vec::from_iter((0..self.hosts.len()).map(listens));
+        let client = Client { host, now: self.hosts[host].faults.clock.read(now), peers };
+        if let Some(addresses) = self.dns.poll(client, now, &listening)
+            && let Some(node) = &mut self.hosts[host].node
+        {
+            node.set_entrypoints(&addresses);
+        }
     }
 }

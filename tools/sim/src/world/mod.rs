@@ -12,6 +12,7 @@
 //! of them. `effects.rs` routes between the parts, `commands.rs` injects faults, and `recovery.rs` waits for the cluster
 //! to recover from them.
 
+mod addresses;
 pub(crate) mod checkers;
 mod commands;
 pub(crate) mod config;
@@ -32,10 +33,11 @@ mod sync_links;
 pub(crate) mod wire;
 mod workers;
 
+use self::addresses::{Dns, Locations};
 use self::config::{OnViolation, Setup, UNIX_START_MS, WorldConfig};
 use self::{checkers::Checkers, event::Event, faults::ActiveFaults, film::Film, host::Host, marks::Marks};
 use self::{known_shreds::KnownShreds, outcome::Outcome, sync_links::SyncLinks, wire::Wire};
-use crate::{Coverage, Play as _, engine::Engine, votes::Violation, work::Work};
+use crate::{Coverage, Play as _, Port, engine::Engine, votes::Violation, work::Work};
 use bytes::Bytes;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -67,6 +69,8 @@ pub struct World {
     pub(crate) rng: ChaCha8Rng,
     pub(crate) checkers: Checkers,
     faults: ActiveFaults,
+    locations: Locations,
+    dns: Dns,
     sync_links: SyncLinks,
     work: Work,
     known_shreds: KnownShreds,
@@ -107,6 +111,8 @@ impl World {
             wire: Wire::default(),
             coverage: Coverage::default(),
             faults: ActiveFaults::default(),
+            locations: Locations::default(),
+            dns: Dns::default(),
             sync_links: SyncLinks::default(),
             known_shreds: KnownShreds::default(),
             film: None,
@@ -134,8 +140,16 @@ impl World {
     /// If the node refuses to start.
     pub fn try_start(&mut self, host: usize) -> Result<(), BootError> {
         let now = self.engine.now();
-        let mut boot = self.hosts[host].prepare_boot(host, Arc::clone(&self.genesis), self.rng.r#gen(), now);
+        let mut boot = self.hosts[host].prepare_boot(Arc::clone(&self.genesis), self.rng.r#gen(), now);
         boot.fanout = self.config.fanout;
+        boot.addresses = Port::advertised(self.locations.of(host));
+
+        let entrypoint = self.hosts[host].process.entrypoint;
+        if self.dns.is_in_use() {
+            self.dns.restart_client(host);
+        } else if entrypoint != host {
+            boot.entrypoints.push(self.locations.address(entrypoint, Port::Gossip));
+        }
         if self.faults.table.has(host, sundog_faults::Fault::Foreign) {
             // Any change gives the genesis another hash.
             Arc::make_mut(&mut boot.genesis).creation_time -= 1;

@@ -50,6 +50,7 @@ pub struct NodeChain {
 
     faucet: Option<Arc<Faucet>>,
     remote_faucet: Option<SocketAddr>,
+    signs_any_airdrop: bool,
     cheats: Arc<CheatSender>,
     imports: Arc<Imports>,
     /// What `surfnet_resetNetwork` returns to, on a chain with cheatcodes.
@@ -108,6 +109,7 @@ impl NodeChain {
             unread: None,
             faucet,
             remote_faucet: None,
+            signs_any_airdrop: false,
             imports: Arc::new(Imports::new(None)),
             genesis: None,
             hides_forks: false,
@@ -129,6 +131,11 @@ impl NodeChain {
     /// Sets the address of a `solana-faucet`, which signs airdrops if this node has no faucet's key.
     pub fn with_remote_faucet(self, remote_faucet: Option<SocketAddr>) -> Self {
         Self { remote_faucet, ..self }
+    }
+
+    /// Makes the faucet sign any amount, as Agave's does. Suites ask for too much to get a transaction that fails on chain.
+    pub fn signing_any_airdrop(self, signs_any_airdrop: bool) -> Self {
+        Self { signs_any_airdrop, ..self }
     }
 
     /// Sets the source of the peers' live facts.

@@ -15,7 +15,7 @@ use sundog_cheats::Timeline;
 use sundog_light::prove::Evidence;
 use sundog_platform::{clock::unix_ms, lock};
 use sundog_rpc::chain::{AirdropRefusal, Delay, SignatureStatus, Simulation, Submission, SubmitRefusal};
-use sundog_rpc::chain::{Health, Heights, NodeFacts, PerformanceSample};
+use sundog_rpc::chain::{Health, Heights, NodeFacts, PerformanceSample, Readiness};
 use sundog_rpc::peers::PeerList;
 use sundog_rpc::votes::{ForksFacts, TowerFacts};
 use sundog_rpc::{BankView, BlockPrices, Chain, Commitment, History, block_engine::BlockEngine, cheater::Cheater};
@@ -37,6 +37,10 @@ impl Chain for NodeChain {
 
     fn health(&self) -> Health {
         self.view().health()
+    }
+
+    fn readiness(&self) -> Readiness {
+        sundog_handles::readiness::of(&self.view(), &self.node.lanes)
     }
 
     fn peers(&self) -> Arc<Vec<Peer>> {
@@ -210,7 +214,12 @@ impl Chain for NodeChain {
     fn airdrop(&self, to: &Pubkey, lamports: u64, blockhash: Option<Hash>) -> Result<Signature, AirdropRefusal> {
         let request = Request { to: *to, lamports };
         let signature = match (&self.faucet, self.remote_faucet) {
-            (Some(faucet), _) => faucet.airdrop(&self.node, &request, blockhash)?,
+            (Some(faucet), _) => {
+                if !self.signs_any_airdrop {
+                    faucet.check(&self.view().confirmed, lamports)?;
+                }
+                faucet.airdrop(&self.node, &request, blockhash)?
+            }
             (None, Some(address)) => remote_faucet::airdrop(address, &self.node, &request, blockhash)?,
             (None, None) => return Err(AirdropRefusal::NoFaucet),
         };
@@ -222,6 +231,10 @@ impl Chain for NodeChain {
             client_view.note_sent(signature);
         }
         Ok(signature)
+    }
+
+    fn has_remote_faucet(&self) -> bool {
+        self.faucet.is_none() && self.remote_faucet.is_some()
     }
 }
 

@@ -156,13 +156,19 @@ pub fn serve(listener: TcpListener, site: Arc<dyn Site>) -> io::Result<()> {
 }
 
 /// Whether a request is for this server, and from its own page or from no page. Another site can point its name at this
-/// machine, and another port of this machine is another site.
+/// machine, so the host must be `localhost` or an address. Its port may be a forwarded one. A page on another port of
+/// this machine is another site.
 fn is_own(headers: &HeaderMap, address: SocketAddr) -> bool {
-    let bound = Some(address).filter(|address| !address.ip().is_unspecified()).map(|address| address.to_string());
-    let names = ["127.0.0.1", "localhost", "[::1]"].map(|name| format!("{name}:{}", address.port()));
-    let host = names.into_iter().chain(bound).find(|name| headers.get(header::HOST).is_some_and(|host| host == name));
-    host.is_some_and(|host| headers.get_all(header::ORIGIN).iter().all(|origin| *origin == format!("http://{host}")))
+    let Some(host) = headers.get(header::HOST).and_then(|host| host.to_str().ok()) else { return false };
+    let Ok(named) = host.replacen("localhost:", "127.0.0.1:", 1).parse::<SocketAddr>() else { return false };
+
+    let is_bound = address.ip().is_unspecified() || address.ip() == named.ip();
+    let is_here = named.ip().is_loopback() || is_bound && !named.ip().is_unspecified();
+    is_here && headers.get_all(header::ORIGIN).iter().all(|origin| *origin == format!("http://{host}"))
 }
+
+/// The body of the response to a request with a foreign `Host` or `Origin`.
+pub const FOREIGN_HOST: &str = "Open the dashboard at localhost or at its IP address, not by a host name.";
 
 type Refusal = (StatusCode, &'static str);
 
@@ -174,10 +180,7 @@ async fn answer(
 ) -> Result<Response, Refusal> {
     let (head, body) = request.into_parts();
     if !is_own(&head.headers, address) {
-        return Err((
-            StatusCode::FORBIDDEN,
-            "Open the dashboard at 127.0.0.1 or localhost, on the port it listens on.",
-        ));
+        return Err((StatusCode::FORBIDDEN, FOREIGN_HOST));
     }
     let body = tokio::time::timeout(SILENCE, axum::body::to_bytes(body, ORDER_BYTES_MAX)).await;
     let Ok(Ok(body)) = body else {
@@ -278,5 +281,14 @@ mod tests {
         {
             assert!(!own("127.0.0.1:8901", "localhost:8901", Some(origin)), "{origin}");
         }
+    }
+
+    #[test]
+    fn a_forwarded_port_and_a_pods_own_address_are_this_server() {
+        assert!(own("0.0.0.0:8902", "localhost:9000", Some("http://localhost:9000")));
+        assert!(own("0.0.0.0:8902", "10.244.0.7:8902", Some("http://10.244.0.7:8902")));
+        assert!(!own("127.0.0.1:8902", "10.244.0.7:8902", None));
+        assert!(!own("0.0.0.0:8902", "localhost:9000", Some("http://localhost:8902")));
+        assert!(!own("0.0.0.0:8902", "evil.localhost:8902", None));
     }
 }

@@ -16,12 +16,13 @@ mod tests;
 pub(crate) use admission::Lease;
 
 use admission::{Admission, Rank};
+use arc_swap::ArcSwap;
 use dashmap::DashMap;
 use std::{
     cmp::Reverse,
     collections::HashSet,
     net::SocketAddr,
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 use sundog_gulfstream::bundles::CLIENT_ID;
@@ -46,7 +47,7 @@ pub struct PeerRegistry {
     /// is taken before a shard of `peers`, never after.
     admission: Mutex<Admission>,
     max_peers: Option<usize>,
-    entrypoints: Vec<SocketAddr>,
+    entrypoints: ArcSwap<Vec<SocketAddr>>,
     clock: Clock,
 }
 
@@ -69,7 +70,12 @@ impl PeerRegistry {
     #[must_use]
     pub fn new(clock: Clock, max_peers: Option<usize>, entrypoints: Vec<SocketAddr>) -> Self {
         let admission = Mutex::new(Admission::new(max_peers.unwrap_or(CONNECTED_MAX)));
-        Self { peers: DashMap::new(), admission, max_peers, entrypoints, clock }
+        Self { peers: DashMap::new(), admission, max_peers, entrypoints: ArcSwap::from_pointee(entrypoints), clock }
+    }
+
+    /// Replaces the gossip addresses of the peers that rank first.
+    pub fn set_entrypoints(&self, entrypoints: Vec<SocketAddr>) {
+        self.entrypoints.store(Arc::new(entrypoints));
     }
 
     /// The node's time.
@@ -216,7 +222,7 @@ impl PeerRegistry {
     }
 
     fn rank(&self, peer: &Peer) -> Rank {
-        let is_entrypoint = peer.addresses.gossip.is_some_and(|address| self.entrypoints.contains(&address));
+        let is_entrypoint = peer.addresses.gossip.is_some_and(|address| self.entrypoints.load().contains(&address));
         Rank { is_entrypoint, stake: peer.stake }
     }
 }

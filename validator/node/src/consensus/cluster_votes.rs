@@ -53,6 +53,8 @@ pub(crate) struct ClusterVotes {
     pub(crate) latest: BTreeMap<Pubkey, Slot>,
     /// The highest slot that the votes show to exist.
     pub(crate) highest_seen: Slot,
+    /// Under Alpenglow, when a peer last sent a vote or a certificate, even one that was of no use.
+    pub(super) last_message: Option<Now>,
     catch_up: CatchUp,
 }
 

@@ -114,6 +114,15 @@ impl Consensus {
         either!(self, protocol => protocol.votes())
     }
 
+    /// Whether this node would get the votes of the peers that it hears in gossip. Alpenglow's take another way, on which
+    /// even a halted cluster repeats them every ten seconds.
+    pub(crate) fn hears_votes(&self, now: Now, within: Duration) -> bool {
+        match self {
+            Self::Tower(_) => true,
+            Self::Alpenglow(_) => self.votes().last_message.is_some_and(|at| now.since(at) <= within),
+        }
+    }
+
     pub(crate) fn lag(&self, chain: &ChainView<'_>) -> Lag {
         either!(self, protocol => protocol.lag(chain))
     }

@@ -3,7 +3,7 @@
 use super::{alpenglow::report::AlpenglowReport, tower::report::TowerReport};
 use crate::activity::Activity;
 use sundog_telemetry::Hold;
-use sundog_types::{Pubkey, Slot};
+use sundog_types::{Pubkey, Slot, health::Readiness};
 
 /// A node's votes and forks at one moment.
 #[derive(Clone)]
@@ -21,6 +21,8 @@ pub struct VoteView {
     pub(crate) last_busy_slot: Slot,
     pub(crate) overtaking_priority: Option<u64>,
     pub(crate) queue: sundog_telemetry::trace::LeaderQueue,
+    pub(crate) readiness: Readiness,
+    pub(crate) online_peers: usize,
 }
 
 #[derive(Clone)]

@@ -78,7 +78,7 @@ use crate::{
     sync::BulkSync,
     view::{Counters, Publisher},
 };
-use std::{collections::VecDeque, sync::Arc, time::Duration};
+use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_cheats::Timeline;
 use sundog_gossip::Gossip;
 use sundog_gulfstream::Gulfstream;
@@ -219,6 +219,11 @@ impl Node {
     /// clock stands still during a stall that nobody asked for.
     pub const fn note_pause(&mut self) {
         self.was_paused = true;
+    }
+
+    /// Replaces the entrypoints, after their host names have resolved to other addresses.
+    pub fn set_entrypoints(&mut self, addresses: &[SocketAddr]) {
+        self.gossip.set_entrypoints(self.now, addresses);
     }
 
     /// Takes over the bundles of the node that this one replaces. RPC stays up, and its clients still poll their ids.
@@ -384,6 +389,7 @@ impl Node {
             self.consensus(consensus::Input::LedgerReplayed);
         }
         self.publisher.log_new(&self.consensus.obstacles(chain_view!(self), &Timeline::default()));
+        self.observe_readiness();
     }
 
     fn set_time(&mut self, now: Now) {

@@ -4,6 +4,7 @@ use super::Node;
 use crate::{
     consensus::{obstacle::Obstacle, report::VoteView},
     ports::Effect,
+    readiness::{HEARD_WITHIN, Observation, Reach},
     view::{BlockTimes, View},
 };
 use std::sync::Arc;
@@ -27,6 +28,33 @@ impl Node {
         self.publisher.skips.follow(self.roots.confirmed, self.replayer.forks());
         let view = View { marks: self.gulfstream.trail.take(), ..self.view() };
         self.out.push(Effect::Publish(Arc::new(view)));
+    }
+
+    /// Updates whether the node follows its cluster. The next view has the result.
+    pub(super) fn observe_readiness(&mut self) {
+        let forks = self.replayer.forks();
+        let total_stake = forks.root_bank().current_epoch_stakes().total();
+        let mut reach = Reach::new(self.now, self.config.identity, &self.cluster.peers, total_stake.into());
+        if !self.consensus.hears_votes(self.now, HEARD_WITHIN) && self.cluster.wait.is_none() {
+            reach = reach.without_peer_stake();
+        }
+
+        let observation = Observation {
+            reach,
+            confirmed: self.roots.confirmed,
+            replayed: forks.highest(),
+            cluster_voted: self.consensus.votes().reached_by(StakeThreshold::OverTwoThirds, forks).unwrap_or_default(),
+            distance_slots: self.config.health_distance_slots,
+            slot_time: self.consensus.slot_time(),
+            is_replaying_ledger: self.ledger_replay.is_running(),
+            is_stranded: self.sync.stranded.is_some_and(|lowest| self.highest_seen() >= lowest),
+            awaits_supermajority: self.cluster.wait.is_some(),
+        };
+        self.publisher.readiness.observe(self.now, observation);
+    }
+
+    fn highest_seen(&self) -> Slot {
+        self.consensus.votes().highest_seen.max(self.cluster.highest_shred)
     }
 
     /// The current state. It has no marks, because each of those is published only once.
@@ -56,6 +84,8 @@ impl Node {
             activity: self.publisher.activity.clone(),
             overtaking_priority: self.gulfstream.overtaking_priority(),
             last_busy_slot: self.publisher.last_busy_slot,
+            readiness: self.publisher.readiness.readiness(),
+            online_peers: self.publisher.readiness.reach().peers,
         };
         View {
             fork: Arc::new(forks.chain_to(processed.slot())),
@@ -65,7 +95,7 @@ impl Node {
             unwritten_roots: Arc::clone(&self.roots.unwritten),
             cluster_voted: self.consensus.votes().reached_by(StakeThreshold::OverTwoThirds, forks),
             root: self.roots.local,
-            highest_seen: self.consensus.votes().highest_seen.max(self.cluster.highest_shred),
+            highest_seen: self.highest_seen(),
             clock_slot: self.consensus.elapsed_slot(chain),
             peers: Arc::clone(&self.cluster.peers),
             leaders: Arc::new(self.schedules.leaders.clone()),

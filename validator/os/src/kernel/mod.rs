@@ -1,7 +1,10 @@
 //! System calls. Portable ones go through `rustix`; the rest have one backend for each operating system.
 
+pub(crate) mod disposition;
 pub mod flush;
 pub mod handles;
+#[cfg(target_os = "linux")]
+pub mod init;
 #[cfg(target_os = "linux")]
 mod linux;
 #[cfg(target_os = "macos")]

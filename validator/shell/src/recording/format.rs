@@ -22,7 +22,9 @@ use sundog_types::{
     store::{Space, Store},
 };
 
-pub const MAGIC: &[u8; 16] = b"sundog inputs 7\n";
+pub const MAGIC: &[u8; 16] = b"sundog inputs 8\n";
+/// Version 7 has the same layout, but its entrypoints never changed.
+const MAGIC_V7: &[u8; 16] = b"sundog inputs 7\n";
 /// Version 6 has the same layout, but its leader sized batches by count, and its slots never waited for slow work.
 pub const MAGIC_V6: &[u8; 16] = b"sundog inputs 6\n";
 /// Version 5 has the same layout, but its node kept dumping a confirmed block that was dead on the wrong parent.
@@ -39,7 +41,8 @@ const RECORD_BYTES_MAX: u64 = 1 << 30;
 
 /// The version of a recording that starts with these bytes, if it can be replayed.
 pub(super) fn version_of(magic: &[u8; 16]) -> Option<u8> {
-    let versions = [(MAGIC, 7), (MAGIC_V6, 6), (MAGIC_V5, 5), (MAGIC_V4, 4), (MAGIC_V3, 3), (MAGIC_V2, 2)];
+    let versions =
+        [(MAGIC, 8), (MAGIC_V7, 7), (MAGIC_V6, 6), (MAGIC_V5, 5), (MAGIC_V4, 4), (MAGIC_V3, 3), (MAGIC_V2, 2)];
     versions.into_iter().find(|(known, _)| *known == magic).map(|(_, version)| version)
 }
 
@@ -71,6 +74,8 @@ pub enum Record {
     Diversion(Diversion),
     /// The user paused the node before the next round.
     Pause,
+    /// The entrypoints' addresses from the next round on.
+    Entrypoints(Vec<SocketAddr>),
 }
 
 /// Defines [`Start`] and its two conversions from the fields that it shares with [`Boot`].

@@ -102,6 +102,10 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
                 driven.node.note_pause();
                 continue;
             }
+            Some(Record::Entrypoints(addresses)) => {
+                driven.node.set_entrypoints(&addresses);
+                continue;
+            }
             Some(Record::Full) => break Ending::Full,
             Some(_) => bail!("it is damaged"),
             None => break Ending::End,

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use std::{
     fs::{self, File},
     io::{Seek as _, Write as _},
+    net::SocketAddr,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -102,6 +103,12 @@ impl Writer {
     pub(crate) fn note_pause(&mut self, driven: &mut Driven) {
         self.write(&Record::Pause);
         driven.node.note_pause();
+    }
+
+    /// Gives the node new entrypoints, and records that.
+    pub(crate) fn set_entrypoints(&mut self, driven: &mut Driven, addresses: Vec<SocketAddr>) {
+        driven.node.set_entrypoints(&addresses);
+        self.write(&Record::Entrypoints(addresses));
     }
 
     /// Takes a node through a round, and records it. There are no `effects` before.

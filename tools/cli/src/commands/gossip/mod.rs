@@ -9,10 +9,10 @@ mod table;
 mod traffic;
 
 use crate::query::{
-    member::{dir_flag, directory},
+    member::{self, dir_flag, directory},
     nodes::warn_of,
 };
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::Args;
 use registry::RegistryQuery;
 use stakes::Stakes;
@@ -24,7 +24,7 @@ use std::{
 };
 use sundog_bootstrap::spy::Spy;
 use sundog_localnet::nodes::Nodes;
-use sundog_localnet::{Cluster, Layout};
+use sundog_localnet::{Cluster, Layout, supervisor::control};
 use sundog_terminal::{json, say, screen::Screen};
 use sundog_types::Pubkey;
 use table::Seen;
@@ -128,7 +128,7 @@ pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
     };
     let (stakes, registry) = Default::default();
     let mut search = Search { args, wanted, entrypoints, spy, patience, stakes, registry, started: Instant::now() };
-    search.run_to_end();
+    search.run_to_end()?;
     let seen = search.seen();
     if !args.watch && !seen.nodes.is_empty() {
         print(&seen, args.json);
@@ -152,8 +152,7 @@ fn entrypoints(args: &GossipArgs) -> anyhow::Result<Vec<SocketAddr>> {
 fn entrypoints_in(args: &GossipArgs, dir: &Path) -> anyhow::Result<Vec<SocketAddr>> {
     let usual = || match Cluster::read(&Layout::new(dir).cluster()) {
         Ok(localnet) => members(&localnet, dir),
-        // A user who names a localnet wants no other cluster.
-        Err(error) if args.dir.is_some() => Err(error),
+        Err(error) if member::is_meant(args.dir.as_deref(), &Layout::new(dir)) => Err(error),
         Err(_) => Ok(vec![USUAL_ENTRYPOINT.to_owned()]),
     };
     let named = if args.entrypoint.is_empty() { usual()? } else { args.entrypoint.clone() };
@@ -198,12 +197,18 @@ struct Search<'a> {
 
 impl Search<'_> {
     /// Listens until there is nothing more to wait for.
-    fn run_to_end(&mut self) {
+    fn run_to_end(&mut self) -> anyhow::Result<()> {
+        let layout = Layout::new(&self.args.localnet());
+        let is_localnet = self.args.entrypoint.is_empty() && layout.cluster().exists();
+
         let mut known: Vec<Pubkey> = Vec::new();
         let mut changed = Instant::now();
         let mut drawn: Option<Instant> = None;
         loop {
             self.spy.listen(CHECK_EVERY);
+            // Another cluster may get the localnet's ports once it has ended.
+            ensure!(!is_localnet || !control::has_ended(&layout), control::absent(&layout));
+
             let sightings = self.spy.sightings();
             self.stakes.update(&sightings);
             if !sightings.iter().map(|s| &s.identity).eq(&known) {
@@ -214,11 +219,11 @@ impl Search<'_> {
                 drawn = Some(Instant::now());
                 // The reader of the list may have gone, as `head` does.
                 if draw(&self.seen(), self.args.json).is_err() {
-                    return;
+                    return Ok(());
                 }
             }
             if self.is_over(&known, changed.elapsed()) {
-                return;
+                return Ok(());
             }
         }
     }

@@ -2,17 +2,17 @@
 
 pub(crate) mod agave;
 mod exit;
+mod log;
+mod ready;
 mod restart_window;
 
-use super::{
-    monitor::{self, MonitorArgs},
-    set_identity::SetIdentityArgs,
-};
+use super::{monitor, set_identity::SetIdentityArgs};
 use crate::entrypoints::UnresolvedSettings;
 use agave::Translation;
 use anyhow::{Context as _, ensure};
-use clap::{Args, FromArgMatches as _, Subcommand};
+use clap::{Args, Subcommand};
 use exit::ExitArgs;
+use log::Destination;
 use restart_window::RestartWindowArgs;
 use std::{
     net::SocketAddr,
@@ -20,15 +20,19 @@ use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
-use sundog_config::{AllSettings, ExtraSettings, Settings};
+use sundog_bootstrap::entrypoints::Entrypoints;
+use sundog_config::{AllSettings, ExtraSettings, LogFormat, Settings};
 use sundog_localnet::Layout;
 use sundog_net::sockets::PortTaken;
 use sundog_net::{
     admin::{AdminClient, RpcService},
     bound::Bound,
 };
-use sundog_shell::run::validator::{self, Ending, Supervision, WhenStranded};
-use sundog_storage::log_file::LogFile;
+use sundog_platform::{kernel::process, signals::ReopenSignal};
+use sundog_shell::{
+    logging,
+    run::validator::{self, Ending, Supervision, WhenStranded},
+};
 use sundog_terminal::say;
 
 /// How a validator tells its next run to rejoin. Unlike a flag, it replaces the value from an earlier restart.
@@ -53,8 +57,8 @@ pub struct ValidatorArgs {
     /// exit.
     #[arg(long)]
     print_config: bool,
-    /// Write the log to this file instead of standard error. At 32 MiB it is rotated to FILE.1, replacing the previous
-    /// one.
+    /// Write the log to this file instead of standard error. It is rotated at the size of --log-mib, and reopened on SIGUSR1
+    /// or if it is moved.
     #[arg(long, value_name = "FILE")]
     log: Option<PathBuf>,
     /// Exit when standard input is closed. For nodes started by a supervisor.
@@ -75,6 +79,9 @@ pub struct ValidatorArgs {
     /// Serve confirmed state at `processed`.
     #[arg(long, hide = true)]
     hide_forks: bool,
+    /// Sign airdrops that the faucet cannot pay, too.
+    #[arg(long, hide = true)]
+    sign_any_airdrop: bool,
     /// Also serve JSON-RPC on the metrics port.
     #[arg(long, hide = true)]
     supervisor_rpc: bool,
@@ -128,6 +135,15 @@ enum Control {
         #[command(flatten)]
         args: ExitArgs,
     },
+    /// Check that the running validator follows its cluster.
+    ///
+    /// It prints what `/ready` says. A nonzero exit status means that the validator should get no requests.
+    #[command(after_help = "Examples:
+  sundog validator -l ledger ready")]
+    Ready {
+        #[command(flatten)]
+        target: Target,
+    },
     /// Watch the running validator in the terminal.
     #[command(after_help = "Examples:
   sundog validator -l ledger monitor")]
@@ -156,20 +172,33 @@ impl Control {
                 let ledger = ledger(target)?;
                 args.run(&ledger, || rpc_service(&ledger))
             }
-            Self::Monitor { target } => {
-                let address = rpc_service(&ledger(target)?)?.address.to_string();
-                let command = MonitorArgs::augment_args(clap::Command::new("monitor"));
-                monitor::run(&MonitorArgs::from_arg_matches(&command.try_get_matches_from(["monitor", &address])?)?)
-            }
+            Self::Ready { target } => ready::run(rpc_service(&ledger(target)?)?),
+            Self::Monitor { target } => watch(&ledger(target)?),
         }
     }
 }
 
+/// Shows the validator until it stops, since another node may get its port then.
+fn watch(ledger: &Path) -> anyhow::Result<()> {
+    let address = rpc_service(ledger)?.address;
+    let pid = AdminClient::connect(&node_ledger(ledger))?.pid;
+    let check = || {
+        // A process id means nothing outside the validator's container.
+        let is_there = process::is_running(pid) || rpc_service(ledger).is_ok_and(|now| now.address == address);
+        ensure!(is_there, "the validator in {} has stopped", ledger.display());
+        Ok(())
+    };
+    monitor::watch_node(address, &check)
+}
+
+/// Scripts pass the test validator's directory, where node 0 stands for the whole localnet.
+fn node_ledger(given: &Path) -> PathBuf {
+    let localnet = Layout::new(given);
+    if localnet.plan().exists() { localnet.of_node(0, "ledger") } else { given.to_owned() }
+}
+
 fn rpc_service(ledger: &Path) -> anyhow::Result<RpcService> {
-    // Scripts pass the test validator's directory, where node 0 stands for the whole localnet.
-    let localnet = Layout::new(ledger);
-    let first_node = localnet.of_node(0, "ledger");
-    let ledger = if localnet.plan().exists() { &first_node } else { ledger };
+    let ledger = &node_ledger(ledger);
     if let Some(service) = AdminClient::connect(ledger)?.service {
         return Ok(service);
     }
@@ -191,44 +220,54 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         "only --ledger and --config can come before a command such as set-identity; its own options follow it"
     );
     let file = args.config.as_deref().map(AllSettings::read).transpose()?.unwrap_or_default();
-    let settings = args.settings.resolve()?.over(file.base);
+    let given = args.settings.with(args.extra).over(file);
     if let Some(command) = args.command {
         if !args.agave_flag.is_empty() {
             agave::warn("Agave's flags before a command have no effect; they only apply when the validator starts");
         }
-        return command.run(settings.ledger);
+        return command.run(given.base.ledger.or_else(agave::default_ledger));
     }
 
-    let Translation { settings, mut options, notices } = Translation::new(&args.agave_flag, settings)?;
+    logging::set_format(given.extra.log_format.unwrap_or(LogFormat::Text));
+    let is_agave = agave::is_standing_in() || !args.agave_flag.is_empty();
+    let Translation { settings, mut options, notices, log } =
+        if is_agave { Translation::new(&args.agave_flag, &given)? } else { Translation::unchanged(&given) };
     for notice in &notices {
         agave::warn(notice);
     }
 
     let settings = with_sole_shred_limit(settings).with_fixed_defaults();
-    let extra = args.extra.over(file.extra).over(ExtraSettings::defaults());
     if args.print_config {
-        let printed = AllSettings::new(settings.with_preferred_ports(), extra)
-            .documented()
-            .context("a setting is too large for TOML; use a smaller number")?;
-        say(printed.trim_end());
-        return Ok(());
+        return print_config(settings, given);
     }
 
-    let mut settings = settings.validate()?;
+    // logrotate may signal every validator on a host, whether it has a log file or not.
+    ReopenSignal::listen().context("cannot listen for signals")?;
+    logging::log_to_stderr(logging::VALIDATOR_FILTER);
+
+    let has_names = !given.entrypoint_names.is_empty();
+    let mut settings = settings.validate_with_names(has_names)?;
+    options.entrypoints = Entrypoints::new(&settings, given.entrypoint_names);
+    options.entrypoints.resolve_for_start(&mut settings)?;
+    // Only now can the names' addresses be checked.
+    let mut settings = settings.validate_with_names(has_names)?;
     agave::accept_genesis(&mut settings)?;
+
     sundog_platform::kernel::memory::share_arenas();
     sundog_platform::kernel::memory::keep_freed_blocks();
     // The log is redirected only here, so that errors in the settings are printed where the command was given.
-    if let Some(log) = &args.log {
-        LogFile::new(log).take_stderr()?;
+    if let Some(warning) = args.log.map_or(log, Destination::File).open(&settings, &given.extra)? {
+        agave::warn(&warning);
     }
+
     let supervision = Supervision { stop_with_stdin: args.stop_with_stdin, fault_rules: args.fault_rules };
     options.when_stranded = args.stranded_file.map_or(WhenStranded::End, WhenStranded::Report);
     options.rejoin_via = args.rejoin_via;
     options.pause_file = args.pause_file;
     options.hides_forks = args.hide_forks;
+    options.signs_any_airdrop = args.sign_any_airdrop;
     options.has_supervisor_rpc = args.supervisor_rpc;
-    options.extra = extra;
+    options.extra = given.extra;
 
     // Once another build has replaced the file, the system reports a path that does not exist.
     let program = std::env::current_exe();
@@ -242,6 +281,13 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         return Err(error)
             .context("cannot restart to fetch a recent state; run `sundog ledger renew`, and start again");
     }
+    Ok(())
+}
+
+/// Prints the resolved `settings`, with the rest of those that were `given`.
+fn print_config(settings: Settings, mut given: AllSettings) -> anyhow::Result<()> {
+    given.base = settings.with_preferred_ports();
+    say(given.documented().context("a setting is too large for TOML; use a smaller number")?.trim_end());
     Ok(())
 }
 

@@ -88,7 +88,7 @@ pub struct AccountArgs {
     /// The address to fund with 500,000,000 SOL at genesis.
     #[arg(long, value_name = "ADDRESS")]
     mint: Option<String>,
-    /// The faucet's initial balance. Default: 500,000,000 SOL.
+    /// The faucet's initial balance. Default: 500,000,000 SOL, or 1,000,000 as `solana-test-validator`.
     #[arg(long, value_name = "SOL", value_parser = lamports)]
     faucet_sol: Option<u64>,
     #[command(flatten)]

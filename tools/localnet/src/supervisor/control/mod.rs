@@ -7,7 +7,7 @@ use crate::{
     events::{Code, Problem},
     flags::line::Fingerprints,
 };
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use std::{
     fmt,
@@ -21,6 +21,7 @@ use sundog_net::{
     admin::SetIdentity,
     page::{Outcome, Remote},
 };
+use sundog_platform::kernel::process;
 
 /// Maximum length of a request line: ours are short, so a longer one comes from another program.
 const LINE_BYTES_MAX: u64 = 4_096;
@@ -241,6 +242,13 @@ pub fn answers(layout: &Layout) -> bool {
     read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok_and(is_ours))
 }
 
+/// Whether the localnet's processes have all gone. After a kill or a power cut, its files still name their ports, which
+/// any other program may have by now.
+pub fn has_ended(layout: &Layout) -> bool {
+    // Some file systems grant every lock.
+    layout.is_unlocked() && !answers(layout)
+}
+
 /// The error of a command that finds no localnet.
 pub fn absent(layout: &Layout) -> Problem {
     let mut cause = format!("no localnet is running in {}; ", layout.shown());
@@ -252,10 +260,12 @@ pub fn absent(layout: &Layout) -> Problem {
 
 fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
     let absent = || absent(layout);
-    match std::fs::read(layout.control()) {
+    let file: ControlFile = match std::fs::read(layout.control()) {
         Err(error) if error.kind() == ErrorKind::NotFound => bail!(absent()),
-        bytes => serde_json::from_slice(&bytes.with_context(absent)?).with_context(absent),
-    }
+        bytes => serde_json::from_slice(&bytes.with_context(absent)?).with_context(absent)?,
+    };
+    ensure!(!layout.is_unlocked() || process::is_running(file.pid), absent());
+    Ok(file)
 }
 
 /// Records the dashboard's URL.
@@ -294,6 +304,8 @@ pub fn hard_fork(layout: &Layout, slot: Option<u64>) -> anyhow::Result<Restart> 
 }
 
 fn send(layout: &Layout, request: &Request) -> anyhow::Result<Response> {
+    ensure!(!has_ended(layout), absent(layout));
+
     let is_slow = matches!(
         request,
         Request::Save { .. } | Request::Restore { .. } | Request::HardFork { .. } | Request::SetIdentity { .. }

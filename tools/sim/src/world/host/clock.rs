@@ -33,7 +33,7 @@ impl Clock {
     }
 
     /// Converts world time to local time.
-    pub(super) fn read(&self, world: Now) -> Now {
+    pub(crate) fn read(&self, world: Now) -> Now {
         Now {
             mono_us: world.mono_us.saturating_add(self.ahead_us),
             unix_ms: world.unix_ms.saturating_add_signed(self.wall_error_ms),

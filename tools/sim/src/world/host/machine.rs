@@ -5,7 +5,6 @@
 
 use super::{Host, disk::WriteOutcome};
 use crate::{
-    Port,
     stamps::RepairStamper,
     world::{config::Setup, event::Event},
 };
@@ -17,7 +16,9 @@ use sundog_ledger::Ledger;
 use sundog_node::{Boot, BootError, Effect, Input, Retention, Saboteur, SyncBounds, Voter};
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_runtime::genesis::GenesisConfig;
-use sundog_types::{Effects, Machine, Now, alpenglow::Scheme, machine::earliest, store::Batch, store::Store as _};
+use sundog_types::{
+    Effects, Machine, Now, alpenglow::Scheme, machine::earliest, peer::Addresses, store::Batch, store::Store as _,
+};
 
 /// What a real validator's shell or supervisor would know about its process.
 #[derive(Default)]
@@ -43,9 +44,8 @@ impl Host {
         Ledger::new(self.store.clone())
     }
 
-    /// Collects the settings and files that the node starts from. The host's `index` determines its addresses.
-    pub(crate) fn prepare_boot(&mut self, index: usize, genesis: Arc<GenesisConfig>, seed: [u8; 32], now: Now) -> Boot {
-        let entrypoint = self.process.entrypoint;
+    /// Collects the settings and files that the node starts from. The world adds its addresses and entrypoints.
+    pub(crate) fn prepare_boot(&mut self, genesis: Arc<GenesisConfig>, seed: [u8; 32], now: Now) -> Boot {
         let usual = Retention::default();
         Boot {
             genesis,
@@ -55,8 +55,8 @@ impl Host {
             tower: self.tower.clone(),
             tower_policy: self.tower_policy,
             restart: self.restart.clone(),
-            addresses: Port::advertised(index),
-            entrypoints: if entrypoint == index { Vec::new() } else { vec![Port::Gossip.address(entrypoint)] },
+            addresses: Addresses::default(),
+            entrypoints: Vec::new(),
             allow_private: true,
             fanout: None,
             gossip: self.disk.prepare_gossip_start(self.view.as_deref(), self.faults.clock.read(now)),

@@ -114,6 +114,7 @@ impl Alpenglow {
                 self.blocks.set_root(chain.forks.root());
             }
             Input::Message(from, bytes) => {
+                self.votes.last_message = Some(now);
                 if let Err(reason) = self.receive(from, bytes, chain) {
                     reason.count(out);
                 }

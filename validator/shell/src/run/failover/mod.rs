@@ -21,7 +21,7 @@ use arc_swap::ArcSwap;
 use quiesce::Pipeline;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{fmt::Write as _, path::PathBuf, sync::Arc, time::Duration};
+use std::{fmt::Write as _, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 use sundog_handles::lanes::Ends;
 use sundog_net::{
     admin::{Pending, Responder, Scope, SetIdentity},
@@ -105,6 +105,11 @@ impl Failover {
             continuity: Continuity::default(),
         };
         (failover, sender)
+    }
+
+    /// Sets the entrypoints that a successor starts with.
+    pub fn set_entrypoints(&mut self, addresses: Vec<SocketAddr>) {
+        self.template.settings.entrypoints = Some(addresses);
     }
 
     /// Replaces the node if that is due, and returns the successor's first effects. After an error, no node may run.

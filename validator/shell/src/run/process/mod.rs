@@ -1,5 +1,6 @@
 //! Start-up, supervision and shutdown of a validator process.
 
+mod announcing;
 mod options;
 pub(crate) mod startup;
 mod stranding;

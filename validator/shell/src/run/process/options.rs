@@ -1,6 +1,7 @@
 //! What the program around a validator chooses, as opposed to its operator's settings.
 
 use std::{net::SocketAddr, path::PathBuf};
+use sundog_bootstrap::entrypoints::Entrypoints;
 use sundog_config::ExtraSettings;
 use sundog_net::sockets::Placement;
 
@@ -20,12 +21,16 @@ pub struct Options {
     pub has_supervisor_rpc: bool,
     /// The operator's settings that the released `Settings` has no field for.
     pub extra: ExtraSettings,
+    /// The entrypoints with their host names, if any has one. The settings have their addresses as of the start.
+    pub entrypoints: Entrypoints,
     /// Where sockets are bound, beyond what the settings say.
     pub placement: Placement,
     /// Leave the JSON-RPC and WebSocket addresses out of gossip.
     pub hides_rpc: bool,
     /// Have the faucet at this address sign airdrops, unless the settings have a faucet's key.
     pub faucet_address: Option<SocketAddr>,
+    /// Sign airdrops of any amount, so that one which the faucet cannot pay fails on chain.
+    pub signs_any_airdrop: bool,
     /// Refuse to start without a tower file if the vote account has voted.
     pub requires_tower_once_voted: bool,
     /// Create this file once the node serves clients.

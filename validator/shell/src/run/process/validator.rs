@@ -8,8 +8,12 @@ use crate::{
     recording::Writer,
     run::{
         failover::Failover,
-        peers::peer_keeper::Keeper,
+        peers::{
+            entrypoints::{self, Followers},
+            peer_keeper::Keeper,
+        },
         process::{
+            announcing,
             startup::{Startup, sync_bounds, tower_of},
             stranding,
             supervision::Ended,
@@ -29,9 +33,9 @@ use crate::{
 };
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
-use std::{path::PathBuf, sync::Arc, thread::JoinHandle, time::Duration};
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, thread::JoinHandle, time::Duration};
 use sundog_backend::{NodeChain, NodeHandle, chain::evidence};
-use sundog_bootstrap::joining;
+use sundog_bootstrap::joining::{self, ChainChecks};
 use sundog_config::Settings;
 use sundog_handles::lanes::{Ends, Lane, Lanes};
 use sundog_handles::{feed::Feed, policies::Policies, shell::Shell};
@@ -47,13 +51,18 @@ use sundog_net::{
     sync::SyncLimits,
 };
 use sundog_node::{Effect, Input, Node, SyncBounds, failover::Incumbent, stored};
-use sundog_platform::{clock::Clock, cores::Cores, signals::Signals};
+use sundog_platform::{
+    clock::Clock,
+    cores::Cores,
+    signals::Signals,
+    systemd::{self, Notification},
+};
 use sundog_poh::Recorder;
 use sundog_storage::{known_peers::KnownPeers, ledger_files::dirty, snapshots, store::FjallStore, unflushed};
 use sundog_types::sign::Verifier;
 use tokio::{
     runtime::{Handle, Runtime},
-    sync::mpsc,
+    sync::{mpsc, watch},
 };
 
 /// How long it may take to tell peers that the process ends, for each of the two QUIC ports.
@@ -78,7 +87,7 @@ pub fn run(settings: &Settings, supervision: &Supervision) -> anyhow::Result<()>
 /// # Errors
 /// As for [`run`].
 pub fn run_with(settings: &Settings, supervision: &Supervision, options: &Options) -> anyhow::Result<Ending> {
-    crate::log_to_stderr("info,quinn=warn,fjall=warn,lsm_tree=warn,solana=warn");
+    crate::log_to_stderr(crate::logging::VALIDATOR_FILTER);
     workers::start_shared_pool(settings.workers.unwrap_or(0))?;
     let network_threads = Cores::detect().network_threads();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(network_threads).enable_all().build()?;
@@ -108,7 +117,8 @@ async fn live(
     let preferred = &settings.clone().with_preferred_ports();
     let sockets = Sockets::bind_placed(settings.into(), preferred.into(), settings.bind_address(), &options.placement)?;
     let bound = sockets.bound()?;
-    let public = joining::introduce(settings, &sockets, startup.chain.shred_version).await?;
+    let find_address = || options.entrypoints.clone().public_address(settings);
+    let public = joining::introduce_with(settings, &sockets, startup.chain.shred_version, find_address).await?;
 
     let (tower_file, tower) = tower_of(ledger_path, &identity, startup.voter.is_some())?;
     let has_tower = tower.is_some();
@@ -147,7 +157,12 @@ async fn live(
     let ended = tokio::select! {
         ended = wait_for_end(supervisor, &mut running.stop, failed) => ended.map(|()| Ending::Requested),
         peers = stranding::wait(settings, options, &shell, identity) => Ok(Ending::Stranded(peers)),
+        never = announcing::follow(&shell) => match never {},
     };
+    // A stranded node starts again in this process, and systemd would end one that has said that it stops.
+    if !matches!(ended, Ok(Ending::Stranded(_))) {
+        let _ = systemd::notify(Notification::Stopping);
+    }
     drop(admin);
     running.end().await;
     if ended.is_ok() && !settings.wait_for_disk() && dirty::is_marked(ledger_path) {
@@ -191,7 +206,13 @@ struct Begun {
 }
 
 impl Begun {
-    fn run(self, world: World, votes: Option<Arc<Dialer>>, watch: Watch) -> std::io::Result<JoinHandle<()>> {
+    fn run(
+        self,
+        world: World,
+        votes: Option<Arc<Dialer>>,
+        entrypoints: watch::Receiver<Vec<SocketAddr>>,
+        watch: Watch,
+    ) -> std::io::Result<JoinHandle<()>> {
         std::thread::Builder::new().name("node".into()).spawn(move || {
             let driver = Driver {
                 world: &world,
@@ -199,6 +220,7 @@ impl Begun {
                 registry: Some(&self.registry),
                 failover: Some(self.failover),
                 pause_file: self.pause_file,
+                entrypoints: Some(entrypoints),
             };
             driver.run(self.node, self.recording, &self.ends, self.effects);
             drop(watch);
@@ -293,9 +315,13 @@ impl Parts {
         // The streams subscribe before the node runs, so that they miss no event.
         let node_chain = open_chain(&mut startup, &shell, ledger, &feed).with_registry(Arc::clone(&self.node.registry));
         let served = api(startup, &shell, node_chain, &feed, readers);
-        let node = self.node.run(world, votes, watch("node"))?;
+        let (addresses, new_addresses) = watch::channel(settings.entrypoints());
+        let registry = Arc::clone(&self.node.registry);
+        let node = self.node.run(world, votes, new_addresses, watch("node"))?;
 
-        joining::compare_chains(settings.entrypoints.as_deref().unwrap_or_default(), chain, &fail, &shell.faults);
+        let chain_checks = ChainChecks::start(&settings.entrypoints(), chain, &fail, &shell.faults);
+        let followers = Followers { node: addresses, registry, chain_checks };
+        tokio::spawn(entrypoints::follow(options.entrypoints.clone(), shell.clone(), followers));
         let known_peers = Keeper::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
         guard(&fail, "IP echo", ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)));
@@ -317,6 +343,7 @@ fn open_chain(startup: &mut Startup<'_>, shell: &Shell, ledger: Ledger, feed: &F
         .with_feed(feed)
         .hiding_forks(startup.options.hides_forks)
         .with_remote_faucet(startup.options.faucet_address)
+        .signing_any_airdrop(startup.options.signs_any_airdrop)
         .with_fork(startup.settings.fork_source.clone())
 }
 

@@ -14,7 +14,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 use sundog_handles::lanes::{Lane, Lanes};
-use sundog_handles::{notes::Notes, shell::Shell};
+use sundog_handles::{notes::Notes, readiness, shell::Shell};
 use sundog_ledger::Ledger;
 use sundog_net::{
     faults::Faults,
@@ -23,7 +23,11 @@ use sundog_net::{
 };
 use sundog_node::View;
 use sundog_platform::usage;
-use sundog_rpc::{Budget, budget::BUDGET_BYTES, chain::Health};
+use sundog_rpc::{
+    Budget,
+    budget::BUDGET_BYTES,
+    chain::{Health, Readiness},
+};
 use sundog_storage::latency::Disk;
 use sundog_types::{
     compact::CompactCollect,
@@ -190,6 +194,7 @@ impl Collector for Sources {
         page.counters(one("answers_refused", help, self.budget.refused()))?;
         let Some(view) = self.view.load_full() else { return Ok(()) };
         encode_chain(&view, &mut page)?;
+        encode_readiness(&view, readiness::of(&view, &self.lanes), &mut page)?;
         page.gauges(self.memory(&view))?;
         page.times(&view)?;
         let machines = [
@@ -312,14 +317,18 @@ fn encode_chain(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
     ];
     page.gauges(by("slot", help, "level", slots.map(|(level, slot)| (level, slot.get()))))?;
     slots.into_iter().try_for_each(|(level, slot)| page.gauge(&format!("slot_{level}"), help, slot.get()))?;
-    page.gauge(
-        "healthy",
-        "1 if the node is keeping up with the cluster, otherwise 0",
-        u64::from(view.health() == Health::Ok),
-    )?;
     page.gauge("gossip_table_bytes", "Memory used by the gossip table (CRDS)", view.gossip_now.table_bytes as u64)?;
     page.gauge("gulfstream_waiting", "Transactions accepted over RPC that are waiting to land", view.backlog.waiting)?;
-    page.gauge("peers", "Other nodes known through gossip", view.peers.len().saturating_sub(1) as u64)
+    page.gauge("peers", "Other nodes heard from through gossip in the last 15 seconds", view.online_peers() as u64)
+}
+
+fn encode_readiness(view: &View, readiness: Readiness, page: &mut Page<'_, '_>) -> fmt::Result {
+    let is_healthy = readiness.is_ready() && view.health() == Health::Ok;
+    page.gauge("healthy", "1 if the node is ready and `getHealth` reports `ok`, otherwise 0", u64::from(is_healthy))?;
+    page.gauge("ready", "1 if `/ready` responds with 200, otherwise 0", u64::from(readiness.is_ready()))?;
+
+    let states = Readiness::NAMES.map(|name| (name, u64::from(name == readiness.name())));
+    page.gauges(by("readiness", "1 for the state that `/ready` reports, and 0 for the others", "state", states))
 }
 
 /// How far the node has got, while it catches up.

@@ -11,6 +11,7 @@ use axum::{
 use std::sync::Arc;
 use sundog_explorer::mechanisms::shreds::{ShredsError, SlotShreds};
 use sundog_explorer::{Records, numbers};
+use sundog_handles::readiness;
 use sundog_net::{
     capped::Capped,
     host,
@@ -19,6 +20,7 @@ use sundog_net::{
 };
 use sundog_platform::{clock::unix_ms, lock};
 use sundog_queries::{Gathered, Unanswered};
+use sundog_rpc::rest::{Page, READY_PATH};
 use sundog_telemetry::{Answer, Batch, Member, Note, Numbering, Question, What, Who};
 use sundog_types::{Signature, Slot};
 
@@ -43,6 +45,7 @@ pub(crate) async fn serve_site(
 ) -> std::io::Result<()> {
     let router = Router::new()
         .route("/metrics", get(metrics))
+        .route(READY_PATH, get(ready))
         .route("/shreds/{slot}", get(shreds))
         .route("/accounts/{slot}", get(accounts))
         .route("/gossip", get(gossip))
@@ -64,6 +67,13 @@ async fn metrics(State(sources): State<Sources>, headers: HeaderMap) -> Response
         None => ("text/plain; version=0.0.4; charset=utf-8", super::exposition::prometheus_text(&sources.page())),
     };
     ([(header::CONTENT_TYPE, kind)], page).into_response()
+}
+
+/// The same as on the JSON-RPC port, which clients may have filled and which a probe may not be allowed to reach.
+async fn ready(State(sources): State<Sources>) -> Response {
+    let readiness = sources.view.load_full().map(|view| readiness::of(&view, &sources.lanes));
+    let Page { status, body } = Page::of_readiness(readiness.unwrap_or_default());
+    (StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), body).into_response()
 }
 
 /// How the shreds of a slot arrived, as JSON; 404 with the reason if nothing is known.

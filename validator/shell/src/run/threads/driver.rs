@@ -15,6 +15,7 @@ use sundog_node::{Effect, Event, Node};
 use sundog_runtime::bank::retained;
 use sundog_turbine::sync;
 use sundog_types::Pubkey;
+use tokio::sync::watch;
 
 /// The longest sleep of the node's thread.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
@@ -32,6 +33,8 @@ pub(crate) struct Driver<'a> {
     pub failover: Option<Failover>,
     /// The file that a supervisor creates before it resumes the node from a pause.
     pub pause_file: Option<PathBuf>,
+    /// The entrypoints' addresses, which change when their names resolve to others.
+    pub entrypoints: Option<watch::Receiver<Vec<SocketAddr>>>,
 }
 
 impl Driver<'_> {
@@ -96,12 +99,25 @@ impl Driver<'_> {
             if self.was_paused(round.now.since(last_round).saturating_sub(wait)) {
                 recording.note_pause(&mut driven);
             }
+            if let Some(addresses) = self.take_new_entrypoints() {
+                recording.set_entrypoints(&mut driven, addresses);
+            }
             driven.node.expect_shreds(ends.prehashed());
             for diversion in shell.faults.take_diversions() {
                 recording.divert(&mut driven, diversion);
             }
             recording.step(&mut driven, &mut round, &mut effects);
         }
+    }
+
+    /// The entrypoints' addresses, if they have changed. A node that follows a change of identity gets them too.
+    fn take_new_entrypoints(&mut self) -> Option<Vec<SocketAddr>> {
+        let entrypoints = self.entrypoints.as_mut().filter(|entrypoints| entrypoints.has_changed().unwrap_or(false))?;
+        let addresses = entrypoints.borrow_and_update().clone();
+        if let Some(failover) = &mut self.failover {
+            failover.set_entrypoints(addresses.clone());
+        }
+        Some(addresses)
     }
 
     /// A pause and a stall look alike from inside the process, so the supervisor leaves word.
@@ -205,8 +221,15 @@ mod tests {
 
         let address = sockets.tpu_vote.local_addr().unwrap();
         let vote = Effect::SendVote { to: Pubkey::default(), address, bytes: Default::default() };
-        Driver { world: &world, votes: votes.as_ref(), registry: None, failover: None, pause_file: None }
-            .carry_out(vote);
+        Driver {
+            world: &world,
+            votes: votes.as_ref(),
+            registry: None,
+            failover: None,
+            pause_file: None,
+            entrypoints: None,
+        }
+        .carry_out(vote);
         assert_eq!(stopped.try_recv().as_deref(), Ok(NO_VOTE_PORT));
     }
 }

@@ -81,6 +81,13 @@ impl<'a> Line<'a> {
         self.0.iter().filter(move |flag| flag.effect == Effect::Applied(choice))
     }
 
+    /// The first flag that gives an address for other machines to use.
+    pub(super) fn advertised_address(&self) -> Option<&Flag<'a>> {
+        let is_local =
+            |flag: &Flag<'_>| ["127.", "localhost:", "[::1]"].iter().any(|host| flag.text().starts_with(host));
+        self.0.iter().find(|flag| flag.effect == table::ADVERTISED && !is_local(flag))
+    }
+
     /// Names the flags that have no effect, with one notice for each reason.
     pub(super) fn notices(&self) -> Vec<String> {
         let mut groups: Vec<(&str, Vec<String>)> = Vec::new();

@@ -1,8 +1,8 @@
 //! Runs the start script of a private cluster, under the name `agave-validator`.
 //!
 //! The table gives each of Agave's flags its effect. A flag that restricts access or trust takes effect or is refused,
-//! and any other flag without an effect gets a notice. A command line with none of these flags means what it means to
-//! `sundog validator`. One that has any was written for Agave, so its ledger and RPC ports get Agave's defaults.
+//! and any other flag without an effect gets a notice. Agave's defaults come with the name, whichever flags are
+//! given, except that we listen beyond loopback only if a flag says so.
 
 mod genesis;
 mod line;
@@ -13,7 +13,7 @@ mod tests;
 mod trust;
 mod words;
 
-use super::ValidatorArgs;
+use super::{ValidatorArgs, log::Destination};
 use anyhow::ensure;
 use clap::{Args as _, Command};
 use line::Line;
@@ -21,11 +21,12 @@ use std::{
     ffi::OsString,
     path::{Path, PathBuf},
 };
-use sundog_config::Settings;
-use sundog_shell::run::validator::Options;
+use sundog_config::{AllSettings, Settings};
+use sundog_shell::{logging, run::validator::Options};
 use sundog_storage::{files, tower_file::TowerFile};
 use sundog_terminal::{invocation::Invocation, tell};
 use table::Choice;
+use tracing::Level;
 
 /// The name under which scripts look for it.
 pub const NAME: &str = "agave-validator";
@@ -35,6 +36,20 @@ const DEFAULT_LEDGER: &str = "ledger";
 
 /// The data shreds that Agave keeps if a flag asks for a limit without giving one.
 const DEFAULT_DATA_SHREDS: u64 = 200_000_000;
+
+/// How many slots behind Agave may be and still report `ok`.
+const DEFAULT_HEALTH_DISTANCE: u64 = 128;
+
+/// Whether this process has Agave's name and its command line. A localnet may start its nodes under that name too, but
+/// with the subcommand `validator`.
+pub(super) fn is_standing_in() -> bool {
+    sundog_localnet::is_called_as(NAME) && std::env::args_os().nth(1).is_none_or(|first| first != "validator")
+}
+
+/// The ledger directory that a command means if it names none.
+pub(super) fn default_ledger() -> Option<PathBuf> {
+    is_standing_in().then(|| DEFAULT_LEDGER.into())
+}
 
 /// Rewrites the arguments that follow the program's name into those of `sundog validator`.
 pub fn rewritten(arguments: Vec<OsString>) -> Vec<OsString> {
@@ -58,34 +73,41 @@ pub(super) fn accept_genesis(settings: &mut Settings) -> anyhow::Result<()> {
 
 /// Prints a notice, with its commands spelled as the user can run them.
 pub(super) fn warn(notice: &str) {
-    tell(format_args!("warning: {}", Invocation::of_this_process().reworded(notice)));
+    tell(logging::line(Level::WARN, &Invocation::of_this_process().reworded(notice)));
 }
 
 /// How a validator runs, once Agave's flags are applied.
 pub(super) struct Translation {
     pub(super) settings: Settings,
     pub(super) options: Options,
+    /// Where the log goes without `--log FILE`.
+    pub(super) log: Destination,
     /// What the operator must be told, because it differs from Agave.
     pub(super) notices: Vec<String>,
 }
 
 impl Translation {
-    /// Applies the flags that [`rewritten`] set aside. The settings must not have their defaults yet.
-    pub(super) fn new(flags: &[String], settings: Settings) -> anyhow::Result<Self> {
-        let mut translation = Self { settings, options: Options::default(), notices: Vec::new() };
-        if flags.is_empty() {
-            return Ok(translation);
-        }
+    /// For `sundog validator`, which has none of Agave's flags or defaults.
+    pub(super) fn unchanged(given: &AllSettings) -> Self {
+        let notices = Vec::from_iter(network::loopback_notice(&given.base, None));
+        Self { settings: given.base.clone(), options: Options::default(), log: Destination::Stderr, notices }
+    }
 
+    /// Applies Agave's defaults, and the flags that [`rewritten`] set aside. The settings must not have ours yet.
+    pub(super) fn new(flags: &[String], given: &AllSettings) -> anyhow::Result<Self> {
         let line = Line::parse(flags)?;
-        translation.notices = line.notices();
+        let log = if line.get(Choice::LogToStderr).is_some() { Destination::Stderr } else { Destination::AgaveDefault };
+        let mut translation =
+            Self { settings: given.base.clone(), options: Options::default(), log, notices: line.notices() };
+
         translation.locate_files(&line)?;
         translation.limit_storage(&line)?;
         translation.limit_trust(&line)?;
-        translation.place_peer_sockets(&line)?;
+        translation.place_peer_sockets(&line, !given.entrypoint_names.is_empty())?;
         translation.place_client_sockets(&line)?;
         translation.choose_faucet(&line)?;
 
+        translation.settings.health_distance_slots.get_or_insert(DEFAULT_HEALTH_DISTANCE);
         translation.options.requires_tower_once_voted = line.get(Choice::RequireTower).is_some();
         if line.get(Choice::NoVoting).is_some() {
             translation.settings.vote_account = None;
@@ -134,6 +156,11 @@ impl Translation {
         if let Some(flag) = line.get(Choice::BlockstoreSize) {
             let data_shreds = if flag.value.is_some() { flag.number()? / 2 } else { DEFAULT_DATA_SHREDS };
             settings.limit_ledger_size = Some(data_shreds);
+        }
+
+        // Without a limit, Agave keeps every block.
+        if settings.limit_ledger_size.is_none() && settings.ledger_slots.is_none() && settings.ledger_mib.is_none() {
+            (settings.ledger_slots, settings.ledger_mib) = (Some(u32::MAX.into()), Some(u32::MAX));
         }
 
         // Agave's other interval says how recent the newest snapshot is, and that matters more to a joining node.

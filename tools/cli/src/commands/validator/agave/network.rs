@@ -10,15 +10,18 @@ use super::{
 };
 use anyhow::{Context as _, ensure};
 use std::{
-    net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs},
     ops::Range,
 };
+use sundog_config::Settings;
 
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
+/// Agave's range without `--dynamic-port-range`, which is what firewalls open for it.
+const DEFAULT_PORT_RANGE: Range<u16> = 8_000..10_000;
 
 impl Translation {
     /// Places the sockets that other nodes use.
-    pub(super) fn place_peer_sockets(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
+    pub(super) fn place_peer_sockets(&mut self, line: &Line<'_>, has_entrypoint_names: bool) -> anyhow::Result<()> {
         let settings = &mut self.settings;
         for (index, flag) in line.all(Choice::BindHost).enumerate() {
             ensure!(index == 0, "Sundog binds to one address; pass {flag} once");
@@ -38,14 +41,18 @@ impl Translation {
 
         // The first node has nobody to ask for its address. Agave then advertises loopback.
         let has_no_address = settings.bind_address().is_unspecified() && settings.public_address.is_none();
-        if has_no_address && settings.entrypoints().is_empty() {
+        if has_no_address && settings.entrypoints().is_empty() && !has_entrypoint_names {
             settings.public_address = Some(LOOPBACK);
             self.notices.push(format!(
                 "this node advertises {LOOPBACK}; for other machines to join, pass its address as --public-address"
             ));
         }
 
+        let serves_others = line.get(Choice::RpcHost).filter(|flag| host(flag).is_ok_and(|ip| !ip.is_loopback()));
+        self.notices.extend(loopback_notice(settings, serves_others.or(line.advertised_address())));
+
         self.options.placement.port_range = line.get(Choice::PortRange).map(port_range).transpose()?;
+        self.options.placement.fallback_range = Some(DEFAULT_PORT_RANGE);
         Ok(())
     }
 
@@ -71,6 +78,12 @@ impl Translation {
                  `agave-validator --rpc-bind-address {LOOPBACK}`"
             ));
         }
+        if !address.is_unspecified() && address != LOOPBACK && address != Ipv6Addr::LOCALHOST {
+            self.notices.push(format!(
+                "JSON-RPC listens on {address} only, so localhost does not respond; to add the other interfaces, use \
+                 `agave-validator --rpc-bind-address 0.0.0.0`"
+            ));
+        }
         self.options.placement.rpc_address = Some(address);
 
         // Our default ports would take those that a script gives to its next node.
@@ -90,6 +103,19 @@ impl Translation {
         }
         Ok(())
     }
+}
+
+/// A notice for a node that stays on loopback by default, although its public address or another `flag` shows that other
+/// machines are expected.
+pub(super) fn loopback_notice(settings: &Settings, flag: Option<&Flag<'_>>) -> Option<String> {
+    let public = settings.public_address.filter(|address| !address.is_loopback());
+    let cause = public.map(|address| format!("the public address {address}")).or(flag.map(ToString::to_string))?;
+    settings.bind_address.is_none().then(|| {
+        format!(
+            "despite {cause}, gossip and the other peer ports listen on {LOOPBACK} only; for other machines to join, \
+             pass this machine's address as --bind-address"
+        )
+    })
 }
 
 fn host(flag: &Flag<'_>) -> anyhow::Result<IpAddr> {

@@ -66,7 +66,7 @@ const SNAPSHOTS: Effect = Unused("Sundog keeps full snapshots in the ledger dire
 const THREADS: Effect = Unused("Sundog has one pool of threads, which --workers sizes");
 const SCHEDULER: Effect = Unused("Sundog has its own scheduler and replay");
 const TRANSPORT: Effect = Unused("Sundog chooses its transports and retries by itself");
-const ADVERTISED: Effect = Unused("Sundog advertises the ports that it binds, at --public-address");
+pub(super) const ADVERTISED: Effect = Unused("Sundog advertises the ports that it binds, at --public-address");
 const INDEXES: Effect = Unused("Sundog serves account queries without such an index");
 const PLUGINS: Effect = Unused("Sundog loads no plugins; --grpc-port serves Yellowstone gRPC");
 const BIGTABLE: Effect = Unused("Sundog serves history from its own ledger only");
@@ -76,6 +76,7 @@ const PRIORITY: Effect = Unused("Sundog prefers peers by their stake alone");
 /// Each effect, with the flags that have it.
 pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (Renamed("health-distance-slots"), One, "health-check-slot-distance"),
+    (Renamed("public-address"), One, "advertised-ip"),
     (Renamed("snapshot-interval-slots"), One, "incremental-snapshot-interval-slots"),
     (Renamed("websockets-max"), One, "rpc-pubsub-max-connections"),
     (Sets("allow-private-addresses", "true"), Zero, "allow-private-addr"),
@@ -239,7 +240,12 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         "public-rpc-address public-tpu-address public-tpu-forwards-address public-tvu-address tpu-host-addr \
          tvu-host-addr",
     ),
-    (INDEXES, Many, "account-index account-index-exclude-key account-index-include-key"),
+    (INDEXES, Many, "account-index"),
+    (
+        Unused("Sundog has no such index, so it also serves the scans that Agave would refuse for these keys"),
+        Many,
+        "account-index-exclude-key account-index-include-key",
+    ),
     (PLUGINS, Zero, "geyser-plugin-always-enabled"),
     (PLUGINS, Many, "accountsdb-plugin-config geyser-plugin-config"),
     (BIGTABLE, Zero, "enable-bigtable-ledger-upload enable-rpc-bigtable-ledger-storage"),

@@ -1,7 +1,8 @@
 //! Agave's command lines, from their words to the settings and options of a node.
 
 use super::{Translation, genesis, rewritten, table};
-use crate::commands::validator::ValidatorArgs;
+use crate::commands::validator::{ValidatorArgs, log::Destination};
+use proptest::{prelude::*, sample};
 use solana_keypair::Keypair;
 use std::{
     collections::BTreeSet,
@@ -10,7 +11,7 @@ use std::{
     net::{IpAddr, Ipv4Addr},
     time::Duration,
 };
-use sundog_config::Settings;
+use sundog_config::{AllSettings, ExtraSettings, Settings};
 use sundog_localnet::genesis::{Founder, GenesisPlan, InflationKind};
 use sundog_runtime::{Rules, rules::Support};
 use sundog_storage::files;
@@ -27,7 +28,7 @@ fn words(line: &str) -> Vec<String> {
 
 fn translate(line: &str) -> anyhow::Result<Translation> {
     let args: ValidatorArgs = sundog_terminal::invocation::parse(words(line))?;
-    Translation::new(&args.agave_flag, args.settings.resolve()?)
+    Translation::new(&args.agave_flag, &args.settings.with(args.extra))
 }
 
 #[track_caller]
@@ -47,7 +48,8 @@ fn every_flag_is_listed_once_and_is_named_if_it_has_no_effect() {
         for name in names.split(' ') {
             assert!(seen.insert(name), "{name} is listed twice");
             let flag = format!("--{name}");
-            let line = if *values == Values::Zero { flag.clone() } else { format!("{flag} 7") };
+            let value = if name.ends_with("-ip") { "10.0.0.7" } else { "7" };
+            let line = if *values == Values::Zero { flag.clone() } else { format!("{flag} {value}") };
             match effect {
                 Effect::Renamed(_) | Effect::Sets(..) => drop(accepted(&line)),
                 Effect::Applied(_) => {}
@@ -61,17 +63,102 @@ fn every_flag_is_listed_once_and_is_named_if_it_has_no_effect() {
 }
 
 #[test]
-fn what_sundog_accepted_before_keeps_its_meaning() {
+fn sundogs_own_flags_keep_their_meaning() {
     let line = "-l run --log a.log --require-tower true --limit-ledger-size 9 --bind-address 0.0.0.0 --fanout 2";
     assert_eq!(
         words(line).join(" "),
         "--ledger=run --log=a.log --require-tower=true --limit-ledger-size=9 --bind-address=0.0.0.0 --fanout=2"
     );
-    let Translation { settings, options, notices } = accepted(line);
-    assert_eq!((settings.rpc_port, settings.public_address, options.placement.rpc_address), (None, None, None));
-    assert!(notices.is_empty());
+    let Translation { settings, .. } = accepted(line);
+    assert_eq!(
+        (settings.require_tower, settings.limit_ledger_size, settings.turbine_fanout),
+        (Some(true), Some(9), Some(2))
+    );
 
     assert_eq!(words("-l a set-identity --require-tower b"), ["--ledger=a", "set-identity", "--require-tower", "b"]);
+}
+
+#[test]
+fn the_name_brings_agaves_defaults_without_any_flag_of_its_own() {
+    let Translation { settings, options, log, .. } = accepted("--bind-address 0.0.0.0");
+    assert_eq!((settings.ledger.clone(), log), (Some("ledger".into()), Destination::AgaveDefault));
+    assert_eq!((settings.public_address, options.placement.rpc_address), (Some(LOOPBACK), Some(LOOPBACK)));
+    assert_eq!(options.placement.fallback_range, Some(8_000..10_000));
+    assert_eq!((settings.health_distance_slots(), settings.ledger_mib()), (128, u32::MAX));
+
+    assert_eq!(accepted("--log -").log, Destination::Stderr);
+    assert_eq!(accepted("--ledger-slots 600").settings.ledger_mib, None);
+    assert_eq!(accepted("--bind-address 0.0.0.0 -n seed:8001").settings.public_address, None, "it can ask for it");
+}
+
+#[test]
+fn a_notice_names_the_remedy_if_other_machines_or_localhost_will_get_no_response() {
+    let [peers, localhost] = ["pass this machine's address as --bind-address", "--rpc-bind-address 0.0.0.0`"];
+    for (line, expected) in [
+        ("--rpc-port 9000 --rpc-bind-address 0.0.0.0", [true, false]),
+        ("--rpc-port 9000 --rpc-bind-address 192.168.0.7", [true, true]),
+        ("--advertised-ip 192.168.0.7", [true, false]),
+        ("--public-tpu-address 192.168.0.7:8003", [true, false]),
+        ("--rpc-port 9000 --bind-address 192.168.0.7", [false, true]),
+        ("--rpc-port 9000 --gossip-host 192.168.0.7", [false, true]),
+        ("--rpc-port 9000 --rpc-bind-address 0.0.0.0 --bind-address 127.0.0.1", [false, false]),
+        ("--rpc-port 9000 --rpc-bind-address localhost --public-rpc-address 127.0.0.1:9000", [false, false]),
+    ] {
+        let notices = accepted(line).notices;
+        assert_eq!(
+            [peers, localhost].map(|text| notices.iter().any(|notice| notice.ends_with(text))),
+            expected,
+            "{line}"
+        );
+    }
+}
+
+/// Flags that take effect, of Agave alone and of both programs.
+const EFFECTIVE: [&str; 10] = [
+    "--bind-address 0.0.0.0",
+    "--public-address 192.168.0.7",
+    "--rpc-port 8901",
+    "--gossip-port 8001",
+    "--entrypoint seed:8001",
+    "--limit-ledger-size 9",
+    "--log -",
+    "--private-rpc",
+    "--dynamic-port-range 9000-9030",
+    "--known-validator a",
+];
+
+/// Every flag for which the table promises a notice that it has no effect, with a value if it takes one.
+fn flags_without_effect() -> Vec<String> {
+    let mut flags = Vec::new();
+    for (effect, values, names) in table::TABLE {
+        if matches!(
+            effect,
+            Effect::Needless | Effect::Unused(_) | Effect::Capacity | Effect::Applied(table::Choice::FullRpc)
+        ) {
+            let value = if *values == Values::Zero { "" } else { " 7" };
+            flags.extend(names.split(' ').map(|name| format!("--{name}{value}")));
+        }
+    }
+    flags
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(48))]
+
+    #[test]
+    fn a_flag_without_an_effect_changes_nothing_that_is_resolved(
+        effective in sample::subsequence(EFFECTIVE.to_vec(), 0..=4),
+        some in sample::subsequence(flags_without_effect(), 1..=3),
+    ) {
+        let resolved = |added: &[String]| {
+            let mut words = [&["-i a"], &effective[..]].concat();
+            words.extend(added.iter().map(String::as_str));
+            let Translation { settings, options, log, .. } = accepted(&words.join(" "));
+            format!("{:?}", (settings, options, log))
+        };
+        prop_assert_eq!(resolved(&some), resolved(&[]));
+        prop_assert_eq!(resolved(&flags_without_effect()), resolved(&[]));
+    }
 }
 
 #[test]
@@ -146,7 +233,10 @@ fn a_tower_in_another_directory_is_never_overlooked() {
     let directory = tempfile::tempdir().expect("a directory");
     let translate = |ledger: &str| {
         let settings = Settings { ledger: Some(directory.path().join(ledger)), ..Settings::default() };
-        Translation::new(&[format!("tower={}", directory.path().display())], settings)
+        Translation::new(
+            &[format!("tower={}", directory.path().display())],
+            &AllSettings::new(settings, ExtraSettings::default()),
+        )
     };
     assert!(translate("ledger").is_ok());
 

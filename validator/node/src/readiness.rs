@@ -1,0 +1,247 @@
+//! Decides whether this node follows its cluster (protocol/rpc.md#readiness).
+//!
+//! A node that confirms nothing is either cut off, or part of a cluster that has halted. The stake that it hears from in
+//! gossip tells the two apart: if that is a third or more, the rest cannot confirm a block without it.
+
+use std::time::Duration;
+use sundog_types::{Now, Pubkey, Slot, health::Readiness, peer::Peer};
+
+/// A peer counts as online for this long after its last gossip value. It publishes twice in that time.
+pub(crate) const HEARD_WITHIN: Duration = Duration::from_secs(15);
+/// A cluster has halted after this long without progress. That outlasts [`HEARD_WITHIN`], so a node that loses its
+/// peers is cut off before it could blame the cluster.
+const HALTED_AFTER: Duration = Duration::from_secs(20);
+/// The same in slots, for chains whose slots are long.
+const HALTED_AFTER_SLOTS: u32 = 32;
+
+/// The other nodes that this node has heard from lately, and the stake that is online with them.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Reach {
+    pub(crate) peers: usize,
+    own_stake: u128,
+    peer_stake: u128,
+    total_stake: u128,
+}
+
+impl Reach {
+    pub(crate) fn new(now: Now, identity: Pubkey, peers: &[Peer], total_stake: u128) -> Self {
+        let mut reach = Self { total_stake, ..Self::default() };
+        for peer in peers {
+            if peer.identity == identity {
+                reach.own_stake = peer.stake.into();
+            } else if now.since(peer.last_seen) <= HEARD_WITHIN {
+                reach.peers += 1;
+                reach.peer_stake += u128::from(peer.stake);
+            }
+        }
+        reach
+    }
+
+    pub(crate) const fn without_peer_stake(self) -> Self {
+        Self { peer_stake: 0, ..self }
+    }
+
+    fn is_isolated(self) -> bool {
+        if self.peer_stake == 0 {
+            let confirms_alone = self.own_stake * 3 > self.total_stake * 2;
+            return !confirms_alone;
+        }
+        (self.own_stake + self.peer_stake) * 3 < self.total_stake
+    }
+
+    fn percent(self) -> u64 {
+        ((self.own_stake + self.peer_stake) * 100 / self.total_stake.max(1)).min(100) as u64
+    }
+}
+
+/// What the node knows of its own progress and of the cluster's, at one moment.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Observation {
+    pub(crate) reach: Reach,
+    pub(crate) confirmed: Slot,
+    /// The highest slot that this node has replayed.
+    pub(crate) replayed: Slot,
+    /// The highest slot that two thirds of the stake have voted for or beyond.
+    pub(crate) cluster_voted: Slot,
+    /// How many slots the node may be behind that.
+    pub(crate) distance_slots: u64,
+    pub(crate) slot_time: Duration,
+    pub(crate) is_replaying_ledger: bool,
+    pub(crate) is_stranded: bool,
+    pub(crate) awaits_supermajority: bool,
+}
+
+/// Remembers when the node and the cluster last made progress.
+#[derive(Default)]
+pub(crate) struct ReadinessTracker {
+    last: Observation,
+    /// When the node last confirmed a new block. Blocks from its own ledger do not count, however recent they are.
+    confirmed_at: Option<Now>,
+    /// When the node or the cluster's votes last advanced. `None` until the node has met the cluster.
+    progressed_at: Option<Now>,
+    readiness: Readiness,
+}
+
+impl ReadinessTracker {
+    pub(crate) const fn readiness(&self) -> Readiness {
+        self.readiness
+    }
+
+    pub(crate) const fn reach(&self) -> Reach {
+        self.last.reach
+    }
+
+    pub(crate) fn observe(&mut self, now: Now, seen: Observation) {
+        let last = std::mem::replace(&mut self.last, seen);
+
+        if self.progressed_at.is_some() {
+            let has_confirmed = seen.confirmed > last.confirmed;
+            if has_confirmed {
+                self.confirmed_at = Some(now);
+            }
+
+            // Peers that have just returned need time to confirm a block again.
+            if has_confirmed || seen.cluster_voted > last.cluster_voted || last.reach.is_isolated() {
+                self.progressed_at = Some(now);
+            }
+        } else if !seen.is_replaying_ledger && !seen.reach.is_isolated() {
+            self.progressed_at = Some(now);
+        }
+
+        self.readiness = self.decide(now);
+    }
+
+    fn decide(&mut self, now: Now) -> Readiness {
+        let seen = self.last;
+        let online_percent = seen.reach.percent();
+
+        // The first node to restart is alone by design, and the others restart only once it is ready.
+        if seen.awaits_supermajority {
+            return Readiness::AwaitingSupermajority { online_percent };
+        }
+        if seen.is_replaying_ledger {
+            return Readiness::Starting;
+        }
+
+        // Blocks and votes may still arrive while gossip does not.
+        let is_confirming = self.confirmed_at.is_some_and(|at| now.since(at) <= HEARD_WITHIN);
+        if seen.reach.is_isolated() && !is_confirming {
+            self.confirmed_at = None;
+            return Readiness::CutOff { online_percent };
+        }
+        if seen.is_stranded {
+            return Readiness::Stranded;
+        }
+
+        // The last votes of a halted cluster may be far beyond its confirmed slot. Having their blocks is enough then.
+        let halted_after = HALTED_AFTER.max(seen.slot_time * HALTED_AFTER_SLOTS);
+        let is_halted = self.progressed_at.is_some_and(|at| now.since(at) >= halted_after);
+        let behind = |slot: Slot| seen.cluster_voted.get().saturating_sub(slot.get());
+        if is_halted && behind(seen.replayed) <= seen.distance_slots {
+            return Readiness::Halted { online_percent };
+        }
+
+        if behind(seen.confirmed) > seen.distance_slots {
+            return Readiness::Behind { slots: behind(seen.confirmed) };
+        }
+        if self.confirmed_at.is_none() { Readiness::Starting } else { Readiness::Following }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const fn reach(own_stake: u128, peer_stake: u128) -> Reach {
+        Reach { peers: 1, own_stake, peer_stake, total_stake: 100 }
+    }
+
+    /// A node with a quarter of the stake that hears everyone, and has confirmed the cluster's newest slot.
+    fn level_at(slot: u64) -> Observation {
+        let slot = Slot::new(slot);
+        Observation {
+            reach: reach(25, 75),
+            confirmed: slot,
+            replayed: slot,
+            cluster_voted: slot,
+            distance_slots: 32,
+            slot_time: Duration::from_millis(400),
+            ..Observation::default()
+        }
+    }
+
+    /// Observes once a second for a minute, and returns each change with its second.
+    fn changes(at: impl Fn(u64) -> Observation) -> String {
+        let mut tracker = ReadinessTracker::default();
+        let (mut changes, mut last) = (Vec::new(), "");
+        for second in 0..60 {
+            tracker.observe(Now::default().after(Duration::from_secs(second)), at(second));
+            let name = tracker.readiness().name();
+            if std::mem::replace(&mut last, name) != name {
+                changes.push(format!("{second} {name}"));
+            }
+        }
+        changes.join(", ")
+    }
+
+    #[test]
+    fn a_node_is_isolated_below_a_third_of_the_stake_or_without_another_validator() {
+        for (own, peers, is_isolated) in
+            [(25, 8, true), (25, 9, false), (0, 33, true), (0, 34, false), (66, 0, true), (67, 0, false)]
+        {
+            assert_eq!(reach(own, peers).is_isolated(), is_isolated, "{own} and {peers}");
+        }
+    }
+
+    #[test]
+    fn a_node_that_loses_its_peers_is_cut_off_until_it_confirms_again() {
+        let at = |second| match second {
+            0..10 => level_at(second),
+            10..25 => level_at(9),
+            25..50 => Observation { reach: reach(25, 0), ..level_at(9) },
+            50..53 => level_at(9),
+            53..55 => Observation { cluster_voted: Slot::new(99), ..level_at(9) },
+            _ => level_at(99),
+        };
+        assert_eq!(changes(at), "0 starting, 1 following, 25 cut-off, 50 starting, 53 behind, 55 following");
+    }
+
+    #[test]
+    fn a_node_that_hears_a_third_of_the_stake_reports_a_halt_also_after_a_restart() {
+        let half = |slot| Observation { reach: reach(25, 25), ..level_at(slot) };
+        assert_eq!(changes(|second| half(second.min(10))), "0 starting, 1 following, 30 halted");
+
+        let restarted = |replayed| Observation { confirmed: Slot::new(1), replayed: Slot::new(replayed), ..half(99) };
+        assert_eq!(changes(|_| restarted(99)), "0 behind, 20 halted");
+        assert_eq!(changes(|_| restarted(1)), "0 behind", "it lacks the cluster's last blocks");
+    }
+
+    #[test]
+    fn a_node_that_is_stuck_while_the_cluster_votes_on_is_behind() {
+        let diverged = |second: u64| Observation { confirmed: Slot::new(second.min(5)), ..level_at(second) };
+        assert_eq!(changes(diverged), "0 starting, 1 following, 38 behind");
+    }
+
+    #[test]
+    fn blocks_from_the_ledger_do_not_make_a_lone_node_ready() {
+        let at = |second: u64| Observation {
+            reach: reach(25, 0),
+            is_replaying_ledger: second < 3,
+            ..level_at(second.min(5))
+        };
+        assert_eq!(changes(at), "0 starting, 3 cut-off");
+    }
+
+    #[test]
+    fn a_node_that_confirms_blocks_without_gossip_still_follows() {
+        let at = |second| Observation { reach: reach(25, if second < 5 { 75 } else { 0 }), ..level_at(second) };
+        assert_eq!(changes(at), "0 starting, 1 following");
+    }
+
+    #[test]
+    fn a_lone_node_that_awaits_a_restart_is_ready_and_a_stranded_one_is_not() {
+        let waiting = Observation { reach: reach(25, 0), awaits_supermajority: true, ..level_at(7) };
+        assert_eq!(changes(|_| waiting), "0 awaiting-supermajority");
+        assert_eq!(changes(|_| Observation { is_stranded: true, ..level_at(7) }), "0 stranded");
+    }
+}

@@ -20,12 +20,24 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} needs blocks that no peer has. Its log says what to do."
+      - alert: SundogNodeCutOff
+        expr: sundog_readiness{state="cut-off"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach its peers. Check its network and its entrypoints."
+      - alert: SundogClusterHalted
+        expr: sundog_readiness{state="halted"} == 1
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} sees no new confirmed blocks. `/ready` shows how much of the stake is online."
       - alert: SundogNodeUnhealthy
         expr: sundog_healthy == 0
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} is falling behind. `getHealth` says why."
+          summary: "{{ $labels.instance }} is not following the cluster. `/ready` and `getHealth` say why."
       - alert: SundogNotVoting
         expr: rate(sundog_votes_total[1m]) == 0 and sundog_votes_total > 0
         for: 30s

@@ -10,7 +10,7 @@ x-container: &container
 
 x-node: &node
   <<: *container
-  # The addresses are fixed, because the name of a stopped container does not resolve.
+  # The addresses are fixed, because each node binds to its own and advertises it.
   command:
     - validator
     - --genesis=/cluster/genesis.bin
@@ -19,6 +19,12 @@ x-node: &node
     - --entrypoint=10.188.0.10:8000,10.188.0.11:8000
     # Entrypoints that start together would wait for each other to check their ports.
     - --port-check=false
+  # The image has no HTTP client, so the node's own binary requests /ready.
+  healthcheck:
+    test: [CMD, sundog, validator, --ledger=/data/ledger, ready]
+    interval: 5s
+    timeout: 3s
+    start_period: 2m
   depends_on:
     genesis: {condition: service_completed_successfully}
   restart: unless-stopped

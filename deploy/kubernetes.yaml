@@ -47,6 +47,9 @@ spec:
   template:
     metadata:
       labels: {app: sundog}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "8902"
     spec:
       # The service `sundog-rpc` would otherwise set SUNDOG_RPC_PORT, which the node reads, to a URL.
       enableServiceLinks: false
@@ -85,10 +88,13 @@ spec:
             - --genesis=/data/genesis.bin
             - --faucet=/cluster/faucet.json
             - --ledger=/data/ledger
+            # The rest of the volume is for accounts and snapshots.
+            - --ledger-mib=6144
             # `kubectl port-forward` connects to loopback.
             - --bind-address=0.0.0.0
             - --public-address=$(POD_IP)
-            - --entrypoint=sundog-0.sundog:8000,sundog-1.sundog:8000
+            # The headless service's name resolves to the address of every pod.
+            - --entrypoint=sundog:8000
             # Entrypoints that start together would wait for each other to check their ports.
             - --port-check=false
           env:
@@ -104,7 +110,9 @@ spec:
             - {name: metrics, containerPort: 8902}
           # There is no liveness probe: a restart does not help a node that is catching up.
           readinessProbe:
-            httpGet: {path: /health, port: rpc}
+            httpGet: {path: /ready, port: rpc}
+            periodSeconds: 5
+            timeoutSeconds: 3
           resources:
             requests: {cpu: 250m, memory: 256Mi}
             limits: {memory: 2Gi}

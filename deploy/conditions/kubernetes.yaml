@@ -3,7 +3,9 @@
 #
 #   kubectl apply -f kubernetes.yaml
 #   kubectl patch job sundog-merge -p '{"spec":{"suspend":false}}'     # once sundog-test has ended
-#   kubectl logs -f job/sundog-merge
+#   until kubectl logs -f job/sundog-merge; do sleep 1; done           # it fails while the pod is being created
+#   kubectl cp sundog-reports:/reports/report.html report.html
+#   kubectl delete -f kubernetes.yaml
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -89,3 +91,30 @@ spec:
       volumes:
         - name: reports
           persistentVolumeClaim: {claimName: sundog-reports}
+---
+# `kubectl cp` needs a running container that has the volume.
+apiVersion: v1
+kind: Pod
+metadata:
+  name: sundog-reports
+spec:
+  automountServiceAccountToken: false
+  terminationGracePeriodSeconds: 0
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 10000
+    runAsGroup: 10000
+    fsGroup: 10000
+    seccompProfile: {type: RuntimeDefault}
+  containers:
+    - name: reports
+      image: app-tests:local
+      command: [sleep, infinity]
+      securityContext:
+        allowPrivilegeEscalation: false
+        capabilities: {drop: [ALL]}
+      volumeMounts:
+        - {name: reports, mountPath: /reports, readOnly: true}
+  volumes:
+    - name: reports
+      persistentVolumeClaim: {claimName: sundog-reports}

@@ -20,7 +20,7 @@ BOTH = [
         "Sundog flushes its ledgers and exits, as its releases do.",
     ),
     (r"--(quiet|log-level=none) stderr: is empty", EITHER, "A container gets a warning about --bind-address."),
-    (r"HUP: the port is closed after the exit", EITHER, "As after KILL, the nodes exit a moment later."),
+    (r"HUP: exit status", 0, "A closed terminal stops a localnet in order, as TERM does."),
 ]
 
 TEST_VALIDATOR = [

@@ -168,6 +168,9 @@ settings! {
     /// Size in mebibytes at which the file of --log is rotated to FILE.1, replacing the previous one. 0 leaves rotation to
     /// another program, such as logrotate. Default: 32.
     log_mib: u32 as "MIB";
+    /// Whether all validators of the cluster run on this machine. The node then waits for a slow leader, because the next
+    /// one would be as slow. Otherwise it skips that leader, as on Solana. Default: false.
+    shared_machine: bool as "BOOL";
 }
 
 settings! {

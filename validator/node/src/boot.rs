@@ -28,6 +28,7 @@ use crate::{
         retention::{Kept, Retention},
     },
     sync::BulkSync,
+    timing::Timing,
     view::Publisher,
     waiting::Wait,
 };
@@ -283,6 +284,7 @@ impl Boot {
             genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
             started,
             policies: Policies::of(root),
+            timing: Timing::default(),
             health_distance_slots: self.health_distance_slots,
         }
     }

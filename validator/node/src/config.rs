@@ -1,6 +1,6 @@
-//! The settings that stay fixed while a node runs.
+//! A node's settings.
 
-use crate::policies::Policies;
+use crate::{policies::Policies, timing::Timing};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::sync::Arc;
@@ -24,6 +24,7 @@ pub(crate) struct Config {
     pub(crate) genesis_ms: u64,
     pub(crate) started: Now,
     pub(crate) policies: Policies,
+    pub(crate) timing: Timing,
     /// The node reports that it is behind once its confirmed slot trails the cluster's by more than this.
     pub(crate) health_distance_slots: u64,
 }

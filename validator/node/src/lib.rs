@@ -60,6 +60,7 @@ mod stalls;
 mod storage;
 mod survey;
 mod sync;
+mod timing;
 mod view;
 mod waiting;
 
@@ -92,6 +93,7 @@ pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
 pub use sundog_runtime::FEATURE_SET;
 pub use sundog_types::payments;
 pub use survey::{discard_unrooted, survey};
+pub use timing::Timing;
 pub use view::{BlockTimes, Counters, GossipNow, Sample, View};
 pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
 

@@ -73,8 +73,12 @@ pub(crate) struct LivenessPolicy {
     pub(crate) must_vote_to_keep_leading: bool,
     /// Gulf Stream is told when the block to build on changes, so that it can pass on what it held for our slot.
     pub(crate) forwards_when_overtaken: bool,
-    /// The slot clock stands still while this node is stalled, or a block is slow.
+    /// The slot clock can stand still for stalls and slow blocks. [`crate::Timing`] decides for which.
     pub(crate) waits_for_slow_blocks: bool,
+    /// The waits for the slots of a leader window add up, and a change of the awaited slot does not clear them.
+    pub(crate) budgets_whole_windows: bool,
+    /// Our slot begins only once the recorder has hashed the ticks before it.
+    pub(crate) waits_for_hashing: bool,
     /// The last slots of the known leader schedule are saved for when the cluster can confirm them.
     pub(crate) reserves_schedule: bool,
 }
@@ -87,7 +91,7 @@ pub(crate) struct RootPolicy {
 }
 
 impl Policies {
-    /// A public cluster, whose slots keep their length.
+    /// An ordinary chain, whose blocks never end before their slots do.
     const STANDARD: Self = Self {
         production: ProductionPolicy {
             ends_blocks_early: false,
@@ -106,6 +110,8 @@ impl Policies {
             must_vote_to_keep_leading: true,
             forwards_when_overtaken: true,
             waits_for_slow_blocks: true,
+            budgets_whole_windows: true,
+            waits_for_hashing: true,
             reserves_schedule: true,
         },
         roots: RootPolicy { writes_early_when_busy: true },

@@ -3,13 +3,21 @@
 use crate::recording::Writer;
 use crate::run::threads::{driver::Driver, world::World};
 use sundog_handles::lanes::Ends;
-use sundog_node::{Effect, Node};
+use sundog_node::{Effect, Node, Timing};
 
 /// Runs a Tower BFT node until nobody can send it input any more, or its feed is closed. An Alpenglow node's first vote
 /// sends a reason to [`World::stop`] instead.
 pub fn run(node: Node, recording: Writer, ends: &Ends, world: &World, effects: Vec<Effect>) {
-    Driver { world, votes: None, registry: None, failover: None, pause_file: None, entrypoints: None }
-        .run(node, recording, ends, effects);
+    Driver {
+        world,
+        votes: None,
+        registry: None,
+        failover: None,
+        pause_file: None,
+        entrypoints: None,
+        timing: Timing::default(),
+    }
+    .run(node, recording, ends, effects);
 }
 
 /// The modules of [`crate::run`] that are now in other crates.

@@ -44,6 +44,8 @@ pub enum Cause {
     TransactionsWaiting,
     /// The disk is nearly full.
     LowDiskSpace,
+    /// Slots take far longer than they should, because the clock waits for slow work, stalls or hashing.
+    SlowSlots,
 }
 
 impl fmt::Display for Cause {

@@ -2,7 +2,7 @@
 
 use super::{parameters::folded, state::BankState, sysvars::Sysvar as _, upgrades};
 use crate::{
-    rules::{self, Active, Rules, Support, gates},
+    rules::{self, Active, Rules, SlotTime, Support, gates},
     svm::Features,
 };
 use solana_account::{ReadableAccount, WritableAccount};
@@ -42,6 +42,13 @@ pub(super) fn shred_gates(state: &BankState, epoch: Epoch) -> Gates {
     // A gate applies from the epoch after its activation, but a permanent one applies in epoch 0 too.
     let support = |gate: Gate| rules.gate(&feature_of(gate, rules)).map(|known| known.support);
     Gate::ALL.into_iter().filter(|gate| support(*gate) == Some(Support::Permanent)).fold(activated, Gates::with)
+}
+
+/// The slot time that the active and the pending gates lead to.
+pub(super) fn final_slot_time(state: &BankState) -> SlotTime {
+    let mut active = state.features.active.clone();
+    active.extend(pending_gates(state).map(|gate| (gate, state.position.slot)));
+    state.parameters.slot_times(&Features::new(state.features.rules, active)).at(u64::MAX)
 }
 
 /// Activates the gates that somebody has asked for, and changes what they change. Returns whether there were any.

@@ -218,6 +218,12 @@ impl Bank {
         self.state.slot_times.at(slot.get())
     }
 
+    /// The slot time once every feature gate that is active or pending has taken effect.
+    #[must_use]
+    pub fn final_slot_time(&self) -> SlotTime {
+        super::gates::final_slot_time(&self.state)
+    }
+
     /// The most data shreds that its block may have.
     #[must_use]
     pub fn data_shreds_max(&self) -> u64 {

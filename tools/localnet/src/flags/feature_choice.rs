@@ -188,6 +188,11 @@ impl FeatureChoice {
         if self.like.is_some() { MAINNET_SLOT_MS } else { SLOT_MS }
     }
 
+    /// Whether the chain was created with `--like mainnet`.
+    pub(crate) const fn is_like_mainnet(&self) -> bool {
+        self.like.is_some()
+    }
+
     /// The rent that `--like` asks for.
     pub(crate) fn lamports_per_byte(&self) -> Option<u64> {
         self.like.and(Some(MAINNET_LAMPORTS_PER_BYTE))

@@ -56,6 +56,7 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::DashboardBindAddress => ["0.0.0.0", "", "dashboard 0.0.0.0:"],
         Flag::BindAddress => ["0.0.0.0", "", "--bind-address 0.0.0.0"],
         Flag::Record => ["9", "", "--record-mib=9"],
+        Flag::SharedMachine => ["false", "", "--shared-machine=false"],
         Flag::Watch => ["$DIR/built", "--cheatcodes", "deploy_dir: $DIR/built"],
 
         Flag::Fork => ["$SOURCE", "--cheatcodes", "SUNDOG_FORK_SOURCE="],

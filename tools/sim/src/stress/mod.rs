@@ -72,6 +72,7 @@ impl<'a> Run<'a> {
             real_timers: true,
             heavy_programs: true,
             ledger_slots: plan.ledger_slots,
+            ..Setup::default()
         };
 
         let mut world = World::with_setup(config, setup);

@@ -68,6 +68,11 @@ pub struct Setup {
     pub heavy_programs: bool,
     /// How many slots below its root each node keeps, instead of a validator's default.
     pub ledger_slots: Option<u64>,
+    /// Whether nodes skip a slow leader, as standalone validators do. By default they wait for it, as on a localnet.
+    pub separate_hosts: bool,
+    /// How long a host at full speed takes for the hashes of one slot. A leader pays it for each slot since its parent,
+    /// and a follower half of that. The default is no time at all.
+    pub slot_hashing: Duration,
 }
 
 impl Setup {
@@ -81,6 +86,8 @@ impl Setup {
             real_timers: false,
             heavy_programs: false,
             ledger_slots: None,
+            separate_hosts: false,
+            slot_hashing: Duration::ZERO,
         }
     }
 }

@@ -10,6 +10,7 @@ use sundog_runtime::genesis::{ChainSettings, GenesisConfig, GenesisRules, Genesi
 /// Enough hashes for entries to fit between two ticks, and few enough to be fast.
 const HASHES_PER_TICK: u64 = 8;
 const TICKS_PER_SLOT: u32 = 64;
+pub(super) const HASHES_PER_SLOT: u32 = HASHES_PER_TICK as u32 * TICKS_PER_SLOT;
 const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
 
 /// Builds the genesis in which each staked host is a validator.

@@ -25,6 +25,11 @@ impl Boot {
 pub(super) const fn use_rules_of(node: &mut Node, version: u8) {
     let policies = &mut node.config.policies;
 
+    if version <= 7 {
+        policies.liveness.budgets_whole_windows = false;
+        policies.liveness.waits_for_hashing = false;
+    }
+
     if version <= 6 {
         policies.production.schedules_by_time = false;
         policies.production.allows_overtime = false;

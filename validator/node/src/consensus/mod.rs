@@ -13,10 +13,12 @@ pub(crate) mod alpenglow;
 pub(crate) mod chain_view;
 pub(crate) mod cluster_votes;
 mod eligibility;
+pub(crate) mod late_leaders;
 pub(crate) mod obstacle;
 mod patience;
 pub(crate) mod ports;
 pub(crate) mod report;
+mod slow_slots;
 #[cfg(test)]
 mod tests;
 pub(crate) mod tower;
@@ -30,7 +32,7 @@ use report::Report;
 use std::time::Duration;
 use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
-use sundog_telemetry::Cause;
+use sundog_telemetry::{Cause, Hold};
 use sundog_types::{Now, Slot, StakeThreshold, compact::CompactSort, health::Leaderless};
 use tower::{TowerBft, leader_rules::ROTATION_SLOTS};
 
@@ -157,6 +159,15 @@ impl Consensus {
         obstacles.compact_sort_by_key(|obstacle| obstacle.cause);
         obstacles.dedup_by_key(|obstacle| obstacle.cause);
         obstacles
+    }
+
+    /// Why slots take much longer than they should, if they do.
+    pub(crate) fn slow_slots(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Hold> {
+        let hashing = match self {
+            Self::Tower(tower) => tower.timeline.slow_hashing(),
+            Self::Alpenglow(_) => None,
+        };
+        hashing.or_else(|| either!(self, protocol => protocol.patience.slow_slots.hold(chain.now, timeline)))
     }
 
     /// The protocol's state, for RPC clients.

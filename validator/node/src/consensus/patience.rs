@@ -1,25 +1,41 @@
 //! Holds the slot clock for a block that is slow rather than missing (protocol/poh.md#slow-blocks).
 //!
-//! Both protocols skip a leader whose block is not replayed in time. If the cause is the work in the block, or a machine
-//! that all nodes share, the next leader fares no better, and skipping only adds forks to replay. Safety rests on no
-//! timeout, so a node is free to wait longer.
+//! Both protocols skip a leader whose block is not replayed in time. Safety rests on no timeout, so a node is free to wait
+//! longer. There are two rules:
+//!
+//! - On a shared machine, the next leader would fare no better, and skipping only adds forks to replay. So the node waits
+//!   for any block that is being worked on.
+//! - On separate hosts, that would let one validator hold up all others. So every window gets the same extra time, which
+//!   [`LateLeaders`] sets.
+//!
+//! Under both, a node waits for its own block and out its own stalls. To the others, that is no worse than its death.
 
-use super::chain_view::ChainView;
+use super::{
+    chain_view::ChainView,
+    late_leaders::{LateLeaders, TimedBlock},
+    slow_slots::{Reason, SlowSlots},
+};
 use crate::{replay::slots::Block, stalls::Passed};
 use std::time::Duration;
-use sundog_types::{Now, Slot};
+use sundog_types::{
+    Now, Slot,
+    bounded::{BoundedMap, Evict},
+    schedule::LEADER_WINDOW_SLOTS,
+};
 
 /// A leader that has begun its block gets at least this long beyond its slot: Agave's two slots of grace at 400 ms.
 /// Shorter slots do not make programs run faster.
 const GRACE: Duration = Duration::from_millis(800);
-/// The longest wait for another leader, however slow its work has been.
-const LEADER_WAIT_MAX: Duration = Duration::from_secs(30);
+/// The longest wait for another leader's window on a shared machine, however slow its work has been.
+const WINDOW_WAIT_MAX: Duration = Duration::from_secs(30);
 /// A slow batch is remembered for this long, plus [`MEMORY_BATCHES`] times its own time. By then every leader has had
 /// its turn with the same work.
 const MEMORY: Duration = Duration::from_secs(30);
 const MEMORY_BATCHES: u32 = 16;
 /// How many blocks after the tip are looked at. A node that has more is catching up, and is not waiting for any.
 const BLOCKS_SEARCHED: usize = 64;
+/// The most slots above the root whose waits are kept. Beyond them, no leader is waited for until the root has moved.
+const SPENT_SLOTS_MAX: usize = 8_192;
 
 /// What a protocol's clock says after some time has passed.
 pub(super) struct Reading<'a> {
@@ -29,28 +45,54 @@ pub(super) struct Reading<'a> {
     pub(super) tip: Slot,
     /// The first slot after it that can still get a block.
     pub(super) open: Slot,
+    /// The slot that the clock is in.
+    pub(super) current: Slot,
     pub(super) slot_time: Duration,
     /// When a slot's block is due, unless that no longer matters.
     pub(super) slot_end: &'a dyn Fn(Slot) -> Option<Now>,
 }
 
-#[derive(Default)]
+/// What the clock stands still for.
+#[derive(Clone, Copy)]
+enum Awaited {
+    /// A job of this node on the slot's block. The wait ends when the job does.
+    OwnWork(Slot),
+    Leader(Slot),
+}
+
+impl Awaited {
+    const fn slot(self) -> Slot {
+        let (Self::OwnWork(slot) | Self::Leader(slot)) = self;
+        slot
+    }
+}
+
 pub(super) struct Patience {
     /// The longest recent batch, and when it finished.
     slowest: (Duration, Now),
     /// Until when a slower node may still be replaying the batches that we have finished, or be stalled as we were.
     others_busy_until: Now,
-    wait: Wait,
+    late_leaders: LateLeaders,
+    /// How long we have waited for the leader of each slot. A window's budget is spent by the sum over its slots.
+    spent: BoundedMap<Slot, Duration>,
+    /// The slot that was last awaited, and how much of that wait the clock has not been set back by yet.
+    last_awaited: Slot,
+    unapplied: Duration,
+    pub(super) slow_slots: SlowSlots,
 }
 
-/// The wait for one overdue block.
-#[derive(Default)]
-struct Wait {
-    slot: Slot,
-    /// How much of it was for its leader, as opposed to our own work.
-    for_leader: Duration,
-    /// How much of it the clock has not been set back by yet.
-    unapplied: Duration,
+impl Default for Patience {
+    fn default() -> Self {
+        Self {
+            slowest: Default::default(),
+            others_busy_until: Now::default(),
+            late_leaders: LateLeaders::default(),
+            spent: BoundedMap::new(SPENT_SLOTS_MAX, Evict::Highest),
+            last_awaited: Slot::ZERO,
+            unapplied: Duration::ZERO,
+            slow_slots: SlowSlots::default(),
+        }
+    }
 }
 
 impl Patience {
@@ -61,43 +103,101 @@ impl Patience {
         self.others_busy_until = self.others_busy_until.max(now.after(2 * took));
     }
 
+    pub(super) fn note_block(&mut self, block: &TimedBlock<'_>, slot_time: Duration, chain: &ChainView<'_>) {
+        self.spent.keep_from(&window_start(chain.root));
+        if !chain.config.timing.shares_machine {
+            self.late_leaders.note_block(chain.now, block, slot_time);
+        }
+    }
+
     /// How far to set the clock back, so that it stands still while a slow block is overdue.
     pub(super) fn hold(&mut self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<Duration> {
         self.others_busy_until = self.others_busy_until.max(chain.now.after(2 * clock.passed.stalled));
-        let (slot, is_our_work) = self.awaited(clock, chain)?;
-        if self.wait.slot != slot {
-            self.wait = Wait { slot, ..Wait::default() };
+        self.slow_slots.add(chain.now, Reason::Stall, clock.passed.stalled);
+
+        let awaited = self.awaited(clock, chain)?;
+        if std::mem::replace(&mut self.last_awaited, awaited.slot()) != awaited.slot() {
+            self.unapplied = Duration::ZERO;
+            if !chain.config.policies.liveness.budgets_whole_windows {
+                self.spent.clear();
+            }
         }
 
-        let mut waited = clock.passed.running.min(chain.now.since((clock.slot_end)(slot)?));
-        if !is_our_work && !waited.is_zero() {
-            let is_working = has_recent_heartbeat(slot, chain);
-            let limit = if is_working { LEADER_WAIT_MAX } else { self.silence_max(chain.now, clock.slot_time) };
-            waited = waited.min(limit.saturating_sub(self.wait.for_leader));
-            self.wait.for_leader += waited;
+        let mut waited = clock.passed.running.min(chain.now.since((clock.slot_end)(awaited.slot())?));
+        if let Awaited::Leader(slot) = awaited
+            && !waited.is_zero()
+        {
+            waited = self.spend(slot, waited.min(self.budget(slot, clock.slot_time, chain)));
         }
 
         // Every block is frozen a little after its slot, and that must not slow the chain.
-        self.wait.unapplied += waited;
-        (self.wait.unapplied > clock.slot_time / 4).then(|| std::mem::take(&mut self.wait.unapplied))
+        self.unapplied += waited;
+        if self.unapplied <= clock.slot_time / 4 {
+            return None;
+        }
+        let reason = match awaited {
+            Awaited::OwnWork(slot) => Reason::OwnWork(slot),
+            Awaited::Leader(slot) if chain.config.timing.shares_machine => Reason::Leader(slot),
+            Awaited::Leader(_) => Reason::LateStake,
+        };
+        self.slow_slots.add(chain.now, reason, self.unapplied);
+        Some(std::mem::take(&mut self.unapplied))
     }
 
-    /// The slot whose block is under way, and whether it waits for this node. Such a wait ends when the job does.
-    fn awaited(&self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<(Slot, bool)> {
-        if chain.is_producing() {
-            return Some((chain.producer.last_begun()?, true));
+    /// How much longer the leader of a slot may be waited for.
+    fn budget(&self, slot: Slot, slot_time: Duration, chain: &ChainView<'_>) -> Duration {
+        let first = window_start(slot);
+        let window = self.spent.range(first..first.saturating_add(LEADER_WINDOW_SLOTS));
+        let spent_on_window: Duration = window.map(|(_, spent)| *spent).sum();
+        if !chain.config.timing.shares_machine {
+            return self.late_leaders.allowance().saturating_sub(spent_on_window);
         }
 
+        let left = WINDOW_WAIT_MAX.saturating_sub(spent_on_window);
+        if has_recent_heartbeat(slot, chain) {
+            return left;
+        }
+        let spent_on_slot = self.spent.get(&slot).copied().unwrap_or_default();
+        left.min(self.silence_max(chain.now, slot_time).saturating_sub(spent_on_slot))
+    }
+
+    /// Charges a wait to a slot, and returns how much of it is granted.
+    fn spend(&mut self, slot: Slot, wait: Duration) -> Duration {
+        if wait.is_zero() {
+            return wait;
+        }
+        let Some(spent) = self.spent.get_or_insert_with(slot, Duration::default) else { return Duration::ZERO };
+        *spent += wait;
+        wait
+    }
+
+    fn awaited(&self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<Awaited> {
+        if chain.is_producing() {
+            return Some(Awaited::OwnWork(chain.producer.last_begun()?));
+        }
+        if chain.config.timing.shares_machine {
+            return self.block_under_way(clock, chain);
+        }
+
+        // What has arrived plays no part here, so no leader can send its way to a longer wait.
+        let slot = clock.open.max(window_start(clock.current));
+        (!chain.is_leader(slot)).then_some(Awaited::Leader(slot))
+    }
+
+    /// The block on the tip that somebody on this machine is working on.
+    fn block_under_way(&self, clock: &Reading<'_>, chain: &ChainView<'_>) -> Option<Awaited> {
         // The next leader cannot begin before it has replayed the tip.
-        let mut awaited = (!chain.now.reached(self.others_busy_until)).then_some((clock.open, false));
+        let mut awaited = (!chain.now.reached(self.others_busy_until)).then_some(Awaited::Leader(clock.open));
         for (slot, block) in chain.forks.above(clock.tip).take(BLOCKS_SEARCHED) {
             match block {
                 Block::Replaying(block) if block.parent != clock.tip => {}
                 // The block was skipped, and the next leader is probably running the same work.
-                Block::Replaying(block) if block.is_running() && slot < clock.open => return Some((clock.open, true)),
+                Block::Replaying(block) if block.is_running() && slot < clock.open => {
+                    return Some(Awaited::OwnWork(clock.open));
+                }
                 Block::Replaying(_) if (clock.slot_end)(slot).is_none() => {}
-                Block::Replaying(block) if block.is_running() => return Some((slot, true)),
-                Block::Replaying(_) => awaited = Some((slot, false)),
+                Block::Replaying(block) if block.is_running() => return Some(Awaited::OwnWork(slot)),
+                Block::Replaying(_) => awaited = Some(Awaited::Leader(slot)),
                 Block::Frozen(_) | Block::Deferred(_) | Block::Dead => {}
             }
         }
@@ -107,7 +207,7 @@ impl Patience {
     /// The wait for a silent leader, which may have crashed, or may be slow to replay its parent. The protocols' own
     /// timeouts already allow about two slots.
     fn silence_max(&self, now: Now, slot_time: Duration) -> Duration {
-        GRACE.max(2 * self.slowest_batch(now)).min(LEADER_WAIT_MAX).saturating_sub(2 * slot_time)
+        GRACE.max(2 * self.slowest_batch(now)).min(WINDOW_WAIT_MAX).saturating_sub(2 * slot_time)
     }
 
     fn slowest_batch(&self, now: Now) -> Duration {
@@ -116,8 +216,42 @@ impl Patience {
     }
 }
 
+const fn window_start(slot: Slot) -> Slot {
+    slot.saturating_sub(slot.get() % LEADER_WINDOW_SLOTS)
+}
+
 /// Whether the leader of a slot has just published its contact info, as it keeps doing during a long batch.
 fn has_recent_heartbeat(slot: Slot, chain: &ChainView<'_>) -> bool {
     let received = chain.leaders.leader(slot).and_then(|leader| chain.gossip.contact_received(&leader));
     received.is_some_and(|at| chain.now.since(at) < GRACE)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::Fixture;
+
+    const SLOT: Duration = Duration::from_millis(50);
+
+    #[test]
+    fn the_slots_of_a_window_share_one_budget_and_a_silent_leader_gets_its_grace_once_for_each() {
+        let fixture = Fixture::new(&[1_000, 1_000]);
+        let mut patience = Patience::default();
+        let mut wait = |slot, seconds| {
+            patience.spend(Slot::new(slot), Duration::from_secs(seconds));
+            [8, 9, 10, 12].map(|slot| patience.budget(Slot::new(slot), SLOT, &fixture.chain()).as_millis())
+        };
+        assert_eq!(wait(8, 10), [0, 700, 700, 700]);
+        assert_eq!(wait(9, 10), [0, 0, 700, 700]);
+        assert_eq!(wait(8, 10), [0, 0, 0, 700]);
+    }
+
+    #[test]
+    fn a_full_table_grants_no_wait_for_a_later_slot() {
+        let mut patience = Patience::default();
+        for slot in 0..SPENT_SLOTS_MAX as u64 {
+            assert_eq!(patience.spend(Slot::new(slot), SLOT), SLOT);
+        }
+        assert_eq!([7, 9_000].map(|slot| patience.spend(Slot::new(slot), SLOT)), [SLOT, Duration::ZERO]);
+    }
 }

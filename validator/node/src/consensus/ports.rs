@@ -1,7 +1,7 @@
 //! What goes into consensus, and what comes out. Each protocol lists the inputs that it ignores, so that a new one
 //! fails to compile until both have considered it.
 
-use super::{alpenglow::step::AlpenglowStep, tower::step::TowerStep};
+use super::{alpenglow::step::AlpenglowStep, late_leaders::TimedBlock, tower::step::TowerStep};
 use crate::{
     job::Job,
     outbox::Outbox,
@@ -93,6 +93,10 @@ pub(crate) enum Input<'a> {
     TimePassed(Passed),
     /// A batch of transactions took this long to execute or replay.
     Timed(Duration),
+    /// This precedes [`Self::Frozen`].
+    BlockTimed(&'a TimedBlock<'a>),
+    /// The node has been told how fast its machine hashes.
+    HashRate,
     Timeout,
     LeaderTimeout,
     /// Do the periodic work that no input triggers.

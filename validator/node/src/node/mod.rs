@@ -76,6 +76,7 @@ use crate::{
     stalls::Passed,
     storage::Storage,
     sync::BulkSync,
+    timing::Timing,
     view::{Counters, Publisher},
 };
 use std::{collections::VecDeque, net::SocketAddr, sync::Arc, time::Duration};
@@ -219,6 +220,13 @@ impl Node {
     /// clock stands still during a stall that nobody asked for.
     pub const fn note_pause(&mut self) {
         self.was_paused = true;
+    }
+
+    /// Tells the node about its machine. Call it before the first input.
+    pub fn set_timing(&mut self, timing: Timing, out: &mut Effects<Effect>) {
+        self.config.timing = timing;
+        self.consensus(consensus::Input::HashRate);
+        self.finish(out);
     }
 
     /// Replaces the entrypoints, after their host names have resolved to other addresses.

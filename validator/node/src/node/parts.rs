@@ -3,7 +3,10 @@
 use super::{Node, Queued};
 use crate::{
     checks::Checks,
-    consensus::ports::{self as consensus, Input as Consensus},
+    consensus::{
+        late_leaders::TimedBlock,
+        ports::{self as consensus, Input as Consensus},
+    },
     outbox::{Outbox, Routed},
     producer::ports::{self as producer, Input as Produce, Progress},
     replay::{
@@ -14,7 +17,7 @@ use crate::{
     storage::Awaited,
     sync::{self, Standing},
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_runtime::Bank;
 use sundog_turbine::EpochInfo;
 use sundog_types::{Slot, StakeThreshold, store::Batch};
@@ -114,6 +117,12 @@ impl Node {
         self.route(out, Self::route_replay);
     }
 
+    fn time_block(&mut self, bank: &Bank, took: Duration) {
+        let (slot, parent, leader) = (bank.slot(), bank.parent_slot(), bank.leader());
+        let block = TimedBlock { slot, parent, leader, took, stakes: &bank.current_epoch_stakes() };
+        self.consensus(Consensus::BlockTimed(&block));
+    }
+
     fn route_replay(&mut self, effect: replay::Effect) {
         use replay::Effect as E;
         match effect {
@@ -127,6 +136,7 @@ impl Node {
                 self.roots.add_block(self.now, &frozen, &stored.transactions, ended);
                 self.producer.block_inserted(self.now, &frozen, &stored.transactions);
                 self.storage.unwritten_blocks.push(stored);
+                self.time_block(&frozen.bank, Duration::from_millis(replay_ms));
                 self.consensus(Consensus::Frozen(&frozen));
                 self.advance_ledger_replay(slot);
                 self.replay(Replay::ResumeChildren(slot));

@@ -70,6 +70,7 @@ impl Node {
         let timeline = confirmed.cheats().timeline().map_or(&untraveled, Arc::as_ref);
         let mut holds = Vec::from_iter(self.consensus.obstacles(chain, timeline).iter().map(Obstacle::hold));
         holds.extend(self.publisher.skips.hold());
+        holds.extend(self.consensus.slow_slots(chain, timeline));
         holds.extend(self.producer.batcher.queue.hold(self.consensus.slot_time(), &self.gulfstream));
 
         let vote_view = VoteView {

@@ -8,7 +8,7 @@ use std::{net::SocketAddr, sync::Arc};
 use sundog_faults::{Conduct, Diversion};
 use sundog_gulfstream::Source;
 use sundog_node::{
-    Boot, Done, Effect, Event, GossipSettings, Input, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter,
+    Boot, Done, Effect, Event, GossipSettings, Input, RestartOrder, Retention, SyncBounds, Timing, TowerPolicy, Voter,
 };
 use sundog_poh::RecorderEffect;
 use sundog_runtime::GenesisConfig;
@@ -23,7 +23,7 @@ use sundog_types::{
 };
 
 pub const MAGIC: &[u8; 16] = b"sundog inputs 8\n";
-/// Version 7 has the same layout, but its entrypoints never changed.
+/// Version 7 has the same layout, but its entrypoints never changed, and it always waited for a slow leader.
 const MAGIC_V7: &[u8; 16] = b"sundog inputs 7\n";
 /// Version 6 has the same layout, but its leader sized batches by count, and its slots never waited for slow work.
 pub const MAGIC_V6: &[u8; 16] = b"sundog inputs 6\n";
@@ -76,6 +76,8 @@ pub enum Record {
     Pause,
     /// The entrypoints' addresses from the next round on.
     Entrypoints(Vec<SocketAddr>),
+    /// What the node was told about its machine.
+    Timing(Timing),
 }
 
 /// Defines [`Start`] and its two conversions from the fields that it shares with [`Boot`].

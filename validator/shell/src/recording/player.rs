@@ -106,6 +106,10 @@ pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
                 driven.node.set_entrypoints(&addresses);
                 continue;
             }
+            Some(Record::Timing(timing)) => {
+                driven.node.set_timing(timing, &mut effects);
+                continue;
+            }
             Some(Record::Full) => break Ending::Full,
             Some(_) => bail!("it is damaged"),
             None => break Ending::End,

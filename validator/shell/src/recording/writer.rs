@@ -16,7 +16,7 @@ use std::{
     sync::Arc,
 };
 use sundog_faults::Diversion;
-use sundog_node::{Boot, Done, Effect, Input, Job};
+use sundog_node::{Boot, Done, Effect, Input, Job, Timing};
 use sundog_storage::disk;
 use sundog_types::{Now, compact::CompactSort, store::Space};
 
@@ -109,6 +109,12 @@ impl Writer {
     pub(crate) fn set_entrypoints(&mut self, driven: &mut Driven, addresses: Vec<SocketAddr>) {
         driven.node.set_entrypoints(&addresses);
         self.write(&Record::Entrypoints(addresses));
+    }
+
+    /// Tells the node about its machine, and records that.
+    pub(crate) fn set_timing(&mut self, driven: &mut Driven, timing: Timing, effects: &mut Vec<Effect>) {
+        self.write(&Record::Timing(timing));
+        driven.node.set_timing(timing, effects);
     }
 
     /// Takes a node through a round, and records it. There are no `effects` before.

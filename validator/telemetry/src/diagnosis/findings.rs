@@ -80,9 +80,14 @@ impl Glance {
         let is_explained = found.iter().any(|finding| finding.cause <= Cause::InjectedFault);
         found.extend(skips.filter(|_| !is_explained && !is_halted && progress.calm_slots >= SKIP_WINDOW_SLOTS));
 
+        // Nodes wait for each other, so the first one's reason is enough.
+        let slow = found.iter().find(|finding| finding.cause == Cause::SlowSlots).cloned();
+        found.retain(|finding| finding.cause != Cause::SlowSlots);
+        found.extend(slow);
+
         if self.progress.is_empty() {
             found.push(general(Cause::Starting, "no node has reported yet".to_owned()));
-        } else if is_halted && found.is_empty() {
+        } else if is_halted && found.iter().all(|finding| finding.cause == Cause::SlowSlots) {
             let needed = self.consensus().quorum();
             found.push(general(Cause::NoProgress, format!("no block gets votes from {needed} of the stake")));
         } else if !is_halted && !progress.finalizes() {

@@ -1,8 +1,9 @@
-//! How long a host takes to run programs. The figures are roughly those of a 2 GHz core.
+//! How long a host takes to run programs and to hash. The figures are roughly those of a 2 GHz core.
 
+use crate::world::genesis::HASHES_PER_SLOT;
 use solana_account::ReadableAccount as _;
 use solana_transaction::versioned::VersionedTransaction;
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, num::NonZeroU64, time::Duration};
 use sundog_node::Done;
 use sundog_runtime::Bank;
 use sundog_types::{Pubkey, vote::is_simple_vote};
@@ -11,25 +12,42 @@ const NANOSECONDS_PER_UNIT: u64 = 12;
 /// Verifying and compiling a program, which a process does when it first calls it.
 const NANOSECONDS_PER_PROGRAM_BYTE: u64 = 250;
 
+/// A follower verifies several entries at once.
+const VERIFY_SPEEDUP: u32 = 2;
+
 pub(crate) struct Cpu {
     /// How many times as long as usual every job takes.
     pub(crate) slowdown: u32,
+    /// How long one hash takes at full speed. A simulated tick has only a few, so each stands for many real ones.
+    hash: Duration,
+    /// How much longer each batch of this host's own blocks takes, for a leader that is slow on purpose.
+    pub(crate) dawdling: Duration,
     /// The programs that the node's process has called, so at most those of the simulated chain.
     pub(super) loaded: BTreeSet<Pubkey>,
 }
 
-impl Default for Cpu {
-    fn default() -> Self {
-        Self { slowdown: 1, loaded: BTreeSet::new() }
-    }
-}
-
 impl Cpu {
+    pub(super) fn new(slot_hashing: Duration) -> Self {
+        Self { slowdown: 1, hash: slot_hashing / HASHES_PER_SLOT, dawdling: Duration::ZERO, loaded: BTreeSet::new() }
+    }
+
+    /// How long one hash takes now.
+    pub(super) fn hash_time(&self) -> Duration {
+        self.hash * self.slowdown
+    }
+
+    /// What a starting validator would measure. `None` if hashing is free.
+    pub(super) fn hashes_per_second(&self) -> Option<NonZeroU64> {
+        let rate = Duration::from_secs(1).as_nanos().checked_div(self.hash.as_nanos())?;
+        NonZeroU64::new((rate as u64).max(1))
+    }
+
     /// How long a finished job took here. `base` is its time at full speed without its programs, and covers its votes.
     pub(crate) fn time(&mut self, done: &Done, base: Duration) -> Duration {
         let mut time = base;
         match done {
             Done::Executed { bank, transactions, executed, .. } => {
+                time += self.dawdling;
                 for (transaction, cost) in transactions.iter().zip(executed.costs()) {
                     if let Some(cost) = cost {
                         time += self.run(bank, transaction.transaction(), cost.programs);
@@ -37,6 +55,8 @@ impl Cpu {
                 }
             }
             Done::Replayed(replayed) => {
+                let hashes: u64 = replayed.entries.iter().map(|entry| entry.num_hashes).sum();
+                time += self.hash * u32::try_from(hashes).unwrap_or(u32::MAX) / VERIFY_SPEEDUP;
                 if let Ok((bank, _)) = &replayed.outcome {
                     for each in &replayed.committed {
                         time += self.run(bank, &each.transaction, each.meta.compute_units.unwrap_or_default());

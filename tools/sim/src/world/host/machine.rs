@@ -3,7 +3,7 @@
 //! Every `now` here is the world's time. The node sees only its host's clocks, which may be wrong, and all its inputs
 //! and effects pass through the saboteur.
 
-use super::{Host, disk::WriteOutcome};
+use super::{Host, disk::WriteOutcome, hashing::Hashing};
 use crate::{
     stamps::RepairStamper,
     world::{config::Setup, event::Event},
@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
-use sundog_node::{Boot, BootError, Effect, Input, Retention, Saboteur, SyncBounds, Voter};
+use sundog_node::{Boot, BootError, Effect, Input, Retention, Saboteur, SyncBounds, Timing, Voter};
 use sundog_poh::{Recorder, RecorderInput};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::{
@@ -32,6 +32,7 @@ pub(crate) struct Process {
     pub(crate) setup: Setup,
     /// How long the recorder may let ticks pile up, with real timers.
     pub(super) poh_slack: Duration,
+    pub(super) hashing: Hashing,
 }
 
 impl Host {
@@ -70,8 +71,16 @@ impl Host {
     /// Starts the node, and returns its first effects.
     pub(crate) fn start(&mut self, boot: Boot, scheme: Scheme, now: Now) -> Result<Effects<Effect>, BootError> {
         let recorder = Recorder::new(boot.recorder());
+        self.process.hashing.set_pace(boot.recorder());
         let signer = Arc::new(RepairStamper::new(&self.identity, scheme));
-        let (node, effects) = boot.start_with(signer, self.faults.clock.read(now))?;
+        let (mut node, mut effects) = boot.start_with(signer, self.faults.clock.read(now))?;
+
+        let mut timing = Timing::default();
+        timing.shares_machine = !self.process.setup.separate_hosts;
+        timing.hashes_per_second = self.cpu.hashes_per_second();
+        if timing != Timing::default() {
+            node.set_timing(timing, &mut effects);
+        }
 
         self.node = Some(node);
         self.recorder = Some(recorder);
@@ -94,12 +103,17 @@ impl Host {
     /// Passes an input to the PoH recorder, and returns its responses to the node.
     pub(crate) fn run_recorder(&mut self, now: Now, input: RecorderInput) -> Vec<Input> {
         let clock = &mut self.faults.clock;
-        if let RecorderInput::Start { since, .. } = &input {
-            clock.poh_since = *since;
+        match &input {
+            RecorderInput::Start { since, .. } => {
+                clock.poh_since = *since;
+                self.process.hashing.start(*since, clock.poh_time(clock.read(now)), self.cpu.hash_time());
+            }
+            RecorderInput::Pace(pace) => self.process.hashing.set_pace(*pace),
+            RecorderInput::Sleep | RecorderInput::Record { .. } | RecorderInput::Finish { .. } => {}
         }
         let Some(recorder) = &mut self.recorder else { return Vec::new() };
 
-        let poh_now = clock.poh_time(clock.read(now));
+        let poh_now = self.process.hashing.reached(clock.poh_time(clock.read(now)));
         let responds = matches!(input, RecorderInput::Finish { .. } | RecorderInput::Record { .. });
         self.process.poh_slack = Duration::ZERO;
         let mut responses = Vec::new();
@@ -161,7 +175,7 @@ impl Machine for Host {
 
     fn handle_timeout(&mut self, now: Now, out: &mut Effects<Effect>) {
         let local_now = self.faults.clock.read(now);
-        let poh_now = self.faults.clock.poh_time(local_now);
+        let poh_now = self.process.hashing.reached(self.faults.clock.poh_time(local_now));
 
         let mut ticks = Vec::new();
         if let Some(recorder) = &mut self.recorder
@@ -184,7 +198,7 @@ impl Machine for Host {
         let poll = if self.process.setup.real_timers { Saboteur::poll_wakeup } else { Saboteur::poll_timeout };
         let node = poll(&self.faults.saboteur, self.node.as_ref()?);
         let tick = self.recorder.as_ref().and_then(|recorder| recorder.poll_timeout_with_slack(self.process.poh_slack));
-        let tick = tick.map(|due| self.faults.clock.poh_due(due));
+        let tick = tick.map(|due| self.faults.clock.poh_due(self.process.hashing.done(due)));
         earliest(node, tick).map(|due| self.faults.clock.world_time(due))
     }
 

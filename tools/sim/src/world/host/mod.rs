@@ -7,6 +7,7 @@ mod clock;
 pub(super) mod cpu;
 pub(super) mod disk;
 mod faults;
+mod hashing;
 mod machine;
 mod observations;
 pub(crate) mod sync_fault;
@@ -45,7 +46,7 @@ pub struct Host {
     /// The node's settings for a coordinated restart.
     pub restart: RestartOrder,
     pub(super) process: Process,
-    pub(super) cpu: cpu::Cpu,
+    pub(crate) cpu: cpu::Cpu,
     pub(super) disk: Disk,
 
     // Its faults.
@@ -102,7 +103,7 @@ impl Host {
             tower_policy: TowerPolicy::default(),
             restart: RestartOrder::default(),
             process: Process { setup, ..Process::default() },
-            cpu: cpu::Cpu::default(),
+            cpu: cpu::Cpu::new(setup.slot_hashing),
             disk: Disk::default(),
 
             faults: HostFaults::default(),

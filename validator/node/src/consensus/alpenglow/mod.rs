@@ -51,7 +51,7 @@ pub(crate) struct Alpenglow {
     pub(super) blocks: BlockFetcher,
     leader: Leader,
     clock: Clock,
-    patience: Patience,
+    pub(super) patience: Patience,
     votes: ClusterVotes,
     /// The last block that this node notarized, or replayed while it did not vote.
     tip: Slot,
@@ -133,6 +133,7 @@ impl Alpenglow {
             Input::OurBlock(Progress::Abandoned) => self.leader.abandon(),
             Input::TimePassed(passed) => self.hold_clock(passed, chain, out),
             Input::Timed(took) => self.patience.note_batch(now, took),
+            Input::BlockTimed(block) => self.patience.note_block(block, self.clock.slot_time, chain),
             Input::Timeout => {
                 let mut effects = Vec::new();
                 self.votor.handle_timeout(now, &mut effects);
@@ -144,7 +145,8 @@ impl Alpenglow {
 
             // Votes are not transactions, and there is no Proof of History.
             Input::GossipVote(..) | Input::VerifiedVote(_) | Input::DirectVote(_) | Input::ScheduleExtended => {}
-            Input::StartClock | Input::Poh(_) | Input::Cast(OurVote::Tower(_)) | Input::Step(Step::Tower(_)) => {}
+            Input::StartClock | Input::Poh(_) | Input::HashRate => {}
+            Input::Cast(OurVote::Tower(_)) | Input::Step(Step::Tower(_)) => {}
             // Certificates say which blocks count, whatever peers or the ledger hold.
             Input::Duplicate(_) | Input::Ancestors(_) | Input::Announced(..) | Input::Stored(_) => {}
             // The phases read these from the chain view.
@@ -320,7 +322,7 @@ impl Alpenglow {
         let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));
         let tip = self.tip(chain);
         let open = self.votor.current().max(tip.next());
-        let clock = Reading { passed, tip, open, slot_time: self.clock.slot_time, slot_end };
+        let clock = Reading { passed, tip, open, current: open, slot_time: self.clock.slot_time, slot_end };
         let delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
         if !delay.is_zero() {
             self.votor.postpone(delay);

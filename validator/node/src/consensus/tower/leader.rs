@@ -3,12 +3,13 @@
 //! A block that was begun is finished, even if the tower would build on another by then: that costs only the rest of
 //! its slot, and the block may still win. It is abandoned only when its parent has left the forks.
 
-use super::{TowerBft, leader_rules::ROTATION_SLOTS};
+use super::{TowerBft, leader_rules::ROTATION_SLOTS, pace::Pace};
 use crate::{
     consensus::{
         chain_view::ChainView,
         patience::Reading,
         ports::{Effect, Out},
+        slow_slots::Reason,
     },
     ports::Event,
     producer::ports::{Input as Produce, Progress},
@@ -17,7 +18,7 @@ use crate::{
 };
 use std::time::Duration;
 use sundog_cheats::Timeline;
-use sundog_types::Slot;
+use sundog_types::{Slot, bounded::before};
 
 impl TowerBft {
     /// Builds on `parent` from now on, or as soon as our block is done.
@@ -46,6 +47,15 @@ impl TowerBft {
         let first = leaders.find(|leader| Some(*leader) != interrupted).or(interrupted);
         self.timeline.resumed_from = (first == Some(chain.config.identity)).then_some(parent);
         self.build_on(parent, chain, out);
+    }
+
+    /// Starts the timeline again if this machine hashes too slowly for the plan that was made without knowing that.
+    pub(super) fn follow_hash_rate(&mut self, chain: &ChainView<'_>, out: &mut Out) {
+        let tip = self.tip(chain);
+        let is_slow = chain.forks.get(tip).is_some_and(|parent| Pace::after(&parent.bank, chain.config).is_slow());
+        if is_slow && !chain.producer.is_busy() {
+            self.build_on(tip, chain, out);
+        }
     }
 
     /// Begins our block if its time has come, or skips the slot if something is in the way.
@@ -93,8 +103,12 @@ impl TowerBft {
         if overdue > self.slot_time() && self.is_saving_slots(chain) {
             delay = stalled + overdue;
             self.saved_time += overdue;
+        } else if let Some(late) = self.timeline.hashing_delay(chain) {
+            delay = late;
+            self.patience.slow_slots.add(chain.now, Reason::Hashing, late);
         } else if chain.config.policies.liveness.waits_for_slow_blocks {
-            let clock = Reading { passed, tip, open: tip.next(), slot_time: self.slot_time(), slot_end };
+            let current = self.clock_slot(before(chain.now, stalled), chain);
+            let clock = Reading { passed, tip, open: tip.next(), current, slot_time: self.slot_time(), slot_end };
             delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
         }
         if !delay.is_zero() {

@@ -6,6 +6,7 @@ mod leader;
 pub(crate) mod leader_rules;
 mod observed_votes;
 mod obstacles;
+mod pace;
 pub(crate) mod report;
 mod reserve;
 pub(crate) mod start;
@@ -47,7 +48,7 @@ const RESENT_SHREDS_MAX: usize = 2_048;
 pub(crate) struct TowerBft {
     pub(crate) tower: Tower,
     pub(crate) timeline: Timeline,
-    patience: Patience,
+    pub(super) patience: Patience,
     reserve: Reserve,
     /// How long the reserve has held the clock since the last block.
     saved_time: Duration,
@@ -132,6 +133,8 @@ impl TowerBft {
             Input::OurBlock(progress) => self.our_block(progress, chain, out),
             Input::TimePassed(passed) => self.hold_clock(passed, chain, out),
             Input::Timed(took) => self.patience.note_batch(now, took),
+            Input::BlockTimed(block) => self.patience.note_block(block, self.timeline.slot_time, chain),
+            Input::HashRate => self.follow_hash_rate(chain, out),
             Input::Timeout => self.timeout(chain, out),
             Input::LeaderTimeout => self.try_lead(chain, out),
             Input::Maintain => self.maintain(chain, out),

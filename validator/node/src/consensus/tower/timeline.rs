@@ -8,7 +8,8 @@
 //! `N` begins at `t + (N - R - 1) * slot`. The recorder hashes the ticks of the missing slots before that moment, fast,
 //! so that a slot after missing leaders still begins on time.
 //!
-//! The timeline is postponed while the node is stalled or a block is slow, so a slow machine skips no slots.
+//! The timeline is postponed while the node is stalled or a block is slow, so a slow machine skips no slots. It never runs
+//! ahead of the hashes either: slots take as long as their [`Pace`] says, and ours waits for a recorder that is late.
 //!
 //! A block can make up for a limited number of missing slots, and leaders are known for one epoch ahead. A cluster that
 //! had no block for longer goes on all the same: the timeline starts over at the slot after the parent, as often as
@@ -16,6 +17,7 @@
 
 use super::entries::{Entries, MISSING_SLOTS_MAX, Request};
 use super::leader_rules::{ROTATION_SLOTS, grace_halves};
+use super::pace::Pace;
 use crate::{
     consensus::{chain_view::ChainView, ports::Out},
     ports::Effect,
@@ -24,6 +26,7 @@ use crate::{
 };
 use std::time::Duration;
 use sundog_poh::{RecorderConfig, RecorderEffect, RecorderInput};
+use sundog_telemetry::Hold;
 use sundog_types::{Hash, Now, Slot, TickHeight, bounded::before, schedule::LEADER_WINDOW_SLOTS};
 
 /// How far ahead the schedule is searched for our next slot.
@@ -51,6 +54,8 @@ struct Plan {
     /// When the recorder must start in order to be ready.
     wake: Now,
     start: Now,
+    /// Whether its start has come, and it waits only for the recorder.
+    is_due: bool,
 }
 
 pub(crate) struct Timeline {
@@ -59,7 +64,10 @@ pub(crate) struct Timeline {
     /// A parent that the tower chose while we were producing. It applies once our block is done.
     pub(crate) next_parent: Option<Slot>,
     plan: Option<Plan>,
-    pace: RecorderConfig,
+    pace: Pace,
+    recorder: RecorderConfig,
+    /// The height of the recorder's last tick, while it runs.
+    hashed: TickHeight,
     /// Output of the recorder from an earlier generation is ignored.
     pub(crate) generation: u64,
     /// The last slot that the recorder ticks to, while it runs.
@@ -76,13 +84,15 @@ pub(crate) struct Timeline {
 }
 
 impl Timeline {
-    pub(super) fn new(pace: RecorderConfig, slot_time: Duration) -> Self {
+    pub(super) fn new(recorder: RecorderConfig, slot_time: Duration) -> Self {
         Self {
             slot_time,
             reset: None,
             next_parent: None,
             plan: None,
-            pace,
+            pace: Pace::default(),
+            recorder,
+            hashed: TickHeight::default(),
             generation: 0,
             ticking_to: None,
             is_recorder_ahead: false,
@@ -103,7 +113,21 @@ impl Timeline {
 
     pub(super) fn poll_timeout(&self, chain: &ChainView<'_>) -> Option<Now> {
         let plan = if chain.is_producing() { None } else { self.plan }?;
-        Some(if self.ticking_to.is_some() { plan.start } else { plan.wake })
+        if self.ticking_to.is_none() {
+            return Some(plan.wake);
+        }
+        // The recorder's ticks wake the node.
+        (!plan.is_due || !self.is_hashing_late(plan, chain)).then_some(plan.start)
+    }
+
+    /// For how long our slot has been waiting for the recorder.
+    pub(super) fn hashing_delay(&self, chain: &ChainView<'_>) -> Option<Duration> {
+        let plan = self.plan.filter(|plan| plan.is_due && self.is_hashing_late(*plan, chain))?;
+        Some(chain.now.since(plan.start))
+    }
+
+    pub(crate) fn slow_hashing(&self) -> Option<Hold> {
+        self.pace.hold()
     }
 
     pub(super) fn check_invariants(&self) {
@@ -166,7 +190,8 @@ impl Timeline {
             self.postponed = Duration::ZERO;
         }
 
-        self.slot_time = parent.bank.slot_time(slot.next()).duration;
+        self.pace = Pace::after(&parent.bank, chain.config);
+        self.slot_time = self.pace.slot_time();
         self.reset = Some(Reset { slot, at, mine: parent.mine });
         self.next_parent = None;
         self.plan(slot.next(), chain, out);
@@ -185,13 +210,21 @@ impl Timeline {
     /// Starts the recorder when it is time, and returns the planned slot once that has begun.
     pub(super) fn due_slot(&mut self, chain: &ChainView<'_>, out: &mut Out) -> Option<Slot> {
         let plan = if chain.is_producing() { None } else { self.plan }?;
-        if self.is_recorder_ahead && chain.now.reached(plan.start) {
+        // Slow hashes are worth more than the right time for our ticks.
+        if self.is_recorder_ahead && chain.now.reached(plan.start) && !plan.is_due && !self.pace.is_slow() {
             self.stop_recorder(out);
         }
         if self.ticking_to.is_none() && chain.now.reached(plan.wake) {
             self.start_recorder(plan, chain, out);
         }
-        chain.now.reached(plan.start).then_some(plan.slot)
+        if !chain.now.reached(plan.start) {
+            return None;
+        }
+        if self.is_hashing_late(plan, chain) {
+            self.plan = self.plan.map(|plan| Plan { is_due: true, ..plan });
+            return None;
+        }
+        Some(plan.slot)
     }
 
     pub(super) fn begin(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) {
@@ -201,8 +234,8 @@ impl Timeline {
         out.produce(Produce::Begin { slot, parent: bank.slot(), ends });
 
         self.carried = Some(slot);
-        let last_tick = TickHeight::end_of(slot, self.pace.ticks_per_slot);
-        self.entries.begin(bank.last_blockhash(), last_tick, self.pace.hashes_per_tick.is_some());
+        let last_tick = TickHeight::end_of(slot, self.recorder.ticks_per_slot);
+        self.entries.begin(bank.last_blockhash(), last_tick, self.recorder.hashes_per_tick.is_some());
         self.entries.pass(chain, out);
     }
 
@@ -226,6 +259,7 @@ impl Timeline {
     pub(super) fn handle_poh(&mut self, effect: RecorderEffect, chain: &ChainView<'_>, out: &mut Out) {
         match effect {
             RecorderEffect::Tick { generation, height, num_hashes, hash } if generation == self.generation => {
+                self.hashed = height;
                 self.entries.add_tick(Tick { height, num_hashes, hash });
                 self.entries.retry_at(height, chain, out);
                 self.pass_ticks(chain, out);
@@ -257,6 +291,14 @@ impl Timeline {
         }
     }
 
+    /// Whether the recorder has more than a slot's ticks to make before our slot. After a restart of the whole cluster,
+    /// it is told to make them only when the slot begins.
+    fn is_hashing_late(&self, plan: Plan, chain: &ChainView<'_>) -> bool {
+        let needed = TickHeight::end_of(plan.slot.saturating_sub(2), self.recorder.ticks_per_slot);
+        let is_late = self.ticking_to.is_some() && self.hashed < needed;
+        is_late && self.resumed_from.is_none() && chain.config.policies.liveness.waits_for_hashing
+    }
+
     fn start_recorder(&mut self, plan: Plan, chain: &ChainView<'_>, out: &mut Out) {
         let Some(reset) = self.reset else { return };
         let Some(Frozen { bank, .. }) = chain.forks.get(reset.slot) else {
@@ -266,10 +308,11 @@ impl Timeline {
         };
         // A feature gate may have changed the slot time.
         let time = bank.slot_time(plan.slot);
-        let ticks_per_slot = self.pace.ticks_per_slot;
-        let tick = time.duration / u32::try_from(ticks_per_slot).expect("a genesis has a few thousand at most");
+        let ticks_per_slot = self.recorder.ticks_per_slot;
+        let slot_time = Pace::of(plan.slot, bank, chain.config).slot_time();
+        let tick = slot_time / u32::try_from(ticks_per_slot).expect("a genesis has a few thousand at most");
         let pace = RecorderConfig { ticks_per_slot, tick, hashes_per_tick: time.hashes_per_tick };
-        if std::mem::replace(&mut self.pace, pace) != pace {
+        if std::mem::replace(&mut self.recorder, pace) != pace {
             out.external(Effect::Poh(RecorderInput::Pace(pace)));
         }
         // The recorder runs on through our slots that follow, two windows at most.
@@ -279,9 +322,10 @@ impl Timeline {
         out.produce(Produce::MarkLed(last));
         self.reset = Some(Reset { at: plan.since, ..reset });
         self.ticking_to = Some(last);
+        self.hashed = TickHeight::end_of(reset.slot, ticks_per_slot);
         out.external(Effect::Poh(RecorderInput::Start {
             generation: self.generation,
-            tick_height: TickHeight::end_of(reset.slot, ticks_per_slot),
+            tick_height: self.hashed,
             hash: bank.last_blockhash(),
             since: plan.since,
             until: TickHeight::end_of(last, ticks_per_slot),
@@ -318,12 +362,11 @@ impl Timeline {
         let start = begins(slot).max(begins(first).after(self.slot_time * halves / 2));
         if self.resumed_from == Some(lap.slot) {
             let start = lap.at.after(start.since(lap.at).min(RESUME_WAIT));
-            return Some(Plan { slot, since: lap.at, wake: start, start });
+            return Some(Plan { slot, since: lap.at, wake: start, start, is_due: false });
         }
-        // One slot, and a tenth of the missing ones: the recorder makes late ticks twenty times as fast as they fall due.
-        let early = self.slot_time + self.slot_time / 10 * missing(slot).min(1_000);
+        let early = self.pace.head_start(missing(slot));
         let wake = lap.at.after(begins(slot).since(lap.at).saturating_sub(early));
-        Some(Plan { slot, since: lap.at, wake, start })
+        Some(Plan { slot, since: lap.at, wake, start, is_due: false })
     }
 }
 

@@ -5,6 +5,7 @@ mod options;
 pub(crate) mod startup;
 mod stranding;
 pub mod supervision;
+mod timing;
 pub(crate) mod transports;
 pub mod validator;
 pub mod watch;

@@ -17,6 +17,7 @@ use crate::{
             startup::{Startup, sync_bounds, tower_of},
             stranding,
             supervision::Ended,
+            timing,
             transports::{Limits, Transports},
             watch::{Watch, guard},
         },
@@ -50,7 +51,7 @@ use sundog_net::{
     sockets::Sockets,
     sync::SyncLimits,
 };
-use sundog_node::{Effect, Input, Node, SyncBounds, failover::Incumbent, stored};
+use sundog_node::{Effect, Input, Node, SyncBounds, Timing, failover::Incumbent, stored};
 use sundog_platform::{
     clock::Clock,
     cores::Cores,
@@ -145,7 +146,9 @@ async fn live(
     let admin = AdminPort::open_with(ledger_path, Some(service), requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
     let registry = Arc::new(PeerRegistry::new(clock, options.extra.max_peers, settings.entrypoints()));
-    let node = Begun { node, effects, ends, recording, failover, registry, pause_file: options.pause_file.clone() };
+    let timing = timing::measure(&options.extra, node.slots().root_bank());
+    let pause_file = options.pause_file.clone();
+    let node = Begun { node, effects, ends, recording, failover, registry, pause_file, timing };
     let parts = Parts { node, known_peers, recorder };
     let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
@@ -203,6 +206,7 @@ struct Begun {
     failover: Failover,
     registry: Arc<PeerRegistry>,
     pause_file: Option<PathBuf>,
+    timing: Timing,
 }
 
 impl Begun {
@@ -221,6 +225,7 @@ impl Begun {
                 failover: Some(self.failover),
                 pause_file: self.pause_file,
                 entrypoints: Some(entrypoints),
+                timing: self.timing,
             };
             driver.run(self.node, self.recording, &self.ends, self.effects);
             drop(watch);

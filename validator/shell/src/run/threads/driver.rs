@@ -11,7 +11,7 @@ use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 use sundog_faults::Fault;
 use sundog_handles::{lanes::Ends, notes::Scribe};
 use sundog_net::{quic::Dialer, registry::PeerRegistry};
-use sundog_node::{Effect, Event, Node};
+use sundog_node::{Effect, Event, Node, Timing};
 use sundog_runtime::bank::retained;
 use sundog_turbine::sync;
 use sundog_types::Pubkey;
@@ -35,6 +35,7 @@ pub(crate) struct Driver<'a> {
     pub pause_file: Option<PathBuf>,
     /// The entrypoints' addresses, which change when their names resolve to others.
     pub entrypoints: Option<watch::Receiver<Vec<SocketAddr>>>,
+    pub timing: Timing,
 }
 
 impl Driver<'_> {
@@ -49,6 +50,7 @@ impl Driver<'_> {
         let mut confirmations = Vec::new();
         let mut scribe = Scribe::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
+        recording.set_timing(&mut driven, self.timing, &mut effects);
         let mut round = Round { now: shell.clock.now(), ..Round::default() };
         loop {
             if let Some(failover) = &mut self.failover {
@@ -77,6 +79,7 @@ impl Driver<'_> {
                 Ok(None) => {}
                 Ok(Some(first)) => {
                     effects = first;
+                    recording.set_timing(&mut driven, self.timing, &mut effects);
                     scribe = Scribe::new(&driven.node.identity(), Arc::clone(&shell.notes));
                     continue;
                 }
@@ -227,6 +230,7 @@ mod tests {
             registry: None,
             failover: None,
             pause_file: None,
+            timing: Timing::default(),
             entrypoints: None,
         }
         .carry_out(vote);

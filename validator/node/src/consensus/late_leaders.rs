@@ -1,0 +1,221 @@
+//! How long a node on its own host waits for a leader's window (protocol/poh.md#separate-hosts).
+//!
+//! Every leader gets the same extra time, whatever it sends. That time is set by the lateness that over a third of the
+//! stake has shown, so a smaller group cannot raise it. Silence is not lateness: slots keep their length while stake is
+//! offline or cut off.
+
+use std::{cmp::Reverse, time::Duration};
+use sundog_types::{
+    Now, Pubkey, Slot, StakeThreshold,
+    bounded::{BoundedMap, Evict},
+    compact::CompactSort,
+    schedule::LEADER_WINDOW_SLOTS,
+    stakes::EpochStakes,
+};
+
+/// From one window to its next, a leader's lateness grows or shrinks by at most this factor. One long pause in the middle
+/// of a block then does not slow the cluster for long.
+const STEP: u32 = 4;
+/// The most that a punctual leader's first late window counts for.
+const FIRST_STEP: Duration = Duration::from_secs(2);
+/// A window gets the lateness of each of its blocks, and once more as a margin.
+const BLOCKS_ALLOWED: u32 = LEADER_WINDOW_SLOTS as u32 + 1;
+/// The protocols' own timeouts already allow a window this many slots.
+const MARGIN_SLOTS: u32 = 2;
+/// A leader that makes no more blocks stops counting after this long, plus [`MEMORY_WINDOWS`] windows as late as its own.
+const MEMORY: Duration = Duration::from_secs(300);
+const MEMORY_WINDOWS: u32 = 64;
+/// The most late leaders that are kept. Any others count as punctual.
+const LEADERS_MAX: usize = sundog_gulfstream::VOTERS_MAX;
+/// The most blocks whose time of freezing is kept. A child of an older one counts from its first shred.
+const BLOCKS_MAX: usize = 64;
+
+/// A block that has just been frozen.
+pub(crate) struct TimedBlock<'a> {
+    pub(crate) slot: Slot,
+    pub(crate) parent: Slot,
+    pub(crate) leader: Pubkey,
+    /// The time since its first shred arrived, or since we began to produce it.
+    pub(crate) took: Duration,
+    pub(crate) stakes: &'a EpochStakes,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Lateness {
+    /// The leader's newest window that has a block.
+    window: u64,
+    /// Its lateness before that window, and since.
+    before: Duration,
+    current: Duration,
+    noted: Now,
+}
+
+pub(super) struct LateLeaders {
+    leaders: BoundedMap<Pubkey, Lateness>,
+    frozen: BoundedMap<Slot, Now>,
+    allowance: Duration,
+}
+
+impl Default for LateLeaders {
+    fn default() -> Self {
+        Self {
+            leaders: BoundedMap::new(LEADERS_MAX, Evict::Highest),
+            frozen: BoundedMap::new(BLOCKS_MAX, Evict::Lowest),
+            allowance: Duration::ZERO,
+        }
+    }
+}
+
+impl LateLeaders {
+    /// How long the clock may stand still in each leader window.
+    pub(super) const fn allowance(&self) -> Duration {
+        self.allowance
+    }
+
+    pub(super) fn note_block(&mut self, now: Now, block: &TimedBlock<'_>, slot_time: Duration) {
+        // The wait for its parent is the parent's lateness.
+        let took = self.frozen.get(&block.parent).map_or(block.took, |frozen| block.took.min(now.since(*frozen)));
+        self.frozen.insert(block.slot, now);
+
+        // Lateness within the protocols' margin can never add to the allowance.
+        let ignored = slot_time * MARGIN_SLOTS / BLOCKS_ALLOWED;
+        let late = took.saturating_sub(slot_time);
+        if late > ignored || self.leaders.contains_key(&block.leader) {
+            self.note_lateness(now, block, late);
+        }
+        self.leaders.retain(|_, leader| {
+            leader.current > ignored && now.since(leader.noted) < MEMORY + leader.current * MEMORY_WINDOWS
+        });
+
+        self.allowance = (self.common_lateness(block.stakes) * BLOCKS_ALLOWED).saturating_sub(slot_time * MARGIN_SLOTS);
+    }
+
+    fn note_lateness(&mut self, now: Now, block: &TimedBlock<'_>, late: Duration) {
+        let Some(leader) = self.leaders.get_or_insert_with(block.leader, Lateness::default) else { return };
+        let window = block.slot.get() / LEADER_WINDOW_SLOTS;
+        if window > leader.window {
+            *leader = Lateness { window, before: leader.current, current: leader.current / STEP, noted: now };
+        }
+        leader.current = leader.current.max(late.min(FIRST_STEP.max(leader.before * STEP)));
+        leader.noted = now;
+    }
+
+    /// The greatest lateness that over a third of the stake has reached.
+    fn common_lateness(&self, stakes: &EpochStakes) -> Duration {
+        if self.leaders.is_empty() {
+            return Duration::ZERO;
+        }
+
+        let by_node = stakes.by_node();
+        let mut late = Vec::new();
+        for (leader, lateness) in self.leaders.iter() {
+            late.push((Reverse(lateness.current), by_node.get(leader).copied().unwrap_or_default()));
+        }
+        late.compact_sort();
+
+        let mut stake = 0;
+        for (Reverse(lateness), more) in late {
+            stake += u128::from(more);
+            if StakeThreshold::OverOneThird.is_met(stake, stakes.total()) {
+                return lateness;
+            }
+        }
+        Duration::ZERO
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sundog_types::stakes::VoteStake;
+
+    const SLOT: Duration = Duration::from_millis(400);
+
+    struct Cluster {
+        late: LateLeaders,
+        stakes: EpochStakes,
+        now: Now,
+        slot: Slot,
+    }
+
+    fn key(number: usize) -> Pubkey {
+        Pubkey::try_from([number.to_be_bytes(); 4].concat()).expect("32 bytes")
+    }
+
+    impl Cluster {
+        fn new(stakes: &[u64]) -> Self {
+            let voter = |(number, stake): (usize, &u64)| {
+                (key(number), VoteStake { node: key(number), authorized_voter: key(number), stake: *stake })
+            };
+            let stakes = EpochStakes { by_vote_account: stakes.iter().enumerate().map(voter).collect() };
+            Self { late: LateLeaders::default(), stakes, now: Now::default(), slot: Slot::ZERO }
+        }
+
+        /// A window with one block that is so late. Returns the allowance in milliseconds.
+        fn window(&mut self, leader: usize, late_ms: u64) -> u128 {
+            let took = SLOT + Duration::from_millis(late_ms);
+            let parent = self.slot;
+            self.slot = parent.saturating_add(LEADER_WINDOW_SLOTS);
+            self.now = self.now.after(took);
+            let block = TimedBlock { slot: self.slot, parent, leader: key(leader), took, stakes: &self.stakes };
+            self.late.note_block(self.now, &block, SLOT);
+            self.late.allowance().as_millis()
+        }
+    }
+
+    #[test]
+    fn a_third_of_the_stake_gets_no_extra_time_however_late_it_is() {
+        let mut cluster = Cluster::new(&[4, 1, 1]);
+        for _ in 0..10 {
+            assert_eq!([1, 2].map(|leader| cluster.window(leader, 20_000)), [0, 0]);
+        }
+    }
+
+    #[test]
+    fn a_minority_cannot_raise_the_allowance_beyond_what_another_leader_needed() {
+        let mut cluster = Cluster::new(&[60, 30, 10]);
+        cluster.window(1, 20_000);
+        assert_eq!(cluster.window(2, 300), 5 * 300 - 800);
+        assert_eq!(cluster.window(1, 20_000), 5 * 300 - 800);
+    }
+
+    #[test]
+    fn the_allowance_grows_until_it_covers_the_blocks_and_shrinks_afterward() {
+        let mut cluster = Cluster::new(&[1]);
+        assert_eq!([20_000; 4].map(|ms| cluster.window(0, ms)), [9_200, 39_200, 99_200, 99_200]);
+        assert_eq!([0; 4].map(|ms| cluster.window(0, ms)), [24_200, 5_450, 762, 0]);
+        assert!(cluster.late.leaders.is_empty());
+    }
+
+    #[test]
+    fn a_block_is_not_late_by_the_time_that_it_waited_for_its_parent() {
+        let mut cluster = Cluster::new(&[1]);
+        cluster.window(0, 0);
+        let (parent, took) = (cluster.slot, Duration::from_secs(60));
+        let block = TimedBlock { slot: parent.next(), parent, leader: key(0), took, stakes: &cluster.stakes };
+        cluster.late.note_block(cluster.now.after(SLOT), &block, SLOT);
+        assert_eq!(cluster.late.allowance(), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_late_leader_that_has_left_is_forgotten() {
+        let mut cluster = Cluster::new(&[1, 1]);
+        assert_eq!([(0, 1_000), (1, 0)].map(|(leader, ms)| cluster.window(leader, ms)), [4_200, 4_200]);
+        cluster.now = cluster.now.after(MEMORY + Duration::from_secs(64));
+        assert_eq!(cluster.window(1, 0), 0);
+    }
+
+    #[test]
+    fn full_tables_take_no_more_leaders_and_forget_the_oldest_blocks() {
+        let mut cluster = Cluster::new(&[1]);
+        for leader in 1..=LEADERS_MAX {
+            let lateness = Lateness { current: Duration::from_secs(60), ..Lateness::default() };
+            cluster.late.leaders.insert(key(leader), lateness);
+        }
+        for _ in 0..=BLOCKS_MAX {
+            cluster.window(LEADERS_MAX + 1, 1_000);
+        }
+        assert_eq!((cluster.late.leaders.len(), cluster.late.frozen.len()), (LEADERS_MAX, BLOCKS_MAX));
+        assert!(!cluster.late.frozen.contains_key(&Slot::new(LEADER_WINDOW_SLOTS)));
+    }
+}

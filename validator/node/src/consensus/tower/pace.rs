@@ -1,0 +1,57 @@
+//! How long a slot takes on this machine, which cannot tick faster than it hashes (protocol/poh.md#slow-hashing).
+
+use crate::config::Config;
+use std::time::Duration;
+use sundog_runtime::Bank;
+use sundog_telemetry::{Cause, Hold};
+use sundog_types::Slot;
+
+/// The recorder normally makes late ticks at least twenty times as fast as they fall due, and gets twice that time.
+const USUAL_SPEEDUP: u32 = 20;
+/// An earlier start covers at most this many missing slots.
+const MISSING_SLOTS_MAX: u32 = 1_000;
+
+#[derive(Clone, Copy, Default)]
+pub(super) struct Pace {
+    /// The length of a slot by the chain's rules.
+    nominal: Duration,
+    /// How long this machine takes for a slot's hashes.
+    hashing: Duration,
+}
+
+impl Pace {
+    pub(super) fn of(slot: Slot, bank: &Bank, config: &Config) -> Self {
+        let time = bank.slot_time(slot);
+        Self { nominal: time.duration, hashing: config.timing.hash_time(time, config.ticks_per_slot) }
+    }
+
+    /// The pace of the slot after a block.
+    pub(super) fn after(parent: &Bank, config: &Config) -> Self {
+        Self::of(parent.slot().next(), parent, config)
+    }
+
+    pub(super) fn slot_time(self) -> Duration {
+        self.nominal.max(self.hashing)
+    }
+
+    /// Whether the hashes of missing slots take long enough to plan for.
+    pub(super) fn is_slow(self) -> bool {
+        self.hashing * USUAL_SPEEDUP > self.nominal
+    }
+
+    /// How long before our slot the recorder starts, if so many slots before it have no block.
+    pub(super) fn head_start(self, missing: u32) -> Duration {
+        let for_each = (self.nominal / (USUAL_SPEEDUP / 2)).max(2 * self.hashing);
+        self.slot_time() + for_each * missing.min(MISSING_SLOTS_MAX)
+    }
+
+    /// Reports hashing that makes slots at least a quarter longer.
+    pub(super) fn hold(self) -> Option<Hold> {
+        if self.hashing < self.nominal + self.nominal / 4 || self.hashing.is_zero() {
+            return None;
+        }
+        let [hashing, nominal] = [self.hashing, self.nominal].map(|time| time.as_millis());
+        let text = format!("needs {hashing} ms for the hashes of a {nominal} ms slot; use fewer --hashes-per-tick");
+        Some(Hold { cause: Cause::SlowSlots, text })
+    }
+}

@@ -187,6 +187,15 @@ fn a_version_that_was_given_up_in_a_partition_is_fetched_after_it_in_seed_925810
     assert_eq!((outcome.violation, outcome.late), (None, false));
 }
 
+/// Finality needs node 1, whose version of slot 176 descends from a dead block. Each of the other two honest nodes has
+/// less than a third of the stake, and votes for its own blocks without a block ID.
+#[test]
+fn a_leaders_own_vote_frees_a_stranded_node_in_seed_931176() {
+    let outcome = votes::run(&VotesConfig { seed: 931_176, ..VotesConfig::default() });
+    assert_eq!((outcome.violation, outcome.standstill), (None, None));
+    assert!(outcome.recovered_in.is_some());
+}
+
 /// The reference's rules allow these: tools/sim/README.md explains why.
 #[test]
 fn where_the_rules_let_nobody_go_on_the_judge_says_why() {

@@ -207,8 +207,27 @@ impl Commitment {
 
     /// The block ID that more than a third of the stake, and so an honest validator, sent with its votes for a bank.
     pub(crate) fn block_id(&self, slot: Slot, hash: Hash) -> Option<Hash> {
+        self.superminority_id(slot, self.voters(slot, hash))
+    }
+
+    /// Like [`Self::block_id`], but a vote of the slot's `leader` that has no block ID counts for `signed_id`.
+    pub(crate) fn block_id_with_leader(
+        &self,
+        (slot, hash): BlockKey,
+        leader: &Pubkey,
+        signed_id: Hash,
+    ) -> Option<Hash> {
+        let accounts = &self.electorate(slot).by_vote_account;
+        let is_leader = |voter: &Pubkey| accounts.get(voter).is_some_and(|account| account.node == *leader);
+        let votes = self.voters(slot, hash).map(|(voter, block_id)| {
+            if block_id == Hash::default() && is_leader(voter) { (voter, signed_id) } else { (voter, block_id) }
+        });
+        self.superminority_id(slot, votes)
+    }
+
+    fn superminority_id<'a>(&self, slot: Slot, votes: impl Iterator<Item = (&'a Pubkey, Hash)>) -> Option<Hash> {
         let mut stakes = BTreeMap::<Hash, u64>::new();
-        for (voter, block_id) in self.voters(slot, hash).filter(|(_, id)| *id != Hash::default()) {
+        for (voter, block_id) in votes.filter(|(_, id)| *id != Hash::default()) {
             let stake = stakes.entry(block_id).or_default();
             *stake = stake.saturating_add(self.electorate(slot).of_vote_account(voter));
         }

@@ -7,10 +7,16 @@ const V2_RULES: LivenessRules = LivenessRules {
     super_refreshes_on_duplicates: false,
     accepts_retractions: false,
     restores_votes: false,
+    infers_leaders_block_id: false,
     keeps_lockouts_short: false,
 };
 
 impl Consensus {
+    /// Decides like the release that wrote version 7 recordings. A live node must never call this.
+    pub const fn replay_v7_recording(&mut self) {
+        self.liveness.infers_leaders_block_id = false;
+    }
+
     /// Decides like the release that wrote version 5 recordings. A live node must never call this.
     pub const fn replay_v5_recording(&mut self) {
         self.liveness.restores_votes = false;

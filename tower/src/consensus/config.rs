@@ -58,6 +58,8 @@ pub(crate) struct LivenessRules {
     pub(crate) accepts_retractions: bool,
     /// A block that we dumped or evicted regains the weight of its votes when we replay it again.
     pub(crate) restores_votes: bool,
+    /// A leader's vote for its own block counts for the ID of the block that it signed.
+    pub(crate) infers_leaders_block_id: bool,
     /// The vote threshold applies earlier. It is off until the node runs short of leader slots.
     pub(crate) keeps_lockouts_short: bool,
 }
@@ -68,6 +70,7 @@ impl LivenessRules {
         super_refreshes_on_duplicates: true,
         accepts_retractions: true,
         restores_votes: true,
+        infers_leaders_block_id: true,
         keeps_lockouts_short: false,
     };
 }

@@ -196,6 +196,29 @@ impl Consensus {
         Some((hash, self.commitment.block_id(slot, hash)))
     }
 
+    /// Like [`Self::chosen_version`], for a slot whose block we have stored. `stored_id` is the ID of that block, and
+    /// `leader` is the identity that signed it.
+    ///
+    /// A leader votes for its own block without an ID, so the other voters may fall short of a third. An honest leader
+    /// signs only one block, so its vote then counts for the stored one (protocol/votes.md#duplicates).
+    #[must_use]
+    pub fn chosen_version_of_stored(
+        &self,
+        slot: Slot,
+        leader: &Pubkey,
+        stored_id: Hash,
+    ) -> Option<(Hash, Option<Hash>)> {
+        let (hash, named_id) = self.chosen_version(slot)?;
+
+        // Once we have replayed the block, its result says more about it than the leader's vote does.
+        let is_replayed = self.progress.forks().contains(slot) || self.duplicates.is_dead(slot);
+        let has_equivocated = self.duplicates.slots().contains(&slot);
+        if named_id.is_some() || is_replayed || has_equivocated || !self.liveness.infers_leaders_block_id {
+            return Some((hash, named_id));
+        }
+        Some((hash, self.commitment.block_id_with_leader((slot, hash), leader, stored_id)))
+    }
+
     /// The block IDs in the votes for another bank hash than ours in `slot`. A leader's own vote has the default ID.
     pub fn rival_votes(&self, slot: Slot) -> impl Iterator<Item = Hash> {
         let is_rival = move |hash: &Hash| self.progress.key_of(slot).is_some_and(|(_, ours)| ours != *hash);

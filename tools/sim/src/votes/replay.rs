@@ -170,6 +170,7 @@ impl VotesWorld {
 
 /// What a host's decisions about versions rest on.
 struct Known<'a> {
+    world: &'a VotesWorld,
     chain: &'a Chain,
     host: &'a Host,
     machine: &'a Consensus,
@@ -181,7 +182,10 @@ impl SlotStates for Known<'_> {
     }
 
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
-        self.machine.chosen_version(slot)
+        let Some(stored) = self.host.stored(self.chain, slot) else { return self.machine.chosen_version(slot) };
+        let stored = &self.chain[stored];
+        let leader = self.world.keys[self.world.hosts[stored.notes.leader].seat].pubkey();
+        self.machine.chosen_version_of_stored(slot, &leader, content(stored.hash))
     }
 
     fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {
@@ -210,7 +214,7 @@ impl VotesWorld {
     fn decide<T: Default>(&mut self, host: usize, rule: impl FnOnce(&mut DuplicateRepair, Now, &Known<'_>) -> T) -> T {
         let mut versions = std::mem::take(&mut self.hosts[host].versions);
         let this = &self.hosts[host];
-        let known = this.machine.as_ref().map(|machine| Known { chain: &self.chain, host: this, machine });
+        let known = this.machine.as_ref().map(|machine| Known { world: self, chain: &self.chain, host: this, machine });
         let decided = known.map(|known| rule(&mut versions, self.engine.now(), &known)).unwrap_or_default();
         self.hosts[host].versions = versions;
         decided

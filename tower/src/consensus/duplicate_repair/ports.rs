@@ -7,7 +7,7 @@ pub trait SlotStates {
     /// Our tower's root.
     fn root(&self) -> Slot;
     /// The bank hash that more than 52% of the stake voted for, and its block id if enough of those votes carry one.
-    /// See [`crate::Consensus::chosen_version`].
+    /// See [`crate::Consensus::chosen_version`] and [`crate::Consensus::chosen_version_of_stored`].
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)>;
     /// Whether one of our frozen blocks is duplicate-confirmed, directly or through its descendants.
     /// See [`crate::ForkChoice::is_confirmed`].

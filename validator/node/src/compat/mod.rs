@@ -2,7 +2,7 @@
 
 pub(crate) mod batches;
 pub(crate) mod inactive;
-mod recordings;
+pub(crate) mod recordings;
 pub(crate) mod wait;
 
 use crate::{

@@ -22,12 +22,15 @@ impl Boot {
 }
 
 /// Turns off every rule that is newer than the recordings of this version.
-pub(super) const fn use_rules_of(node: &mut Node, version: u8) {
+pub(crate) const fn use_rules_of(node: &mut Node, version: u8) {
     let policies = &mut node.config.policies;
 
     if version <= 7 {
         policies.liveness.budgets_whole_windows = false;
         policies.liveness.waits_for_hashing = false;
+        if let Consensus::Tower(running) = &mut node.consensus {
+            running.tower.replay_v7_recording();
+        }
     }
 
     if version <= 6 {

@@ -37,7 +37,10 @@ impl SlotStates for Known<'_> {
     }
 
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
-        self.tower.chosen_version(slot)
+        match (self.chain.leaders.leader(slot), self.chain.last_merkle_root(slot)) {
+            (Some(leader), Some(stored_id)) => self.tower.chosen_version_of_stored(slot, &leader, stored_id),
+            _ => self.tower.chosen_version(slot),
+        }
     }
 
     fn is_duplicate_confirmed(&self, slot: Slot, hash: Hash) -> bool {

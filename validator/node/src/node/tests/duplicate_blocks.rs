@@ -1,6 +1,11 @@
 use crate::{
     Effect, Event,
-    consensus::{Consensus as Running, ports::Input as Consensus, tower::TowerBft},
+    compat::recordings::use_rules_of,
+    consensus::{
+        Consensus as Running,
+        ports::{Input as Consensus, Step},
+        tower::{TowerBft, step::TowerStep},
+    },
     replay::Input as Replay,
     rig::{Rig, id_of},
 };
@@ -65,6 +70,40 @@ fn a_block_without_its_parent_is_replaced_even_if_no_latest_vote_names_the_other
     assert!(tower(&rig).observed.cluster.latest.is_empty() && rig.node.turbine.block_id(slot).is_some());
     rig.node.consensus(Consensus::Maintain);
     assert!(rig.node.turbine.is_chosen(slot) && rig.node.turbine.block_id(slot).is_none());
+}
+
+/// Whether a node replaces its slot 9, whose parent it can never replay, once 60% of the stake has voted for a block on
+/// another version. Half of that stake is the block's leader, whose vote has no block ID.
+fn replaces_stranded_block(prepare: impl FnOnce(&mut Rig, Slot)) -> bool {
+    let mut rig = Rig::new(&[300, 300, 290, 110]);
+    let stranded = Slot::new(9);
+    let leaders = &rig.node.schedules.leaders;
+    let is_led_by_voter =
+        |slot: &Slot| rig.keys[..2].iter().any(|(key, _)| leaders.leader(*slot) == Some(key.pubkey()));
+    let slot = (10..100).map(Slot::new).find(is_led_by_voter).expect("they lead most slots");
+    let leader = leaders.leader(slot);
+
+    let child = rig.version(slot.get(), 9, &[2; 900]);
+    for shreds in [rig.version(9, 8, &[1; 900]), child.clone()] {
+        rig.node.turbine(Input::Synced { from: Pubkey::default(), shreds });
+    }
+    rig.finish();
+    prepare(&mut rig, slot);
+
+    for (identity, vote) in &rig.keys[..2] {
+        let block_id = if leader == Some(identity.pubkey()) { Hash::default() } else { id_of(&child) };
+        let seen = sundog_tower::Input::VoteSeen { vote_account: vote.pubkey(), slot, hash: OTHER, block_id };
+        rig.node.consensus(Consensus::Step(Step::Tower(TowerStep::Input(seen))));
+    }
+    rig.node.consensus(Consensus::Maintain);
+    rig.node.turbine.is_chosen(stranded)
+}
+
+#[test]
+fn a_leaders_own_vote_lets_a_stranded_node_trace_its_ancestors() {
+    assert!(replaces_stranded_block(|_, _| ()));
+    assert!(!replaces_stranded_block(|rig, slot| rig.node.consensus(Consensus::Duplicate(slot))), "it equivocated");
+    assert!(!replaces_stranded_block(|rig, _| use_rules_of(&mut rig.node, 7)), "old recordings must replay");
 }
 
 /// The slots that a node would ask a peer for now.

@@ -106,6 +106,14 @@ fn a_leader_that_is_behind_keeps_a_bundle_with_a_newer_blockhash() {
     passes(&Plan::draw(9_516));
 }
 
+/// While node 2 catches up, it leads slot 96, which the cluster skipped, and votes for it after slot 101.
+#[test]
+fn a_vote_in_a_skipped_window_does_not_take_processed_back() {
+    let mut plan = Plan::draw(121_036);
+    plan.alpenglow = true;
+    passes(&plan);
+}
+
 #[test]
 fn a_seed_always_gives_the_same_history() {
     assert_eq!(stress::run(&Plan::draw(3)), stress::run(&Plan::draw(3)));

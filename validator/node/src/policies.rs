@@ -44,6 +44,8 @@ pub(crate) struct VotePolicy {
     pub(crate) throttles_gossip: bool,
     /// Alpenglow messages wait for verification unless they can fast-finalize a block.
     pub(crate) verifies_fast_path_first: bool,
+    /// Under Alpenglow, a late vote for an older block does not move the tip back.
+    pub(crate) keeps_newest_tip: bool,
 }
 
 /// How transactions and shreds travel.
@@ -102,7 +104,12 @@ impl Policies {
             schedules_by_time: true,
             allows_overtime: true,
         },
-        votes: VotePolicy { broadcasts: false, throttles_gossip: false, verifies_fast_path_first: false },
+        votes: VotePolicy {
+            broadcasts: false,
+            throttles_gossip: false,
+            verifies_fast_path_first: false,
+            keeps_newest_tip: true,
+        },
         network: NetworkPolicy { forwarding: ForwardingPolicy::NEXT_LEADERS, broadcasts_shreds_directly: false },
         startup: StartupPolicy { gossips_eagerly: false, skips_interrupted_slots: false },
         liveness: LivenessPolicy {
@@ -126,7 +133,12 @@ impl Policies {
             coalesces_batches: false,
             ..Self::STANDARD.production
         },
-        votes: VotePolicy { broadcasts: true, throttles_gossip: true, verifies_fast_path_first: true },
+        votes: VotePolicy {
+            broadcasts: true,
+            throttles_gossip: true,
+            verifies_fast_path_first: true,
+            ..Self::STANDARD.votes
+        },
         network: NetworkPolicy { forwarding: ForwardingPolicy::ALL_LEADERS, broadcasts_shreds_directly: true },
         startup: StartupPolicy { gossips_eagerly: true, skips_interrupted_slots: true },
         ..Self::STANDARD

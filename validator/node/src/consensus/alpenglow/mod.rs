@@ -53,7 +53,7 @@ pub(crate) struct Alpenglow {
     clock: Clock,
     pub(super) patience: Patience,
     votes: ClusterVotes,
-    /// The last block that this node notarized, or replayed while it did not vote.
+    /// The newest block that this node notarized, or replayed while it did not vote.
     tip: Slot,
     finalized_at: Now,
 }
@@ -248,7 +248,7 @@ impl Alpenglow {
                 if let Vote::Notarize(block) = vote
                     && chain.is_frozen(block)
                 {
-                    self.tip = block.slot;
+                    self.move_tip(block.slot, chain);
                     out.is_view_stale = true;
                 }
                 out.push(Effect::Vote(OurVote::Alpenglow(vote)));
@@ -302,10 +302,18 @@ impl Alpenglow {
         }
         let has_rank = self.votor.epoch(block.slot).is_some_and(|epoch| epoch.own.is_some());
         if !(has_rank && self.startup.may_vote_in(block.slot)) {
-            self.tip = block.slot;
+            self.move_tip(block.slot, chain);
         }
         self.feed(chain.now, I::Block { block, parent }, out);
         self.blocks.root_newest_final(chain, out);
+    }
+
+    /// A node that catches up can vote for, or replay, a block of a window that the cluster skipped long ago. That must
+    /// not take `processed` back.
+    fn move_tip(&mut self, slot: Slot, chain: &ChainView<'_>) {
+        if slot > self.tip(chain) || !chain.config.policies.votes.keeps_newest_tip {
+            self.tip = slot;
+        }
     }
 
     fn check_history(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {

@@ -97,3 +97,15 @@ fn only_a_few_versions_of_a_slot_are_fetched_and_they_do_not_crowd_out_the_final
     bench.wait(300);
     assert_eq!(bench.take_fetches(), [block(2, 46), block(2, 47), block(2, 48), block(2, 49), block(1, 1)]);
 }
+
+#[test]
+fn a_late_block_or_vote_for_an_older_slot_does_not_take_processed_back() {
+    let mut bench = follower();
+    let (newer, older) = (block(8, 1), block(4, 1));
+    for block in [newer, older] {
+        bench.replayed(block, 0);
+        let sign = AlpenglowStep::Effect(sundog_votor::Effect::Sign(Vote::Notarize(block)));
+        bench.give(Input::Step(ports::Step::Alpenglow(sign)));
+        assert_eq!(bench.consensus.processed(&bench.fixture.chain()), newer.slot);
+    }
+}

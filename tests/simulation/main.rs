@@ -38,6 +38,7 @@ mod partitions;
 mod promises;
 mod proofs;
 mod readiness;
+mod rejoining;
 mod released_faults;
 mod restart;
 mod scenarios;

@@ -18,7 +18,7 @@ use std::{
 };
 use sundog_config::Settings;
 use sundog_ledger::Ledger;
-use sundog_runtime::{Bank, GenesisConfig, RootedAccounts};
+use sundog_runtime::GenesisConfig;
 use sundog_storage::{disk, files, ledger_files::renew::renew, snapshots, store::FjallStore};
 
 /// The directory of the new ledger, inside that of the old one.
@@ -40,7 +40,7 @@ pub fn run(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &
 fn fetch(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[SocketAddr]) -> anyhow::Result<()> {
     let store = Arc::new(FjallStore::open(ledger)?);
     let old = Ledger::new(Arc::<FjallStore>::clone(&store));
-    let root = Bank::restore(Arc::new(RootedAccounts::new(store)))?;
+    let root = sundog_node::rejoin::stored_root(store)?;
 
     let staging = ledger.join(STAGING);
     files::make_directory(&staging)?;
@@ -51,11 +51,15 @@ fn fetch(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[S
     let Ok(nodes) = Nodes::find(peers, SEARCH) else { bail!("no peer serves JSON-RPC, which state sync needs") };
     ensure!(!nodes.own.is_empty(), "no peer runs Sundog; `sundog ledger renew` lets it start from an Agave snapshot");
     loop {
-        match sync.round(&nodes.own)? {
-            Round::Done => break,
-            Round::Progress => {}
-            Round::Unprovable(epoch) => bail!(FetchError::Checkpoint(epoch)),
-            Round::Nothing => bail!("no peer offers a recent state; check that they take snapshots"),
+        match (sync.round(&nodes.own)?, sync.conflict) {
+            (Round::Done, _) => break,
+            (_, Some(conflict)) => bail!(
+                "{conflict}; find out which chain is the cluster's, and if it is the peers', stop this node and run \
+                 `sundog ledger renew`"
+            ),
+            (Round::Progress, None) => {}
+            (Round::Unprovable(epoch), None) => bail!(FetchError::Checkpoint(epoch)),
+            (Round::Nothing, None) => bail!("no peer offers a recent state; check that they take snapshots"),
         }
     }
     Ok(sundog_node::rejoin::carry_over(&old, Arc::new(FjallStore::open(&staging)?))?)

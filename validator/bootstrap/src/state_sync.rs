@@ -15,6 +15,7 @@ use sundog_join::{Checked, Download, Effect, Input, OFFER_BYTES_MAX, Offer};
 use sundog_ledger::MemoryStore;
 use sundog_light::{Anchor, Checkpoint, Refusal, Stakes, wire};
 use sundog_net::roots::Roots;
+use sundog_node::rejoin::{self, Descent, DescentError};
 use sundog_platform::clock::Clock;
 use sundog_runtime::{
     Bank, GenesisConfig, RootedAccounts,
@@ -78,8 +79,10 @@ pub(super) struct StateSync<'a> {
     anchors: Vec<Anchor>,
     pub(super) hard_forks: HardForks,
     /// For a node that rejoins: its old root, and the stakes that it knew there.
-    old_root: Option<Slot>,
+    old_root: Option<Arc<Bank>>,
     known_stakes: Option<Stakes>,
+    /// Why the last state that was fetched whole does not descend from the old root.
+    pub(super) conflict: Option<DescentError>,
     /// The parts that were fetched since the start, and their bytes.
     fetched: BTreeSet<Hash>,
     bytes: usize,
@@ -99,6 +102,7 @@ impl<'a> StateSync<'a> {
             hard_forks: settings.hard_forks.iter().flatten().map(|slot| (Slot::new(*slot), 1)).collect(),
             old_root: None,
             known_stakes: None,
+            conflict: None,
             fetched: BTreeSet::new(),
             bytes: 0,
             lacking: None,
@@ -106,9 +110,9 @@ impl<'a> StateSync<'a> {
         })
     }
 
-    /// Accepts only states after the root of the node's old ledger, whose stakes it trusts.
-    pub(super) fn continue_from(&mut self, root: &Bank) {
-        self.old_root = Some(root.slot());
+    /// Accepts only states that descend from the root of the node's old ledger, whose stakes it trusts.
+    pub(super) fn continue_from(&mut self, root: &Arc<Bank>) {
+        self.old_root = Some(Arc::clone(root));
         self.known_stakes = sundog_join::stakes_of(root, root.epoch());
         // The headers that lead on from an older anchor are purged too.
         self.anchors.retain(|anchor| anchor.slot() > root.slot());
@@ -183,7 +187,7 @@ impl<'a> StateSync<'a> {
     fn ask_offer(&self, peers: &Peers<'_>, peer: usize, slot: Slot) {
         let genesis = Arc::clone(&self.genesis);
         let mut checkpoints = self.checkpoints.clone();
-        let (old_root, known_stakes) = (self.old_root, self.known_stakes.clone());
+        let (old_root, known_stakes) = (self.old_root.as_ref().map(|root| root.slot()), self.known_stakes.clone());
         let anchors = self.anchors.clone();
         let addresses = peers.addresses.to_vec();
         peers.ask(peer, move |client| {
@@ -246,6 +250,7 @@ impl<'a> StateSync<'a> {
 
     /// Makes the ledger from a peer's offer. `false` if the offer turns out to be of no use.
     fn install(&mut self, peer: SocketAddr, offer: &Checked) -> anyhow::Result<bool> {
+        let mut descent = None;
         let made = new_ledger::make(self.ledger, |store| {
             let mut rebuild = Rebuild::new(&self.genesis, offer.proven(&self.hard_forks), store);
             for id in &offer.ids {
@@ -253,16 +258,27 @@ impl<'a> StateSync<'a> {
             }
             let bank = rebuild.finish()?;
             offer.agrees_with(&bank)?;
+            if let Some(root) = &self.old_root {
+                descent = Some(rejoin::check_descent(root, &bank)?);
+            }
             Ok(Imported { hard_forks: self.hard_forks.iter().filter(|(fork, _)| *fork <= bank.slot()).collect(), bank })
         });
         if let Err(error) = made {
-            match (error.downcast_ref(), error.downcast_ref()) {
-                (Some(Refusal::Epoch(epoch)), _) => self.lacking = Some(*epoch),
-                (_, Some(SnapshotError::Claim(_) | SnapshotError::Paying | SnapshotError::Malformed(_))) => {}
+            match (error.downcast_ref(), error.downcast_ref(), error.downcast_ref::<DescentError>()) {
+                (Some(Refusal::Epoch(epoch)), ..) => self.lacking = Some(*epoch),
+                (_, Some(SnapshotError::Claim(_) | SnapshotError::Paying | SnapshotError::Malformed(_)), _) => {}
+                (.., Some(conflict)) => self.conflict = Some(*conflict),
                 _ => return Err(error),
             }
             tracing::warn!(%peer, why = %error, "dropped a peer");
             return Ok(false);
+        }
+        if self.anchors.is_empty() && descent.is_some_and(|descent| descent != Descent::Proven) {
+            tracing::warn!(
+                "the fetched state is too far ahead to hold the bank hash of this node's root, so it could be from \
+                 another chain with the same validator keys; to rule that out, pass the --checkpoint that `sundog light \
+                 checkpoint` prints"
+            );
         }
         self.serve(offer).context("cannot save the state to serve to other nodes")?;
         let (parts, fetched) = (offer.ids.len(), self.fetched.len());

@@ -15,6 +15,7 @@ mod troubles;
 pub use crate::world::heavy_call::HeavyCall;
 pub use outcome::{Finding, Rule, StressOutcome};
 pub use plan::{Episode, Plan, Trouble};
+pub use state_sync::offer_state;
 
 use crate::{Network, OnViolation, Setup, World, WorldConfig, invariants::panic_message};
 use client::Client;

@@ -1,0 +1,49 @@
+//! A node that fetches a state compares it with its own root.
+
+use super::*;
+use std::sync::Arc;
+use sundog_node::rejoin::{Descent, DescentError};
+use sundog_runtime::Bank;
+use sundog_validator::sim::stress::offer_state;
+
+const SEED: u64 = 1;
+const REJOINER: usize = 2;
+
+/// A cluster whose smallest validator has stored a root, and was then paused while the others finalized `slot`.
+fn left_behind(slot: u64) -> World {
+    let mut world = three(SEED);
+    let has_stored_a_root = |world: &World| world.hosts[REJOINER].ledger().root().expect("memory") > Some(Slot::ZERO);
+    assert!(world.run_until(PATIENCE, has_stored_a_root));
+    world.pause(REJOINER);
+    finalize(&mut world, slot);
+    world.resume(REJOINER);
+    world
+}
+
+fn finalize(world: &mut World, slot: u64) -> Arc<Bank> {
+    let bank = |world: &World| Some(Arc::clone(&world.hosts[0].view.as_ref()?.finalized));
+    assert!(world.run_until(PATIENCE, |world| bank(world).is_some_and(|bank| bank.slot().get() >= slot)));
+    bank(world).expect("it runs")
+}
+
+#[test]
+fn a_node_refuses_a_finalized_state_from_another_fork_and_accepts_one_from_its_own() {
+    let mut world = left_behind(48);
+    let stored_root = world.hosts[REJOINER].ledger().root().expect("memory");
+
+    // The same validators finalize another chain from the same genesis.
+    let mut other = three(SEED);
+    other.kill(REJOINER);
+    let foreign = finalize(&mut other, 48);
+    let refused = offer_state(&mut world, REJOINER, &foreign);
+    assert!(
+        matches!(refused, Err(DescentError::OtherFork(_) | DescentError::OtherBankHash(_))),
+        "invariant violated by node-{REJOINER}: it left its root for a state from another fork: {refused:?}"
+    );
+    assert_eq!(world.hosts[REJOINER].ledger().root().expect("memory"), stored_root);
+
+    let ours = finalize(&mut world, 48);
+    assert_eq!(offer_state(&mut world, REJOINER, &ours), Ok(Descent::Proven));
+    run_to_root(&mut world, ours.slot().get() + 8);
+    is_safe(&world);
+}

@@ -1,4 +1,4 @@
-//! Makes a scenario of the search smaller, for as long as it breaks the same rule.
+//! Makes a scenario of the search smaller, for as long as it fails in the same way.
 
 use crate::{At, Deed, Scenario};
 use sundog_faults::Span;
@@ -8,7 +8,7 @@ use sundog_types::schedule::LEADER_WINDOW_SLOTS;
 const SEEDS: u64 = 8;
 
 /// Shrinks a scenario that breaks a rule in this slot, with about so many `runs`. `first` plays scenarios, and returns the
-/// place of the first that breaks the same rule, and in which slot.
+/// place of the first that reproduces the failure, and in which slot.
 pub fn shrink(
     mut best: Scenario,
     mut slot: u64,

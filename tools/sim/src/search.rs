@@ -1,10 +1,10 @@
 //! The search for a broken rule, apart from its threads: what a trial gives, and which trials are worth more.
 
 use crate::{
-    Coverage,
+    Coverage, World,
     chaos::{self, ChaosOutcome},
     invariants::panic_message,
-    votes::{self, VotesOutcome, checker::Standstill},
+    votes::{self, Cause, VotesOutcome, checker::Standstill},
 };
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -14,7 +14,7 @@ use std::{
     panic,
 };
 use sundog_faults::Span;
-use sundog_scenario::{At, Broken, NO_NODE_FAILS, Scenario};
+use sundog_scenario::{At, Broken, NO_NODE_FAILS, RECOVERS, Scenario};
 use sundog_types::{ConsensusKind, compact::CompactSort};
 
 /// Scenarios that wait to be varied. When it is full, the oldest goes: what it reached is the least rare.
@@ -37,6 +37,8 @@ pub struct Trial {
     pub outcome: Outcome,
     /// The first broken rule, and its slot.
     pub broken: Option<(Broken, u64)>,
+    /// Why that rule was broken.
+    pub cause: Option<Cause>,
     /// Why the cluster halted, if the protocol permits that.
     pub halt: Option<Standstill>,
     coverage: Coverage,
@@ -50,9 +52,18 @@ impl Trial {
         panic::catch_unwind(|| Self::play(scenario.clone())).unwrap_or_else(|panic| {
             let violation = format!("a panic: {}", panic_message(&*panic));
             let broken = (Broken::new(NO_NODE_FAILS, &violation), scenario.slots.unwrap_or_default().into());
+            let cause = Some(Cause::of_message(&violation));
             let outcome = Outcome::Panicked { seed: scenario.sim.seed, violation };
-            Self { scenario, outcome, broken: Some(broken), halt: None, coverage: Coverage::default() }
+            Self { scenario, outcome, broken: Some(broken), cause, halt: None, coverage: Coverage::default() }
         })
+    }
+
+    /// The slot in which this trial broke the same rule as `original`, for the same cause. A smaller scenario that fails
+    /// in any other way shows a different bug, so shrinking must not keep it.
+    #[must_use]
+    pub fn reproduces(&self, original: &Self) -> Option<u64> {
+        let ((broken, slot), (expected, _)) = self.broken.as_ref().zip(original.broken.as_ref())?;
+        (broken.rule == expected.rule && self.cause == original.cause).then_some(*slot)
     }
 
     /// Whether Tower BFT halted with more than a third of the stake Byzantine, where no BFT protocol guarantees progress.
@@ -66,23 +77,38 @@ impl Trial {
 
     fn play(scenario: Scenario) -> Self {
         if scenario.consensus.is_some() {
-            let (outcome, coverage) = match scenario.consensus_kind() {
-                ConsensusKind::Tower => votes::play(&scenario),
-                ConsensusKind::Alpenglow => (super::votor::play(&scenario), Coverage::default()),
+            let (outcome, coverage, cause) = match scenario.consensus_kind() {
+                ConsensusKind::Tower => votes::play_for_cause(&scenario),
+                ConsensusKind::Alpenglow => {
+                    let outcome = super::votor::play(&scenario);
+                    let cause = outcome.violation.as_ref().map(Cause::of_violation);
+                    (outcome, Coverage::default(), cause)
+                }
             };
             let broken = outcome.violation.as_ref().map(|violation| (violation.into(), outcome.slots));
-            Self { scenario, halt: outcome.standstill, outcome: Outcome::Alone(outcome), broken, coverage }
+            Self { scenario, halt: outcome.standstill, outcome: Outcome::Alone(outcome), broken, cause, coverage }
         } else {
             let (outcome, report, world) = chaos::play(&scenario);
+            let cause = report.broken.as_ref().map(|broken| cause_in(&world, broken));
             let broken = report.broken.map(|broken| (broken, report.slot));
             Self {
                 scenario,
                 halt: world.checkers.permitted_halt,
                 outcome: Outcome::Whole(outcome),
                 broken,
+                cause,
                 coverage: world.coverage,
             }
         }
+    }
+}
+
+/// Why full validators broke a rule.
+fn cause_in(world: &World, broken: &Broken) -> Cause {
+    match world.violation() {
+        Some(violation) => Cause::of_violation(violation),
+        None if broken.rule == RECOVERS => Cause::Stuck(world.checkers.blocker(&world.hosts)),
+        None => Cause::of_message(&broken.why),
     }
 }
 
@@ -236,6 +262,19 @@ mod tests {
 
         assert_eq!((search.sums.late, search.halted), (1, 1));
         assert_eq!(search.halted_by_cause, [(Standstill::Deadlock, 1)].into());
+    }
+
+    #[test]
+    fn a_failure_of_the_same_rule_for_another_cause_is_no_reproduction() {
+        let without = Some(sundog_scenario::Without::Lockout);
+        let config = votes::VotesConfig { seed: 0, without, ..Default::default() };
+        let trials = (0..20).map(|seed| Trial::of(votes::scenario(&votes::VotesConfig { seed, ..config })));
+        let original = trials.into_iter().find(|trial| trial.broken.is_some()).expect("lockouts matter");
+
+        let mut again = Trial::of(original.scenario.clone());
+        assert_eq!(again.reproduces(&original), original.broken.as_ref().map(|(_, slot)| *slot));
+        again.cause = Some(Cause::of_message("another check"));
+        assert_eq!(again.reproduces(&original), None);
     }
 
     #[test]

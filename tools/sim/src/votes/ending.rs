@@ -1,6 +1,11 @@
 //! Whether the cluster recovers in time once all faults have healed.
 
-use super::{halt, outcome::VotesOutcome, world::VotesWorld};
+use super::{
+    checker::{Blocker, find_blocker},
+    halt,
+    outcome::VotesOutcome,
+    world::VotesWorld,
+};
 use crate::recovery::{LONGEST_SLOTS, LOOKED_SLOTS, Recovery, STALLS_MAX_SLOTS};
 use sundog_types::Slot;
 
@@ -44,10 +49,7 @@ impl VotesWorld {
         let passed = slot - healed;
         let asked = passed > recovery.explained() || slot.is_multiple_of(LOOKED_SLOTS.into());
         if !self.plan.is_truthful() {
-            let stored_parent = |voter: usize, slot| {
-                let block = self.hosts[voter].stored(&self.chain, slot)?;
-                Some(self.chain[self.chain[block].parent].slot)
-            };
+            let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
             self.watch.update(passed, || self.judge.halt(|voter| self.hosts[voter].machine.as_ref(), stored_parent));
         }
         if asked {
@@ -66,6 +68,12 @@ impl VotesWorld {
         self.outcome.late = late;
         self.outcome.standstill = self.watch.halt().filter(|_| late);
         stuck || self.outcome.halted()
+    }
+
+    /// What holds the cluster up, if it is stuck.
+    pub(super) fn blocker(&self) -> Blocker {
+        let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
+        find_blocker(&self.judge, |voter| self.hosts[voter].machine.as_ref(), stored_parent)
     }
 
     pub(super) fn into_outcome(self, slot: u64) -> VotesOutcome {

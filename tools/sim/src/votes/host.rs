@@ -123,6 +123,11 @@ impl Host {
         self.executed.get(&slot).copied().or_else(|| chain.versions(slot).find(|version| self.have.contains(version)))
     }
 
+    /// The slot that its block in `slot` is built on.
+    pub(super) fn stored_parent(&self, chain: &Chain, slot: Slot) -> Option<Slot> {
+        Some(chain[chain[self.stored(chain, slot)?].parent].slot)
+    }
+
     /// The newest block, from this one down, of whose slot it has nothing. Repair goes by slots, so the way leads
     /// through whichever versions are stored. It ends at a slot that is executed.
     pub(super) fn gap(&self, chain: &Chain, mut block: BlockId) -> Option<BlockId> {

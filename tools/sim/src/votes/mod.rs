@@ -13,6 +13,7 @@
 //! is the hash of that. So one core runs hundreds of slots of five nodes in some hundredths of a second, and thousands
 //! of seeds in a minute. [`crate::World`] tests whole nodes under the same faults.
 
+mod cause;
 mod chain;
 pub mod checker;
 mod config;
@@ -29,8 +30,10 @@ mod replay;
 mod shreds;
 mod world;
 
+pub use cause::Cause;
 pub use checker::{Checker, Violation, Voter};
 pub use config::{Liars, VotesConfig};
 pub use draw::{scenario, split_scenario};
 pub use outcome::VotesOutcome;
+pub(crate) use world::play_for_cause;
 pub use world::{film, play, run};

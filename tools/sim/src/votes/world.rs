@@ -1,6 +1,7 @@
 //! The world: hosts, what happens to them, and what goes wrong.
 
 use super::{
+    cause::Cause,
     chain::{Cast, Chain, Draft},
     checker::{Checker, Violation, Voter},
     config::VotesConfig,
@@ -99,9 +100,19 @@ pub fn run(config: &VotesConfig) -> VotesOutcome {
 /// Plays a scenario with a table `[consensus]` that has passed its check.
 #[must_use]
 pub fn play(scenario: &Scenario) -> (VotesOutcome, Coverage) {
+    let (outcome, coverage, _) = play_for_cause(scenario);
+    (outcome, coverage)
+}
+
+/// Like [`play`], and also returns the cause of the violation, if there is one.
+pub(crate) fn play_for_cause(scenario: &Scenario) -> (VotesOutcome, Coverage, Option<Cause>) {
     let mut world = VotesWorld::of(scenario);
     let (slot, coverage) = (world.play(), std::mem::take(&mut world.coverage));
-    (world.into_outcome(slot), coverage)
+    let cause = world.judge.broken.as_ref().map(|violation| match violation {
+        Violation::Stuck { .. } => Cause::Stuck(world.blocker()),
+        _ => Cause::of_violation(violation),
+    });
+    (world.into_outcome(slot), coverage, cause)
 }
 
 /// Plays a scenario, and records it for the dashboard.

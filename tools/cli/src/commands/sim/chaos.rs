@@ -55,7 +55,7 @@ pub struct ChaosArgs {
     /// Disable a consensus check, to confirm that the search finds the violations it prevents.
     #[arg(long, requires = "search", value_enum)]
     without: Option<Without>,
-    /// The scenario file to write. With --seeds: the smallest scenario that violates the same rule, seed-N.toml by
+    /// The scenario file to write. With --seeds: the smallest scenario that fails in the same way, seed-N.toml by
     /// default. With one seed: its steps, unshrunk.
     #[arg(long, requires = "search", value_name = "FILE")]
     pub(super) out: Option<PathBuf>,

@@ -154,17 +154,15 @@ struct Failure {
 impl Failure {
     /// Shrinks it into a file, and fails. A signal ends the shrinking early.
     fn keep(self, args: &SimArgs, interrupt: &Interrupt) -> anyhow::Result<()> {
-        let Self { seed, line, trial: Trial { scenario, .. }, rule, slot } = self;
+        let Self { seed, line, trial, rule, slot } = self;
+        let scenario = trial.scenario.clone();
         let size = |of: &Scenario, slot: u64| {
             [counted(of.nodes(), "node"), counted(of.steps.len(), "step"), counted(slot, "slot")].join(", ")
         };
         tell(format_args!("shrinking {}", size(&scenario, slot)));
         let runs = args.chaos.shrink.unwrap_or(if scenario.consensus.is_some() { 5_000 } else { 300 });
         let breaks = |(place, smaller): &(usize, &Scenario)| {
-            Trial::of((*smaller).clone())
-                .broken
-                .filter(|(broken, _)| broken.rule == rule.rule)
-                .map(|(_, slot)| (*place, slot))
+            Trial::of((*smaller).clone()).reproduces(&trial).map(|slot| (*place, slot))
         };
         let mut shrunk = shrink(scenario, slot, runs, |tries| {
             let tries: Vec<_> = tries.iter().enumerate().collect();

@@ -8,6 +8,7 @@
 //! It sees every vote the moment it is sent, so what it counts as visible is at least what any node could have seen. If
 //! it finds that a proof is missing, no node had one.
 
+mod blocker;
 mod forecast;
 mod judge;
 pub(super) mod stack;
@@ -17,6 +18,8 @@ mod view;
 mod violation;
 mod voters;
 
+pub use blocker::Blocker;
+pub(crate) use blocker::find_blocker;
 pub use standstill::Standstill;
 pub use violation::Violation;
 

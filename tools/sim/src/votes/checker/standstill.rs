@@ -9,7 +9,7 @@ use super::{
 use crate::tree::BlockId;
 use std::fmt;
 use sundog_tower::Consensus;
-use sundog_types::{Slot, compact::CompactCollect};
+use sundog_types::Slot;
 
 /// Why the rules let no voter continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -68,14 +68,7 @@ impl Checker {
         node: impl Fn(usize) -> Option<&'a Consensus>,
         stored_parent: impl Fn(usize, Slot) -> Option<Slot>,
     ) -> Option<Standstill> {
-        let view =
-            |voter| node(voter).map_or_else(|| self.inferred_view(voter), |node| self.observed_view(voter, node));
-        let mut views: Vec<View> = self.honest().map(view).collect();
-        for view in &mut views {
-            let slots = self.tree.all().map(|block| self.slot(block));
-            view.stored_parents = slots.filter_map(|slot| Some((slot, stored_parent(view.voter, slot)?))).collect_map();
-        }
-
+        let views = self.views(node, stored_parent);
         let recovers = |wait_out| Forecast::new(self, views.clone(), wait_out).recovers();
         if recovers(WaitOut::Short) || self.dumped_common_fork(&views) {
             None
@@ -154,7 +147,10 @@ impl Checker {
 
 #[cfg(test)]
 mod tests {
-    use super::{super::Voter, *};
+    use super::{
+        super::{Blocker, Voter, find_blocker},
+        *,
+    };
     use crate::tree::BlockKey;
     use sundog_types::{Hash, Pubkey, vote::VoteOnWire};
 
@@ -261,6 +257,29 @@ mod tests {
         assert_eq!(halt(&[(2, 4, 2), (0, 2, 1)]), None, "a peer serves slot 2");
         assert_eq!(halt(&[(2, 4, 3), (2, 3, 0)]), None, "slot 3 is valid");
         assert_eq!(halt(&[(2, 4, 1)]), None, "peers answer for slot 4 if it is dead");
+    }
+
+    #[test]
+    fn a_stuck_cluster_is_told_by_what_keeps_a_validator_off_the_main_fork() {
+        // Voters 0 and 1 are on the fork 1, 4, 5. Slot 4 has another version on slot 2, and slot 40 is the newest.
+        let blocker = |votes: &[(usize, u8)], stored_parent_of_4: Option<u64>| {
+            let blocks = [(1, 0), (2, 1), (4, 1), (104, 2), (5, 4), (40, 5)];
+            let checker = cluster([30, 30, 21, 32], &blocks, &[&[(0, 5), (1, 5)], votes].concat());
+            let stored =
+                |voter, slot: Slot| stored_parent_of_4.filter(|_| (voter, slot.get()) == (2, 4)).map(Slot::new);
+            find_blocker(&checker, |_| None, stored)
+        };
+        assert_eq!(blocker(&[(2, 5)], None), Blocker::NoProgress);
+        assert_eq!(blocker(&[(2, 1)], Some(1)), Blocker::MissingBlocks);
+        assert_eq!(blocker(&[(2, 1)], Some(2)), Blocker::WrongParent);
+        assert_eq!(blocker(&[(2, 104)], Some(2)), Blocker::Duplicate);
+    }
+
+    #[test]
+    fn a_duplicate_that_byzantine_votes_confirmed_is_a_blocker_of_its_own() {
+        let blocks = [(1, 0), (101, 0), (2, 1), (40, 2)];
+        let checker = cluster([23, 23, 22, 32], &blocks, &[(0, 2), (1, 2), (2, 101), (3, 101)]);
+        assert_eq!(find_blocker(&checker, |_| None, |_, _| None), Blocker::ConfirmedDuplicate);
     }
 
     #[test]

@@ -27,6 +27,22 @@ pub(super) struct View {
 }
 
 impl Checker {
+    /// The views of all honest validators. The arguments are those of [`Self::halt`].
+    pub(super) fn views<'a>(
+        &self,
+        node: impl Fn(usize) -> Option<&'a Consensus>,
+        stored_parent: impl Fn(usize, Slot) -> Option<Slot>,
+    ) -> Vec<View> {
+        let view =
+            |voter| node(voter).map_or_else(|| self.inferred_view(voter), |node| self.observed_view(voter, node));
+        let mut views: Vec<View> = self.honest().map(view).collect();
+        for view in &mut views {
+            let slots = self.tree.all().map(|block| self.slot(block));
+            view.stored_parents = slots.filter_map(|slot| Some((slot, stored_parent(view.voter, slot)?))).collect_map();
+        }
+        views
+    }
+
     /// Reads what a running node has received. Its reasons for not voting or leading are what is under test, so they
     /// are never read.
     pub(super) fn observed_view(&self, voter: usize, node: &Consensus) -> View {

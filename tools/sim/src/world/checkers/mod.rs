@@ -9,7 +9,11 @@ pub(crate) mod clients;
 mod tower;
 
 use super::{config::Setup, config::WorldConfig, host::Host};
-use crate::votes::{self, Violation, checker::Standstill, halt::HaltWatch};
+use crate::votes::{
+    self, Violation,
+    checker::{Blocker, Standstill, find_blocker},
+    halt::HaltWatch,
+};
 use crate::votor;
 use bundles::AtomicityChecker;
 use sundog_node::{Event, RestartOrder};
@@ -103,6 +107,12 @@ impl Checkers {
             let consensus = |voter: usize| Some(hosts[voter].node.as_ref()?.tower_bft());
             watch.update(elapsed, || self.tower.halt(consensus, |voter, slot| hosts[voter].stored_parent(slot)));
         }
+    }
+
+    /// What holds the cluster up, if it is stuck.
+    pub(crate) fn blocker(&self, hosts: &[Host]) -> Blocker {
+        let consensus = |voter: usize| Some(hosts[voter].node.as_ref().filter(|_| self.votor.is_none())?.tower_bft());
+        find_blocker(&self.tower, consensus, |voter, slot| hosts[voter].stored_parent(slot))
     }
 
     /// Runs a check if the chain uses Alpenglow, and keeps its violation.

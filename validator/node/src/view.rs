@@ -19,7 +19,7 @@ use sundog_gossip::Gossip;
 use sundog_gulfstream::{SUBMISSIONS_MAX, VALID_BLOCKS, price};
 use sundog_ledger::FrozenBlock;
 use sundog_runtime::Bank;
-use sundog_telemetry::trace::LeaderQueue;
+use sundog_telemetry::{Hold, trace::LeaderQueue};
 use sundog_types::{
     Now, Pubkey, Slot,
     consensus_report::{ForksFacts, Round, TowerFacts},
@@ -163,6 +163,12 @@ impl View {
     #[must_use]
     pub fn activity(&self) -> &Activity {
         &self.vote_view.activity
+    }
+
+    /// What holds the node or its cluster back, as the diagnosis reports it.
+    #[must_use]
+    pub fn holds(&self) -> &[Hold] {
+        &self.vote_view.holds
     }
 
     /// How many transactions wait for this node's blocks, and why.

@@ -22,6 +22,8 @@ const FIRST_STEP: Duration = Duration::from_secs(2);
 const BLOCKS_ALLOWED: u32 = LEADER_WINDOW_SLOTS as u32 + 1;
 /// The protocols' own timeouts already allow a window this many slots.
 const MARGIN_SLOTS: u32 = 2;
+/// Repair takes up to this long for shreds that an offline node should have passed on, which is not their leader's fault.
+const REPAIR_TIME: Duration = Duration::from_millis(500);
 /// A leader that makes no more blocks stops counting after this long, plus [`MEMORY_WINDOWS`] windows as late as its own.
 const MEMORY: Duration = Duration::from_secs(300);
 const MEMORY_WINDOWS: u32 = 64;
@@ -37,6 +39,7 @@ pub(crate) struct TimedBlock<'a> {
     pub(crate) leader: Pubkey,
     /// The time since its first shred arrived, or since we began to produce it.
     pub(crate) took: Duration,
+    pub(crate) was_repaired: bool,
     pub(crate) stakes: &'a EpochStakes,
 }
 
@@ -73,13 +76,20 @@ impl LateLeaders {
     }
 
     pub(super) fn note_block(&mut self, now: Now, block: &TimedBlock<'_>, slot_time: Duration) {
-        // The wait for its parent is the parent's lateness.
-        let took = self.frozen.get(&block.parent).map_or(block.took, |frozen| block.took.min(now.since(*frozen)));
+        // Only within a window is the time before a block's first shred up to its leader alone.
+        let continues_window =
+            block.parent.next() == block.slot && !block.slot.get().is_multiple_of(LEADER_WINDOW_SLOTS);
+        let took = match self.frozen.get(&block.parent).map(|frozen| now.since(*frozen)) {
+            Some(since_parent) if continues_window => since_parent,
+            Some(since_parent) => since_parent.min(block.took),
+            None => block.took,
+        };
         self.frozen.insert(block.slot, now);
 
         // Lateness within the protocols' margin can never add to the allowance.
         let ignored = slot_time * MARGIN_SLOTS / BLOCKS_ALLOWED;
-        let late = took.saturating_sub(slot_time);
+        let repair_time = if block.was_repaired { REPAIR_TIME } else { Duration::ZERO };
+        let late = took.saturating_sub(slot_time + repair_time);
         if late > ignored || self.leaders.contains_key(&block.leader) {
             self.note_lateness(now, block, late);
         }
@@ -136,6 +146,7 @@ mod tests {
         stakes: EpochStakes,
         now: Now,
         slot: Slot,
+        needs_repair: bool,
     }
 
     fn key(number: usize) -> Pubkey {
@@ -148,7 +159,7 @@ mod tests {
                 (key(number), VoteStake { node: key(number), authorized_voter: key(number), stake: *stake })
             };
             let stakes = EpochStakes { by_vote_account: stakes.iter().enumerate().map(voter).collect() };
-            Self { late: LateLeaders::default(), stakes, now: Now::default(), slot: Slot::ZERO }
+            Self { late: LateLeaders::default(), stakes, now: Now::default(), slot: Slot::ZERO, needs_repair: false }
         }
 
         /// A window with one block that is so late. Returns the allowance in milliseconds.
@@ -157,7 +168,8 @@ mod tests {
             let parent = self.slot;
             self.slot = parent.saturating_add(LEADER_WINDOW_SLOTS);
             self.now = self.now.after(took);
-            let block = TimedBlock { slot: self.slot, parent, leader: key(leader), took, stakes: &self.stakes };
+            let (leader, stakes) = (key(leader), &self.stakes);
+            let block = TimedBlock { slot: self.slot, parent, leader, took, was_repaired: self.needs_repair, stakes };
             self.late.note_block(self.now, &block, SLOT);
             self.late.allowance().as_millis()
         }
@@ -192,9 +204,17 @@ mod tests {
         let mut cluster = Cluster::new(&[1]);
         cluster.window(0, 0);
         let (parent, took) = (cluster.slot, Duration::from_secs(60));
-        let block = TimedBlock { slot: parent.next(), parent, leader: key(0), took, stakes: &cluster.stakes };
+        let stakes = &cluster.stakes;
+        let block = TimedBlock { slot: parent.next(), parent, leader: key(0), took, was_repaired: false, stakes };
         cluster.late.note_block(cluster.now.after(SLOT), &block, SLOT);
         assert_eq!(cluster.late.allowance(), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_round_of_repair_does_not_make_a_leader_late() {
+        let mut cluster = Cluster::new(&[1]);
+        cluster.needs_repair = true;
+        assert_eq!([350, 1_500].map(|ms| cluster.window(0, ms)), [0, 4_200]);
     }
 
     #[test]

@@ -7,6 +7,7 @@ use crate::{
         late_leaders::TimedBlock,
         ports::{self as consensus, Input as Consensus},
     },
+    job::replay::Tally,
     outbox::{Outbox, Routed},
     producer::ports::{self as producer, Input as Produce, Progress},
     replay::{
@@ -117,9 +118,10 @@ impl Node {
         self.route(out, Self::route_replay);
     }
 
-    fn time_block(&mut self, bank: &Bank, took: Duration) {
+    fn time_block(&mut self, bank: &Bank, tally: Tally) {
+        let (took, was_repaired) = (Duration::from_millis(tally.ms), tally.repaired > 0);
         let (slot, parent, leader) = (bank.slot(), bank.parent_slot(), bank.leader());
-        let block = TimedBlock { slot, parent, leader, took, stakes: &bank.current_epoch_stakes() };
+        let block = TimedBlock { slot, parent, leader, took, was_repaired, stakes: &bank.current_epoch_stakes() };
         self.consensus(Consensus::BlockTimed(&block));
     }
 
@@ -130,13 +132,13 @@ impl Node {
                 Ok(()) => self.replay(Replay::Insert(block)),
                 Err(why) => self.replay(Replay::Invalid { slot: block.frozen.bank.slot(), why }),
             },
-            E::Inserted { frozen, stored, replay_ms, ended } => {
+            E::Inserted { frozen, stored, tally, ended } => {
                 let slot = stored.slot;
-                self.publisher.count_block(self.now, &stored, (!frozen.mine).then_some(replay_ms), &mut self.counters);
+                self.publisher.count_block(self.now, &stored, (!frozen.mine).then_some(tally.ms), &mut self.counters);
                 self.roots.add_block(self.now, &frozen, &stored.transactions, ended);
                 self.producer.block_inserted(self.now, &frozen, &stored.transactions);
+                self.time_block(&frozen.bank, tally);
                 self.storage.unwritten_blocks.push(stored);
-                self.time_block(&frozen.bank, Duration::from_millis(replay_ms));
                 self.consensus(Consensus::Frozen(&frozen));
                 self.advance_ledger_replay(slot);
                 self.replay(Replay::ResumeChildren(slot));

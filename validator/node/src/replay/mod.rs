@@ -11,7 +11,7 @@ mod tests;
 use crate::{
     job::{
         Job,
-        replay::{Replayed, Start, meta_of},
+        replay::{Replayed, Start, Tally, meta_of},
     },
     outbox::Outbox,
     ports::Event,
@@ -84,7 +84,7 @@ pub(crate) enum Effect {
     Inserted {
         frozen: Frozen,
         stored: Arc<FrozenBlock>,
-        replay_ms: u64,
+        tally: Tally,
         ended: Now,
     },
     /// A part of this block that has more than votes took this long to replay.
@@ -240,7 +240,7 @@ impl Replayer {
         let (bank_hash, root, block) = (bank.hash(), view.root, Arc::clone(&stored));
         out.event(Event::BlockComplete { slot, parent, tally, transactions, bank_hash, root, block });
         out.gossip(sundog_gossip::Input::Completed(vec![slot]));
-        out.push(Effect::Inserted { frozen, stored, replay_ms: tally.ms, ended });
+        out.push(Effect::Inserted { frozen, stored, tally, ended });
         out.is_view_stale = true;
     }
 

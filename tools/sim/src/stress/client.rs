@@ -2,6 +2,7 @@
 
 use super::plan::BUNDLED_CALLS;
 use crate::{World, world::heavy_call::HeavyCall};
+use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
@@ -31,7 +32,7 @@ struct Sent {
     at: Now,
     /// How many calls had landed when it was sent.
     calls_before: usize,
-    /// Whether its node was partitioned or far behind while it waited.
+    /// Whether its node was obstructed by a fault, or far behind, while it waited.
     was_cut_off: bool,
 }
 
@@ -41,6 +42,7 @@ pub(super) struct Client {
     signed: u64,
     pending: Vec<Sent>,
     calls_landed: usize,
+    pub(super) last_sent: Now,
     pub(super) accepted: usize,
     pub(super) landed: usize,
     pub(super) slowest_transfer: Duration,
@@ -55,6 +57,7 @@ impl Client {
             signed: 0,
             pending: Vec::new(),
             calls_landed: 0,
+            last_sent: Now { mono_us: 0, unix_ms: 0 },
             accepted: 0,
             landed: 0,
             slowest_transfer: Duration::ZERO,
@@ -84,6 +87,14 @@ impl Client {
         self.offer(world, host, Kind::Transfer, &transaction);
     }
 
+    /// Sends a transaction whose fate is not followed.
+    pub(super) fn send_instructions(&self, world: &mut World, host: usize, instructions: &[Instruction]) {
+        let Some(bank) = confirmed_bank(world, host) else { return };
+        let transaction = payments::signed(&self.payer, instructions, bank.last_blockhash());
+        let last_valid = bank.last_valid_block_height(&bank.last_blockhash());
+        world.offer(host, encode_transaction(&transaction).into(), (last_valid, None));
+    }
+
     pub(super) fn send_bundle(&mut self, world: &mut World, host: usize, call: HeavyCall) {
         let Some(bank) = confirmed_bank(world, host) else { return };
         let mut bundle = Vec::from_iter((0..BUNDLED_CALLS).map(|_| self.sign(call, &bank)));
@@ -95,14 +106,14 @@ impl Client {
         self.track(world, host, Kind::Bundle(ticket), signature);
     }
 
-    /// Settles the transactions whose fate is known by now.
-    pub(super) fn poll(&mut self, world: &World) {
+    /// Settles the transactions whose fate is known by now. Those of a host that `is_obstructed` may expire.
+    pub(super) fn poll(&mut self, world: &World, is_obstructed: &dyn Fn(usize) -> bool) {
         let views = world.hosts.iter().filter_map(|host| host.view.as_ref());
         let Some(newest) = views.map(|view| &view.confirmed).max_by_key(|bank| bank.slot()) else { return };
 
         for mut sent in std::mem::take(&mut self.pending) {
             let Sent { host, signature, .. } = sent;
-            sent.was_cut_off |= !world.engine.cuts.groups.is_empty() || confirmed_bank(world, host).is_none();
+            sent.was_cut_off |= is_obstructed(host) || confirmed_bank(world, host).is_none();
             if let Some((_, result)) = newest.signature_status(&signature) {
                 self.count_landed(&sent, world.engine.now());
                 if let Err(error) = result {
@@ -154,6 +165,7 @@ impl Client {
 
     fn track(&mut self, world: &World, host: usize, kind: Kind, signature: Signature) {
         let at = world.engine.now();
+        self.last_sent = at;
         self.accepted += 1;
         self.pending.push(Sent { kind, host, signature, at, calls_before: self.calls_landed, was_cut_off: false });
     }

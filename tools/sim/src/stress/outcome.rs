@@ -1,7 +1,8 @@
 //! The rules of the stress search, and the results of a run.
 
+use crate::votes::Cause;
 use serde::Serialize;
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 /// What load and slow hosts must not break. `tools/sim/README.md` has the limits of each rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -15,6 +16,7 @@ pub enum Rule {
     Latency,
     Processed,
     VoteBatches,
+    Delay,
 }
 
 impl fmt::Display for Rule {
@@ -27,6 +29,7 @@ impl fmt::Display for Rule {
             Self::Latency => "a better-paying transfer overtakes the load",
             Self::Processed => "`processed` includes the last vote",
             Self::VoteBatches => "votes have their own batches",
+            Self::Delay => "a minority delays confirmation no longer than if it were dead",
         })
     }
 }
@@ -38,6 +41,25 @@ pub struct Finding {
     pub rule: Rule,
     /// What happened instead.
     pub detail: String,
+    #[serde(skip)]
+    cause: Cause,
+}
+
+impl Finding {
+    /// A finding whose cause is the wording of its detail.
+    pub(super) fn new(rule: Rule, detail: String) -> Self {
+        Self { rule, cause: Cause::of_message(&detail), detail }
+    }
+
+    pub(super) fn caused_by(self, cause: Cause) -> Self {
+        Self { cause, ..self }
+    }
+
+    /// Whether the two break the same rule for the same cause, and so show the same bug.
+    #[must_use]
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.rule == other.rule && self.cause == other.cause
+    }
 }
 
 impl fmt::Display for Finding {
@@ -65,4 +87,8 @@ pub struct StressOutcome {
     pub violations: Vec<Finding>,
     /// A hash of the run's history, to show that a seed always gives the same one.
     pub history: String,
+    /// The most by which the plan's minority delayed a confirmation beyond what its death could.
+    pub minority_excess_ms: u64,
+    /// The rare paths of the run's protocol, and whether it reached each.
+    pub paths: BTreeMap<String, bool>,
 }

@@ -1,17 +1,23 @@
 //! The cluster and the troubles of a run, drawn from its seed.
 
+use super::trouble::Trouble;
 use crate::world::heavy_call::HeavyCall;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
 use serde::Serialize;
-use std::{fmt, time::Duration};
-use sundog_types::{compact::CompactSort, cost::UNITS_MAX};
+use std::{collections::BTreeSet, fmt, time::Duration};
+use sundog_types::{
+    compact::{CompactCollect, CompactSort},
+    cost::UNITS_MAX,
+};
 
 /// Far fewer slots than a real validator may keep, so that a short absence outlasts them.
-const SHORT_RETENTION_SLOTS: u64 = 96;
+pub(super) const SHORT_RETENTION_SLOTS: u64 = 96;
 /// Two leader windows.
 const LATENCY_SLOTS: u32 = 8;
 pub(super) const BUNDLED_CALLS: u32 = 4;
+/// Epochs of this length keep the end of the leader schedule out of a run's reach.
+const LONG_EPOCH_SLOTS: u64 = 8_192;
 
 /// What a run consists of.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -31,6 +37,13 @@ pub struct Plan {
     pub ledger_slots: Option<u64>,
     /// What happens once the first blocks are confirmed. Episodes may overlap.
     pub episodes: Vec<Episode>,
+    /// Whether nodes skip a slow leader, as standalone validators do, instead of waiting as on a localnet.
+    pub separate_hosts: bool,
+    /// How long a host at full speed takes for the hashes of one slot.
+    pub hashing_ms: u64,
+    /// Hosts with less than a third of the stake. On separate hosts, and while nothing else is wrong, their troubles must
+    /// not delay confirmation more than their death would.
+    pub minority: Vec<usize>,
 }
 
 /// A trouble and its time. Both numbers count slot lengths, which a slow chain takes more of than it makes slots.
@@ -40,25 +53,6 @@ pub struct Episode {
     pub start: u32,
     pub length: u32,
     pub trouble: Trouble,
-}
-
-/// Something that must not stop the chain.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Trouble {
-    /// A node's RPC receives `count` equal calls at once.
-    Burst { host: usize, count: u32, call: HeavyCall },
-    /// A node's RPC receives a bundle of four calls and a tip.
-    Bundle { host: usize, call: HeavyCall },
-    /// Every job on these hosts takes `factor` times as long.
-    Slow { hosts: Vec<usize>, factor: u32 },
-    /// These hosts run and stall together, for random times with these averages.
-    Starve { hosts: Vec<usize>, run_ms: u64, stall_ms: u64 },
-    /// These hosts are cut off from the others.
-    Partition { hosts: Vec<usize> },
-    /// A node is killed, and restarted at the end.
-    Absence { host: usize },
 }
 
 impl Plan {
@@ -71,9 +65,12 @@ impl Plan {
             instant: false,
             stakes: vec![1_000, 600, 400],
             slot_ms: 400,
-            slots_per_epoch: 8_192,
+            slots_per_epoch: LONG_EPOCH_SLOTS,
             ledger_slots: None,
             episodes: Vec::new(),
+            separate_hosts: false,
+            hashing_ms: 0,
+            minority: Vec::new(),
         }
     }
 
@@ -110,12 +107,92 @@ impl Plan {
         self.episodes.iter().map(|episode| &episode.trouble)
     }
 
-    /// Whether every host is up, connected, and as fast as the others at all times.
+    /// The names of its troubles, each once.
+    #[must_use]
+    pub fn trouble_names(&self) -> BTreeSet<&'static str> {
+        self.troubles().map(Trouble::name).collect_set()
+    }
+
+    /// The same plan with only the episodes at these indexes.
+    #[must_use]
+    pub fn with_episodes(&self, indexes: &[usize]) -> Self {
+        let kept = self.episodes.iter().enumerate().filter(|(index, _)| indexes.contains(index));
+        Self { episodes: kept.map(|(_, episode)| episode.clone()).collect(), ..self.clone() }
+    }
+
+    /// The length of a slot on a healthy host. Only Tower BFT hashes.
+    pub(super) fn slot_time(&self) -> Duration {
+        Duration::from_millis(if self.alpenglow { self.slot_ms } else { self.slot_ms.max(self.hashing_ms) })
+    }
+
+    pub(super) const fn has_all_faults(&self) -> bool {
+        !self.minority.is_empty()
+    }
+
+    pub(super) fn changes_stake(&self) -> bool {
+        self.troubles().any(|trouble| matches!(trouble, Trouble::Delegation { .. }))
+    }
+
+    /// The validator that is Byzantine. A twin's faults are its original's.
+    pub(super) fn liar(&self) -> Option<usize> {
+        self.troubles().filter_map(Trouble::liar).find(|host| self.stakes[*host] > 0)
+    }
+
+    /// The host that the client uses.
+    pub(super) fn healthy_host(&self) -> usize {
+        (0..self.stakes.len()).find(|host| !self.minority.contains(host)).unwrap_or_default()
+    }
+
+    /// Whether a host is a twin or joins, and so is off until its episode.
+    pub(super) fn starts_later(&self, host: usize) -> bool {
+        self.has_all_faults() && self.stakes[host] == 0
+    }
+
+    /// Whether a host runs once all episodes are over.
+    pub(super) fn stays(&self, host: usize) -> bool {
+        let has = |wanted: Trouble| self.troubles().any(|trouble| *trouble == wanted);
+        (!self.starts_later(host) || has(Trouble::Join { host })) && !has(Trouble::Departure { host })
+    }
+
+    /// For how many slot lengths nothing but the minority is in trouble. Zero if it may hold the others up by design.
+    pub(super) fn minority_alone_until(&self) -> u32 {
+        let harms_others = |trouble: &Trouble| match trouble {
+            // A healthy host runs these within a fraction of a slot.
+            Trouble::Burst { count, call, .. } => call.first_time(*count) > self.slot_time() / 2,
+            Trouble::Bundle { .. } => true,
+            _ => trouble.harms_network() || trouble.hosts().iter().any(|host| !self.minority.contains(host)),
+        };
+        let is_minoritys = |episode: &&Episode| !episode.trouble.hosts().is_empty() && !harms_others(&episode.trouble);
+        let last = self.episodes.iter().filter(is_minoritys).map(|episode| episode.start + episode.length).max();
+        let others = self.episodes.iter().filter(|episode| harms_others(&episode.trouble));
+
+        let until = others.map(|episode| episode.start).fold(last.unwrap_or_default(), u32::min);
+        if self.separate_hosts && self.keeps_pace() { until } else { 0 }
+    }
+
+    /// Whether only lockouts can delay the first new root, so that the deadline of the chaos search applies.
+    pub(super) fn recovers_with_lockouts(&self) -> bool {
+        let is_slow = |trouble: &Trouble| trouble.is_work() || matches!(trouble, Trouble::Dawdle { .. });
+        let has_room = self.slots_per_epoch >= LONG_EPOCH_SLOTS && self.ledger_slots.is_none();
+        self.has_all_faults() && has_room && self.keeps_pace() && !self.troubles().any(is_slow)
+    }
+
+    /// Whether hashes take a healthy host only a small part of a slot.
+    const fn keeps_pace(&self) -> bool {
+        self.alpenglow || 10 * self.hashing_ms <= self.slot_ms
+    }
+
+    /// Whether every host is up, connected, and as fast as the others at all times. Separate hosts skip blocks until their
+    /// timeouts have grown, so for them no host may be slow at all.
     pub(super) fn is_even(&self) -> bool {
+        let validators = self.stakes.iter().filter(|stake| **stake > 0).count();
         self.troubles().all(|trouble| match trouble {
             Trouble::Burst { .. } | Trouble::Bundle { .. } => true,
-            Trouble::Slow { hosts, .. } | Trouble::Starve { hosts, .. } => hosts.len() == self.stakes.len(),
-            Trouble::Partition { .. } | Trouble::Absence { .. } => false,
+            Trouble::Delegation { .. } | Trouble::Join { .. } | Trouble::ForeignState { .. } => true,
+            Trouble::Slow { hosts, .. } | Trouble::Starve { hosts, .. } => {
+                hosts.len() >= validators && !self.separate_hosts
+            }
+            _ => false,
         })
     }
 
@@ -128,19 +205,22 @@ impl Plan {
             match trouble {
                 Trouble::Burst { call, .. } => longest = longest.max(call.first_time(1)),
                 Trouble::Bundle { call, .. } => longest = longest.max(call.first_time(BUNDLED_CALLS)),
-                Trouble::Slow { hosts, factor } => hosts.iter().for_each(|host| factors[*host] = *factor),
-                Trouble::Starve { .. } | Trouble::Partition { .. } | Trouble::Absence { .. } => return None,
+                Trouble::Slow { hosts, factor } if !self.separate_hosts => {
+                    hosts.iter().for_each(|host| factors[*host] = factors[*host].max(*factor));
+                }
+                _ => return None,
             }
         }
 
         // A fast leader fills two blocks before any vote can tell it that a follower is slower.
-        let slot = Duration::from_millis(self.slot_ms);
+        let slot = self.slot_time();
+        let longest = longest + if self.alpenglow { Duration::ZERO } else { Duration::from_millis(self.hashing_ms) };
         let (fastest, slowest) = (*factors.iter().min()?, *factors.iter().max()?);
         let first_blocks = 2 * slot * slowest / fastest;
         Some(first_blocks.max((slot + longest * slowest) * LATENCY_SLOTS))
     }
 
-    fn draw_load(&mut self, rng: &mut ChaCha8Rng) {
+    pub(super) fn draw_load(&mut self, rng: &mut ChaCha8Rng) {
         let host = rng.gen_range(0..self.stakes.len());
         let units = pick(rng, &[5_000, 50_000, 350_000, UNITS_MAX, UNITS_MAX]);
         let call = HeavyCall { units, requested: pick(rng, &[units, UNITS_MAX]), is_large: rng.gen_bool(0.25) };
@@ -152,7 +232,7 @@ impl Plan {
         self.add(rng.gen_range(0..60), 0, trouble);
     }
 
-    fn draw_slow_hosts(&mut self, rng: &mut ChaCha8Rng) {
+    pub(super) fn draw_slow_hosts(&mut self, rng: &mut ChaCha8Rng) {
         let all = Vec::from_iter(0..self.stakes.len());
         let groups = match rng.gen_range(0..6) {
             0 => Vec::new(),
@@ -199,8 +279,8 @@ impl Plan {
     }
 }
 
-fn pick<T: Copy>(rng: &mut ChaCha8Rng, choices: &[T]) -> T {
-    *choices.choose(rng).expect("there are choices")
+pub(super) fn pick<T: Clone>(rng: &mut ChaCha8Rng, choices: &[T]) -> T {
+    choices.choose(rng).expect("there are choices").clone()
 }
 
 impl fmt::Display for Plan {
@@ -210,7 +290,12 @@ impl fmt::Display for Plan {
             write!(f, ", {slots} slots of history")?;
         }
 
-        let seconds = |slots: u32| f64::from(slots) * self.slot_ms as f64 / 1e3;
+        if self.has_all_faults() {
+            let machines = if self.separate_hosts { "separate hosts" } else { "one machine" };
+            write!(f, ", {machines}, {} ms of hashes in a slot", self.hashing_ms)?;
+        }
+
+        let seconds = |slots: u32| (self.slot_time() * slots).as_secs_f64();
         for Episode { start, length, trouble } in &self.episodes {
             write!(f, "\n{:>6.1} s  {trouble}", seconds(*start))?;
             if *length > 0 {
@@ -218,24 +303,5 @@ impl fmt::Display for Plan {
             }
         }
         Ok(())
-    }
-}
-
-impl fmt::Display for Trouble {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let describe = |call: &HeavyCall| {
-            let program = if call.is_large { ", in a large program" } else { "" };
-            format!("{} units, {} requested{program}", call.units, call.requested)
-        };
-        match self {
-            Self::Burst { host, count, call } => write!(f, "node-{host} receives {count} × {}", describe(call)),
-            Self::Bundle { host, call } => write!(f, "node-{host} receives a bundle of 4 × {}", describe(call)),
-            Self::Slow { hosts, factor } => write!(f, "nodes {hosts:?} take {factor} times as long"),
-            Self::Starve { hosts, run_ms, stall_ms } => {
-                write!(f, "nodes {hosts:?} run for about {run_ms} ms between stalls of {stall_ms} ms")
-            }
-            Self::Partition { hosts } => write!(f, "nodes {hosts:?} are partitioned from the others"),
-            Self::Absence { host } => write!(f, "node-{host} is down"),
-        }
     }
 }

@@ -1,7 +1,8 @@
 //! Gives a stranded node a recent state, as the shell does. A snapshot in memory stands in for the download and its proofs.
 
 use crate::World;
-use std::{error::Error, sync::Arc};
+use solana_signer::Signer as _;
+use std::{error::Error, sync::Arc, time::Duration};
 use sundog_faults::{Act, Verb};
 use sundog_ledger::MemoryStore;
 use sundog_node::rejoin::{self, Descent, DescentError};
@@ -9,19 +10,69 @@ use sundog_runtime::{
     Bank, GenesisConfig,
     snapshot::{self, Import, VERSION, VERSION_FILE},
 };
+use sundog_types::{Slot, payments, transaction::encode_transaction};
 
-/// Restarts a node from the newest finalized bank if it asks for that, and returns whether it did.
-pub(super) fn rejoin_if_stranded(world: &mut World, index: usize) -> bool {
-    let host = &world.hosts[index];
-    if !host.is_up() || !host.view.as_deref().is_some_and(rejoin::is_needed) {
-        return false;
+/// How long another cluster gets to finalize a fork that is newer than a stranded node's root.
+const FORK_TIME: Duration = Duration::from_secs(3_600);
+/// The two forks differ in a transfer, which has landed by this slot.
+const FORKED_BY: Slot = Slot::new(16);
+
+/// The states that a run's nodes have fetched.
+#[derive(Default)]
+pub(super) struct Rejoins {
+    pub(super) done: u32,
+    pub(super) refused: u32,
+    /// Set if a node accepted a state from another fork.
+    pub(super) complaint: Option<String>,
+}
+
+impl Rejoins {
+    /// Restarts a node from the newest finalized bank if it asks for that, and returns whether it did.
+    pub(super) fn rejoin_if_stranded(&mut self, world: &mut World, index: usize) -> bool {
+        if !is_stranded(world, index) {
+            return false;
+        }
+        let banks = world.hosts.iter().filter_map(|peer| Some(Arc::clone(&peer.view.as_ref()?.finalized)));
+        let Some(bank) = banks.max_by_key(|bank| bank.slot()).filter(|bank| is_usable(bank)) else { return false };
+
+        let has_rejoined = offer_state(world, index, &bank).is_ok();
+        self.done += u32::from(has_rejoined);
+        has_rejoined
     }
-    let banks = world.hosts.iter().filter_map(|peer| Some(Arc::clone(&peer.view.as_ref()?.finalized)));
-    // As in a validator, no snapshot is taken while an epoch's rewards are being paid.
-    let is_usable = |bank: &Arc<Bank>| !bank.rewards_pending() && !bank.rewards_previous_epoch();
-    let Some(bank) = banks.max_by_key(|bank| bank.slot()).filter(is_usable) else { return false };
 
-    offer_state(world, index, &bank).is_ok()
+    /// Offers a stranded node a state that the same validators finalize in an `other` world, which is still at time zero.
+    pub(super) fn offer_foreign_state(&mut self, world: &mut World, index: usize, mut other: World) {
+        let root = world.hosts[index].ledger().root().expect("memory does not fail").unwrap_or_default();
+        if root < FORKED_BY {
+            return;
+        }
+
+        let finalized = |other: &World| other.hosts[0].view.as_ref().map(|view| Arc::clone(&view.finalized));
+        other.run_until(FORK_TIME, |other| finalized(other).is_some());
+        let Some(first) = finalized(&other) else { return };
+        let faucet = World::faucet(other.config.seed);
+        let transfer = payments::transfer(&faucet, &other.hosts[0].identity.pubkey(), 1, first.last_blockhash());
+        other.submit(0, vec![encode_transaction(&transfer).into()]);
+        let is_newer = |bank: &Arc<Bank>| bank.slot() > root && is_usable(bank);
+        other.run_until(FORK_TIME, |other| finalized(other).as_ref().is_some_and(is_newer));
+        let Some(foreign) = finalized(&other).filter(is_newer) else { return };
+
+        if offer_state(world, index, &foreign).is_ok() {
+            self.complaint = Some(format!("node-{index} left its root {root} for a state from another fork"));
+        } else {
+            self.refused += 1;
+        }
+    }
+}
+
+pub(super) fn is_stranded(world: &World, index: usize) -> bool {
+    let host = &world.hosts[index];
+    host.is_up() && host.view.as_deref().is_some_and(rejoin::is_needed)
+}
+
+/// As in a validator, no snapshot is taken while an epoch's rewards are being paid.
+fn is_usable(bank: &Bank) -> bool {
+    !bank.rewards_pending() && !bank.rewards_previous_epoch()
 }
 
 /// Offers a running node the state of a rooted bank, which may be from another world with the same genesis. If the node

@@ -1,14 +1,20 @@
 //! Begins and ends the episodes of a plan, and stalls the hosts that they starve.
 
 use super::{
+    byzantine::{self, DoubleVoter},
     client::Client,
-    plan::{Plan, Trouble},
+    delegation,
+    plan::Plan,
+    trouble::Trouble,
 };
 use crate::World;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use std::{collections::BTreeMap, time::Duration};
-use sundog_faults::{Act, Verb};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+use sundog_faults::{Act, LinkOrder, Treatment, Verb};
 use sundog_types::Now;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -24,6 +30,13 @@ pub(super) struct Troubles<'a> {
     origin: Now,
     /// The next change of each episode that is not over, by its time and the episode's index.
     agenda: BTreeMap<(Now, usize), Change>,
+    /// The episodes that have begun, and are not over.
+    active: BTreeSet<usize>,
+    double_voter: Option<DoubleVoter>,
+    /// The hosts that will be offered a state from another fork.
+    pub(super) deceived: BTreeSet<usize>,
+    /// The first location that no host has had.
+    free_location: usize,
     rng: ChaCha8Rng,
 }
 
@@ -32,14 +45,44 @@ impl<'a> Troubles<'a> {
         let origin = world.engine.now();
         let mut agenda = BTreeMap::new();
         for (index, episode) in plan.episodes.iter().enumerate() {
-            agenda.insert((origin.after(world.config.slot * episode.start), index), Change::Begin);
+            agenda.insert((origin.after(plan.slot_time() * episode.start), index), Change::Begin);
         }
-        Self { plan, origin, agenda, rng: ChaCha8Rng::seed_from_u64(!plan.seed) }
+        Self {
+            plan,
+            origin,
+            agenda,
+            active: BTreeSet::new(),
+            double_voter: None,
+            deceived: BTreeSet::new(),
+            free_location: world.hosts.len(),
+            rng: ChaCha8Rng::seed_from_u64(!plan.seed),
+        }
     }
 
     /// When the next change is due. `None` once all episodes are over.
     pub(super) fn next_change(&self) -> Option<Now> {
         self.agenda.first_key_value().map(|((due, _), _)| *due)
+    }
+
+    pub(super) fn has_dawdler(&self) -> bool {
+        self.active.iter().any(|index| matches!(self.plan.episodes[*index].trouble, Trouble::Dawdle { .. }))
+    }
+
+    /// Whether a fault can keep a transaction that this host has accepted from landing. Work is no excuse, and neither is
+    /// what happens to less than a third of the stake elsewhere.
+    pub(super) fn obstruct(&self, host: usize) -> bool {
+        let mut faulty = BTreeSet::new();
+        for trouble in self.active.iter().map(|index| &self.plan.episodes[*index].trouble) {
+            if trouble.harms_network() {
+                return true;
+            }
+            if !trouble.is_work() {
+                faulty.extend(trouble.hosts());
+            }
+        }
+        let stakes = &self.plan.stakes;
+        let faulty_stake: u64 = faulty.iter().map(|host: &usize| stakes[*host]).sum();
+        faulty.contains(&host) || self.plan.has_all_faults() && 3 * faulty_stake >= stakes.iter().sum()
     }
 
     pub(super) fn apply_due(&mut self, world: &mut World, client: &mut Client) {
@@ -48,12 +91,16 @@ impl<'a> Troubles<'a> {
             let ((_, index), change) = next.remove_entry();
             let episode = &self.plan.episodes[index];
             if change == Change::Begin {
-                begin(&episode.trouble, world, client)
+                self.active.insert(index);
+                self.begin(&episode.trouble, world, client);
             } else {
-                end(&episode.trouble, world)
+                self.end(&episode.trouble, world, client);
+            }
+            if change == Change::End && !matches!(episode.trouble, Trouble::Departure { .. }) {
+                self.active.remove(&index);
             }
 
-            let over = self.origin.after(world.config.slot * (episode.start + episode.length));
+            let over = self.origin.after(self.plan.slot_time() * (episode.start + episode.length));
             let mut after = |average_ms: u64| now.after(Duration::from_millis(self.rng.gen_range(1..=2 * average_ms)));
             let (due, following) = match (&episode.trouble, change) {
                 (_, Change::End) => continue,
@@ -63,29 +110,98 @@ impl<'a> Troubles<'a> {
             };
             self.agenda.insert((due.min(over), index), if due < over { following } else { Change::End });
         }
-    }
-}
 
-fn begin(trouble: &Trouble, world: &mut World, client: &mut Client) {
-    match trouble {
-        Trouble::Burst { host, count, call } => (0..*count).for_each(|_| client.send_call(world, *host, *call)),
-        Trouble::Bundle { host, call } => client.send_bundle(world, *host, *call),
-        Trouble::Slow { hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, *factor)),
-        Trouble::Starve { hosts, .. } => hosts.iter().for_each(|host| world.stall(*host)),
-        Trouble::Partition { hosts } => world.part(&[hosts]),
-        Trouble::Absence { host } => {
-            world.kill(*host);
+        if let Some(voter) = &mut self.double_voter {
+            voter.vote(world);
+        }
+    }
+
+    fn begin(&mut self, trouble: &Trouble, world: &mut World, client: &mut Client) {
+        if let Some(command) = command(trouble, world.hosts.len()) {
+            world.act(&command).expect("a plan's commands fit its cluster");
+        }
+        match *trouble {
+            Trouble::Burst { host, count, call } => (0..count).for_each(|_| client.send_call(world, host, call)),
+            Trouble::Bundle { host, call } => client.send_bundle(world, host, call),
+            Trouble::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
+            Trouble::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.stall(*host)),
+            Trouble::Absence { host } | Trouble::Move { host } | Trouble::Departure { host } => {
+                world.kill(host);
+                client.disconnect(host);
+            }
+            Trouble::Dawdle { host, batch_ms } => world.hosts[host].cpu.dawdling = Duration::from_millis(batch_ms),
+            Trouble::DoubleVotes { host } => self.double_voter = Some(DoubleVoter::new(world, host)),
+            Trouble::Twin { host, twin, .. } => byzantine::start_twin(world, host, twin),
+            Trouble::Join { host } => world.undo(&Verb::Act(host, Act::Kill)),
+            Trouble::ForeignState { host } => drop(self.deceived.insert(host)),
+            Trouble::Delegation { host, sol } => {
+                client.send_instructions(world, self.plan.healthy_host(), &delegation::delegate(world, host, sol));
+            }
+            Trouble::Partition { .. } | Trouble::Loss { .. } | Trouble::Cut { .. } => {}
+            Trouble::Fault { .. } | Trouble::PowerCut { .. } | Trouble::Pause { .. } => {}
+        }
+    }
+
+    fn end(&mut self, trouble: &Trouble, world: &mut World, client: &mut Client) {
+        // A node may have exited since the client last looked.
+        for host in trouble.hosts().iter().filter(|host| !world.hosts[**host].is_up()) {
             client.disconnect(*host);
+        }
+        if let Some(command) = command(trouble, world.hosts.len()) {
+            world.undo(&command);
+        }
+
+        match *trouble {
+            Trouble::Slow { ref hosts, .. } => hosts.iter().for_each(|host| world.slow_down(*host, 1)),
+            Trouble::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.resume(*host)),
+            Trouble::Absence { host } => world.undo(&Verb::Act(host, Act::Kill)),
+            Trouble::Move { host } => {
+                world.kill(host);
+                client.disconnect(host);
+                world.relocate(host, self.free_location);
+                self.free_location += 1;
+                world.undo(&Verb::Act(host, Act::Kill));
+            }
+            Trouble::Dawdle { host, .. } => world.hosts[host].cpu.dawdling = Duration::ZERO,
+            Trouble::DoubleVotes { host } => {
+                self.double_voter = None;
+                client.disconnect(host);
+                byzantine::restart(world, host);
+            }
+            Trouble::Twin { host, twin, .. } => {
+                world.kill(twin);
+                client.disconnect(host);
+                byzantine::restart(world, host);
+            }
+            Trouble::Delegation { host, .. } => {
+                if let Some(instructions) = delegation::deactivate(world, host) {
+                    client.send_instructions(world, self.plan.healthy_host(), &instructions);
+                }
+            }
+            _ => {}
         }
     }
 }
 
-fn end(trouble: &Trouble, world: &mut World) {
-    match trouble {
-        Trouble::Burst { .. } | Trouble::Bundle { .. } => {}
-        Trouble::Slow { hosts, .. } => hosts.iter().for_each(|host| world.slow_down(*host, 1)),
-        Trouble::Starve { hosts, .. } => hosts.iter().for_each(|host| world.resume(*host)),
-        Trouble::Partition { .. } => world.heal(),
-        Trouble::Absence { host } => world.undo(&Verb::Act(*host, Act::Kill)),
-    }
+/// The command of `sundog localnet` that is part of a trouble, if one is.
+fn command(trouble: &Trouble, hosts: usize) -> Option<Verb> {
+    let partition = |side: Vec<usize>| {
+        let others = (0..hosts).filter(|host| !side.contains(host)).collect();
+        Verb::Partition(vec![side, others])
+    };
+    Some(match *trouble {
+        Trouble::Partition { ref hosts } => partition(hosts.clone()),
+        Trouble::Twin { twin, ref side, .. } => partition([side, &[twin][..]].concat()),
+        Trouble::Loss { percent, jitter_ms } => {
+            let treatment = Treatment { loss_percent: percent.into(), jitter_ms, ..Treatment::default() };
+            Verb::Link(LinkOrder::one_way(None, None, treatment))
+        }
+        Trouble::Cut { from, to } => {
+            Verb::Link(LinkOrder::one_way(Some(from), Some(to), Treatment { block: true, ..Treatment::default() }))
+        }
+        Trouble::Fault { host, ref fault } => fault.clone().of(host),
+        Trouble::PowerCut { host, writes } => Verb::Act(host, Act::PowerCut { writes }),
+        Trouble::Pause { host } => Verb::Act(host, Act::Pause),
+        _ => return None,
+    })
 }

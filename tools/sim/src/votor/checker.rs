@@ -20,7 +20,8 @@ const ROUNDING: f64 = 1e-11;
 
 /// The state of a run, as an observer of all links sees it. It lives no longer than the run.
 pub struct Checker {
-    stakes: Vec<u64>,
+    /// The nodes' stakes from each epoch on, by the epoch's first slot.
+    stakes: BTreeMap<Slot, Vec<u64>>,
     byzantine: BTreeSet<usize>,
     /// The slot that the chain began or was restarted at. Its block is final.
     start: Slot,
@@ -41,7 +42,7 @@ impl Checker {
     #[must_use]
     pub fn new(stakes: &[u64], start: Slot) -> Self {
         Self {
-            stakes: stakes.to_vec(),
+            stakes: [(Slot::ZERO, stakes.to_vec())].into(),
             byzantine: BTreeSet::new(),
             start,
             parents: BTreeMap::new(),
@@ -55,10 +56,15 @@ impl Checker {
         self.byzantine.insert(node);
     }
 
+    /// Sets the nodes' stakes from this slot on. It is the first of an epoch.
+    pub(crate) fn epoch(&mut self, first: Slot, stakes: Vec<u64>) {
+        self.stakes.insert(first, stakes);
+    }
+
     /// Forgets all votes, because the operators agreed to go on from this slot.
     pub fn restarted(&mut self, slot: Slot) {
         if slot > self.start {
-            *self = Self::new(&self.stakes, slot);
+            *self = Self { stakes: std::mem::take(&mut self.stakes), ..Self::new(&[], slot) };
         }
     }
 
@@ -100,7 +106,7 @@ impl Checker {
         let slot = vote.slot();
         self.votes.entry(slot).or_default().entry(vote).or_default().insert(node);
         let Some(block) = self.blocks_in(slot).find(|block| self.can_finalize(*block)) else { return Ok(()) };
-        if self.share(self.byzantine.iter().copied()) >= 20.0 {
+        if self.share(slot, self.byzantine.iter().copied()) >= 20.0 {
             return Ok(());
         }
         let has_rival =
@@ -181,7 +187,7 @@ impl Checker {
         let strongest = shares.iter().copied().fold(0.0, f64::max);
         let rivals = shares.iter().sum::<f64>() - strongest;
         let skip = share(Vote::Skip(slot));
-        let has_all = strongest + rivals + skip >= self.share(online.iter().copied()) - ROUNDING;
+        let has_all = strongest + rivals + skip >= self.share(slot, online.iter().copied()) - ROUNDING;
         let is_orphaned = self
             .blocks_in(slot)
             .any(|block| share(Vote::Notarize(block)) == strongest && self.is_orphaned(block, online, is_certified));
@@ -218,7 +224,7 @@ impl Checker {
 
         // A node that has voted to finalize casts no other vote in that slot.
         let finalize = self.share_among(Vote::Finalize(block.slot), online);
-        let available = self.share(online.iter().copied()) - finalize;
+        let available = self.share(block.slot, online.iter().copied()) - finalize;
         let is_shut_out = finalize > 0.0 && available < 60.0 - ROUNDING;
 
         let mut rivals = self.blocks_in(block.slot).filter(|rival| *rival != block);
@@ -226,7 +232,7 @@ impl Checker {
     }
 
     fn share_among(&self, vote: Vote, nodes: &[usize]) -> f64 {
-        self.share(self.voters(vote).filter(|voter| nodes.contains(voter)))
+        self.share(vote.slot(), self.voters(vote).filter(|voter| nodes.contains(voter)))
     }
 
     fn is_justified(&self, node: usize, vote: Vote) -> bool {
@@ -271,19 +277,25 @@ impl Checker {
         self.in_slot(slot).filter_map(|(vote, _)| if let Vote::Notarize(block) = vote { Some(*block) } else { None })
     }
 
-    /// In percent.
-    fn share(&self, nodes: impl Iterator<Item = usize>) -> f64 {
-        (100 * nodes.map(|node| self.stakes[node]).sum::<u64>()) as f64 / self.stakes.iter().sum::<u64>() as f64
+    fn stakes_at(&self, slot: Slot) -> &[u64] {
+        self.stakes.range(..=slot).next_back().expect("there is an epoch from the first slot on").1
     }
 
-    /// The share of the nodes that cast any of these votes.
+    /// In percent of the stake in the slot's epoch.
+    fn share(&self, slot: Slot, nodes: impl Iterator<Item = usize>) -> f64 {
+        let stakes = self.stakes_at(slot);
+        (100 * nodes.map(|node| stakes[node]).sum::<u64>()) as f64 / stakes.iter().sum::<u64>() as f64
+    }
+
+    /// The share of the nodes that cast any of these votes, which are for one slot.
     fn backing(&self, votes: &[Vote]) -> f64 {
         let has_cast = |node: &usize| {
             votes.iter().any(|vote| {
                 self.votes.get(&vote.slot()).and_then(|all| all.get(vote)).is_some_and(|voters| voters.contains(node))
             })
         };
-        self.share((0..self.stakes.len()).filter(has_cast))
+        let slot = votes[0].slot();
+        self.share(slot, (0..self.stakes_at(slot).len()).filter(has_cast))
     }
 
     fn can_skip(&self, slot: Slot) -> bool {

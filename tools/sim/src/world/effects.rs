@@ -120,6 +120,7 @@ impl Play for World {
                 }
                 Effect::Stop { why } => {
                     self.hosts[host].node = None;
+                    self.checkers.tower.died(host);
                     self.hosts[host].process.failure = Some(why);
                 }
             }

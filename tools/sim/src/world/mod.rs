@@ -44,9 +44,9 @@ use rand_chacha::ChaCha8Rng;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_gulfstream::bundles::Message;
-use sundog_node::{BootError, Input};
+use sundog_node::{BootError, Done, Input, Job};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::{Hash, Now, Slot, transaction::encode_transaction};
 
@@ -206,6 +206,16 @@ impl World {
         self.engine.push(delay, host, Event::Input(input));
     }
 
+    /// Where a host listens now.
+    pub(crate) fn address(&self, host: usize, port: Port) -> SocketAddr {
+        self.locations.address(host, port)
+    }
+
+    /// Runs a job that no node has asked for, in no time.
+    pub(crate) fn run_at_once(&mut self, job: Job) -> Done {
+        workers::run(job, &mut self.work)
+    }
+
     /// Hands transactions to a node as its RPC does, even if its queue is full.
     pub fn submit(&mut self, host: usize, packets: Vec<Bytes>) {
         for packet in packets {
@@ -252,7 +262,7 @@ impl World {
     /// # Panics
     /// If there is not one number for each node.
     pub fn expect_stakes(&mut self, epoch: u64, stakes: &[u64]) {
-        self.checkers.tower.epoch(Slot::new(epoch.saturating_mul(self.config.slots_per_epoch)), stakes.to_vec());
+        self.checkers.set_stakes(Slot::new(epoch.saturating_mul(self.config.slots_per_epoch)), stakes.to_vec());
     }
 
     /// The first consensus invariant that a node violated.

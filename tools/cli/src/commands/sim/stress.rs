@@ -5,8 +5,9 @@ use anyhow::{bail, ensure};
 use clap::Args;
 use rayon::prelude::*;
 use serde::Serialize;
-use std::ops::Range;
-use sundog_sim::stress::{self, Plan, StressOutcome};
+use std::{collections::BTreeMap, ops::Range};
+use sundog_faults::notation::listed;
+use sundog_sim::stress::{self, Plan, StressOutcome, Trouble};
 use sundog_terminal::{say, say_json, tell, text::counted};
 
 /// A search reports its progress, and may stop, after this many seeds for each CPU.
@@ -14,7 +15,8 @@ const ROUND_SEEDS_PER_CPU: u64 = 8;
 
 /// Arguments of `sundog sim stress`.
 #[derive(Args)]
-#[command(after_help = "Examples:\n  sundog sim stress --seed 7\n  sundog sim stress --alpenglow --seeds 0..200")]
+#[command(after_help = "Examples:\n  sundog sim stress --seed 7\n  sundog sim stress --alpenglow --seeds 0..200\n  \
+    sundog sim stress --all-faults --seeds 0..300")]
 pub struct StressArgs {
     /// Run this seed, and print its plan.
     #[arg(long, default_value_t = 1, conflicts_with = "seeds")]
@@ -31,6 +33,13 @@ pub struct StressArgs {
     /// Use instant slots, as `sundog localnet --instant` does.
     #[arg(long)]
     instant: bool,
+    /// Also draw Byzantine validators, loss, crashes, slow hashing, stake changes, and nodes that join or move. The first
+    /// failure is shrunk, and the report says which faults and rare paths the seeds reached.
+    #[arg(long, conflicts_with = "instant")]
+    all_faults: bool,
+    /// Keep only these episodes of the seed's plan, such as 0,3. They count from 0, in the printed order.
+    #[arg(long, value_name = "INDEXES", value_delimiter = ',', num_args = 0.., conflicts_with = "seeds")]
+    episodes: Option<Vec<usize>>,
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -38,10 +47,21 @@ pub struct StressArgs {
 
 impl StressArgs {
     fn plan(&self, seed: u64) -> Plan {
+        if self.all_faults {
+            return stress::draw_all_faults(seed, self.alpenglow);
+        }
         let mut plan = Plan::draw(seed);
         plan.alpenglow = self.alpenglow;
         plan.instant = self.instant;
         plan
+    }
+
+    /// The command that runs one seed with these options.
+    fn command(&self, seed: u64) -> String {
+        let flags =
+            [(self.all_faults, " --all-faults"), (self.alpenglow, " --alpenglow"), (self.instant, " --instant")];
+        let flags = String::from_iter(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag));
+        format!("sundog sim stress --seed {seed}{flags}")
     }
 }
 
@@ -55,10 +75,25 @@ struct Totals {
     landed: usize,
     state_syncs: u32,
     failures: Vec<StressOutcome>,
+    /// How many seeds had each kind of fault, and how many reached each rare path.
+    faults: BTreeMap<&'static str, u64>,
+    paths: BTreeMap<String, u64>,
+    minority_excess_ms: u64,
+    /// The episodes that the first failure needs.
+    shrunk_episodes: Option<Vec<usize>>,
 }
 
 impl Totals {
-    fn add(&mut self, outcome: StressOutcome) {
+    fn add(&mut self, plan: &Plan, outcome: StressOutcome) {
+        let drawn = plan.trouble_names();
+        for fault in Trouble::NAMES {
+            *self.faults.entry(fault).or_default() += u64::from(drawn.contains(fault));
+        }
+        for (path, is_reached) in &outcome.paths {
+            *self.paths.entry(path.clone()).or_default() += u64::from(*is_reached);
+        }
+        self.minority_excess_ms = self.minority_excess_ms.max(outcome.minority_excess_ms);
+
         self.seeds += 1;
         self.slots += outcome.slots;
         self.skipped += outcome.skipped;
@@ -81,6 +116,27 @@ impl Totals {
             "{seeds}: {slots} slots, {skipped} skipped; {landed} of {accepted} transactions landed; {syncs}"
         ));
     }
+
+    fn print_reach(&self) {
+        print_counts("faults", self.faults.iter().map(|(fault, seeds)| (*fault, *seeds)));
+        print_counts("rare paths", self.paths.iter().map(|(path, seeds)| (path.as_str(), *seeds)));
+        let excess = self.minority_excess_ms;
+        say(format_args!("a minority delayed a confirmation by at most {excess} ms more than its death could"));
+    }
+}
+
+/// Lists how many seeds reached each name, and then the names that none did.
+fn print_counts<'a>(title: &str, counts: impl Iterator<Item = (&'a str, u64)>) {
+    let (mut reached, mut missed) = (Vec::new(), Vec::new());
+    for (name, seeds) in counts {
+        if seeds > 0 { reached.push(format!("{name} {seeds}")) } else { missed.push(name) }
+    }
+    if !reached.is_empty() {
+        say(format_args!("{title} reached: {}", reached.join(", ")));
+    }
+    if !missed.is_empty() {
+        say(format_args!("{title} not reached: {}", missed.join(", ")));
+    }
 }
 
 pub fn run(args: &StressArgs) -> anyhow::Result<()> {
@@ -92,7 +148,14 @@ pub fn run(args: &StressArgs) -> anyhow::Result<()> {
 }
 
 fn run_one(args: &StressArgs) -> anyhow::Result<()> {
-    let plan = args.plan(args.seed);
+    let mut plan = args.plan(args.seed);
+    if let Some(indexes) = &args.episodes {
+        let count = plan.episodes.len();
+        if let Some(index) = indexes.iter().find(|index| **index >= count) {
+            bail!("seed {} has no episode {index}; it has {count}, which count from 0", args.seed);
+        }
+        plan = plan.with_episodes(indexes);
+    }
     if !args.json {
         say(&plan);
     }
@@ -102,7 +165,7 @@ fn run_one(args: &StressArgs) -> anyhow::Result<()> {
         say_json(&serde_json::json!({"plan": plan, "outcome": outcome}));
     } else {
         let mut totals = Totals::default();
-        totals.add(outcome.clone());
+        totals.add(&plan, outcome.clone());
         totals.print();
         say(format_args!("history {}", outcome.history));
     }
@@ -124,25 +187,32 @@ fn search(args: &StressArgs, seeds: &Range<u64>) -> anyhow::Result<()> {
         let round: Option<Vec<_>> = Vec::from_iter(next..end).into_par_iter().with_max_len(1).map(play).collect();
         let Some(round) = round else { break };
 
-        round.into_iter().for_each(|outcome| totals.add(outcome));
+        round.into_iter().for_each(|outcome| totals.add(&args.plan(outcome.seed), outcome));
         next = end;
         monitor.end_round(next, totals.failures.len() as u64);
+    }
+    // Whoever keeps going wants the list of seeds, and can shrink each of them afterward.
+    if let Some(first) = totals.failures.first().filter(|_| args.all_faults && !args.keep_going) {
+        let goes_on = || !monitor.interrupt.is_asked();
+        totals.shrunk_episodes = Some(stress::shrink(&args.plan(first.seed), &first.violations[0], &goes_on));
     }
     monitor.finish();
 
     if args.json {
-        say_json(&totals)
+        say_json(&totals);
     } else {
-        totals.print()
+        totals.print();
+        if args.all_faults {
+            totals.print_reach();
+        }
     }
     if let Some(first) = totals.failures.first() {
-        let alpenglow = if args.alpenglow { " --alpenglow" } else { "" };
-        let instant = if args.instant { " --instant" } else { "" };
+        let mut command = args.command(first.seed);
+        if let Some(episodes) = &totals.shrunk_episodes {
+            command = format!("{command} --episodes {}", listed(episodes)).trim_end().to_owned();
+        }
         let failed = counted(totals.failures.len() as u64, "seed");
-        bail!(
-            "{failed} broke a rule; repeat the first with `sundog sim stress --seed {}{alpenglow}{instant}`",
-            first.seed
-        );
+        bail!("{failed} broke a rule; repeat the first with `{command}`");
     }
     if next < seeds.end {
         tell(format_args!("stopped before seed {next}; to continue, pass --seeds {next}..{}", seeds.end));

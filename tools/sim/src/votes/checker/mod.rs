@@ -91,6 +91,8 @@ pub struct Checker {
     top_confirmed: BlockId,
     /// Whether a node was made to compute other bank hashes.
     pub(crate) has_diverged: bool,
+    /// Whether a voter that began as honest was made to lie.
+    pub(crate) has_distrusted: bool,
 }
 
 impl Checker {
@@ -115,6 +117,7 @@ impl Checker {
             top_root: (0, 0),
             top_confirmed: 0,
             has_diverged: false,
+            has_distrusted: false,
             voters,
         }
     }
@@ -210,6 +213,13 @@ impl Checker {
     /// A node computes other bank hashes from now on. Its votes are for blocks that nobody else has, and are not judged.
     pub(crate) fn diverges(&mut self, node: usize) {
         (self.has_diverged, self.voters[node].honest) = (true, false);
+    }
+
+    /// A node lies from now on. Its votes are counted, but not judged.
+    pub(crate) fn distrust(&mut self, node: usize) {
+        self.voters[node].honest = false;
+        self.liars.insert(node);
+        self.has_distrusted = true;
     }
 
     /// A node was allowed to leave its fork without proof. Confirmations rest on such proofs, so its stake counts as

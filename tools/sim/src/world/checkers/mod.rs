@@ -16,6 +16,7 @@ use crate::votes::{
 };
 use crate::votor;
 use bundles::AtomicityChecker;
+use std::collections::BTreeMap;
 use sundog_node::{Event, RestartOrder};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::Slot;
@@ -26,10 +27,12 @@ pub(crate) struct Checkers {
     /// Checks votes and certificates, if the chain runs Alpenglow.
     votor: Option<votor::Checker>,
     pub(super) bundles: AtomicityChecker,
-    /// Set by the stress search, whose validators are all honest.
+    /// Set by the stress search.
     pub(crate) clients: Option<clients::ClientChecker>,
     /// Why the last recovery ended in a halt that the protocol permits, if it did.
     pub(crate) permitted_halt: Option<Standstill>,
+    /// The validator that each twin impersonates, by the twin's host.
+    twins: BTreeMap<usize, usize>,
     seed: u64,
 }
 
@@ -43,6 +46,7 @@ impl Checkers {
             bundles: AtomicityChecker::default(),
             clients: None,
             permitted_halt: None,
+            twins: BTreeMap::new(),
             seed: config.seed,
         }
     }
@@ -56,7 +60,8 @@ impl Checkers {
             panic!("invariant violated with seed {seed} on node {index}: bundle {bundle} is not atomic in slot {slot}");
         }
 
-        self.check_votor(|checker| alpenglow::check_event(checker, index, &hosts[index], event));
+        let voter = self.voter_of(index);
+        self.check_votor(|checker| alpenglow::check_event(checker, voter, &hosts[index], event));
 
         // Alpenglow confirms blocks with certificates, so the rule of optimistic confirmation does not apply.
         if self.votor.is_none() || !matches!(event, Event::Confirmed { .. }) {
@@ -71,8 +76,32 @@ impl Checkers {
     }
 
     /// Checks an Alpenglow vote or certificate that a host sends.
-    pub(super) fn check_votor_message(&mut self, index: usize, bytes: &[u8]) {
-        self.check_votor(|checker| alpenglow::check_message(checker, index, bytes));
+    pub(crate) fn check_votor_message(&mut self, index: usize, bytes: &[u8]) {
+        let voter = self.voter_of(index);
+        self.check_votor(|checker| alpenglow::check_message(checker, voter, bytes));
+    }
+
+    /// Frees a validator from the voting rules. Its votes still count.
+    pub(crate) fn distrust(&mut self, index: usize) {
+        self.tower.distrust(index);
+        if let Some(votor) = &mut self.votor {
+            votor.distrust(index);
+        }
+    }
+
+    /// Counts the votes of the host `twin` as those of the validator at `index`, who thereby lies.
+    pub(crate) fn add_twin(&mut self, index: usize, twin: usize) {
+        self.twins.insert(twin, index);
+        self.distrust(index);
+        self.distrust(twin);
+    }
+
+    /// Sets each host's stake from the first slot of an epoch on.
+    pub(crate) fn set_stakes(&mut self, first: Slot, stakes: Vec<u64>) {
+        if let Some(votor) = &mut self.votor {
+            votor.epoch(first, stakes.clone());
+        }
+        self.tower.epoch(first, stakes);
     }
 
     /// Tells the checkers the state that a node has started from.
@@ -97,13 +126,15 @@ impl Checkers {
             }
         }
 
-        self.check_votor(|checker| alpenglow::check_saved_votes(checker, index, node, host.tower_policy));
+        let voter = self.voter_of(index);
+        self.check_votor(|checker| alpenglow::check_saved_votes(checker, voter, node, host.tower_policy));
     }
 
     /// Tells `watch` whether the protocol leaves the cluster a way forward, `elapsed` slots after its faults ended.
-    pub(super) fn forecast_halt(&self, hosts: &[Host], watch: &mut HaltWatch, elapsed: u64) {
-        // Only Tower BFT permits a halt, and only after a Byzantine leader.
-        if self.votor.is_none() && hosts.iter().any(|host| !host.byzantine_slots().is_empty()) {
+    pub(crate) fn forecast_halt(&self, hosts: &[Host], watch: &mut HaltWatch, elapsed: u64) {
+        // Only Tower BFT permits a halt, and only after a Byzantine leader or voter.
+        let has_lied = self.tower.has_distrusted || hosts.iter().any(|host| !host.byzantine_slots().is_empty());
+        if self.votor.is_none() && has_lied {
             let consensus = |voter: usize| Some(hosts[voter].node.as_ref()?.tower_bft());
             watch.update(elapsed, || self.tower.halt(consensus, |voter, slot| hosts[voter].stored_parent(slot)));
         }
@@ -113,6 +144,10 @@ impl Checkers {
     pub(crate) fn blocker(&self, hosts: &[Host]) -> Blocker {
         let consensus = |voter: usize| Some(hosts[voter].node.as_ref().filter(|_| self.votor.is_none())?.tower_bft());
         find_blocker(&self.tower, consensus, |voter, slot| hosts[voter].stored_parent(slot))
+    }
+
+    fn voter_of(&self, index: usize) -> usize {
+        self.twins.get(&index).copied().unwrap_or(index)
     }
 
     /// Runs a check if the chain uses Alpenglow, and keeps its violation.

@@ -35,6 +35,11 @@ impl Host {
         &self.faults.byzantine_slots
     }
 
+    /// Whether the node has exited, or refused to start.
+    pub(crate) const fn has_failed(&self) -> bool {
+        self.process.failure.is_some()
+    }
+
     /// The current slot by the node's own clock, if it is up.
     pub(crate) fn clock_slot(&self, now: Now) -> Option<Slot> {
         Some(self.node.as_ref()?.clock_slot(self.faults.clock.read(now)))

@@ -2,6 +2,7 @@
 
 use super::*;
 use std::sync::Arc;
+use sundog_ledger::Ledger;
 use sundog_node::rejoin::{Descent, DescentError};
 use sundog_runtime::Bank;
 use sundog_validator::sim::stress::offer_state;
@@ -12,12 +13,15 @@ const REJOINER: usize = 2;
 /// A cluster whose smallest validator has stored a root, and was then paused while the others finalized `slot`.
 fn left_behind(slot: u64) -> World {
     let mut world = three(SEED);
-    let has_stored_a_root = |world: &World| world.hosts[REJOINER].ledger().root().expect("memory") > Some(Slot::ZERO);
-    assert!(world.run_until(PATIENCE, has_stored_a_root));
+    assert!(world.run_until(PATIENCE, |world| stored_root(world) > Some(Slot::ZERO)));
     world.pause(REJOINER);
     finalize(&mut world, slot);
     world.resume(REJOINER);
     world
+}
+
+fn stored_root(world: &World) -> Option<Slot> {
+    Ledger::new(world.hosts[REJOINER].store.clone()).root().expect("memory does not fail")
 }
 
 fn finalize(world: &mut World, slot: u64) -> Arc<Bank> {
@@ -29,7 +33,7 @@ fn finalize(world: &mut World, slot: u64) -> Arc<Bank> {
 #[test]
 fn a_node_refuses_a_finalized_state_from_another_fork_and_accepts_one_from_its_own() {
     let mut world = left_behind(48);
-    let stored_root = world.hosts[REJOINER].ledger().root().expect("memory");
+    let root = stored_root(&world);
 
     // The same validators finalize another chain from the same genesis.
     let mut other = three(SEED);
@@ -40,7 +44,7 @@ fn a_node_refuses_a_finalized_state_from_another_fork_and_accepts_one_from_its_o
         matches!(refused, Err(DescentError::OtherFork(_) | DescentError::OtherBankHash(_))),
         "invariant violated by node-{REJOINER}: it left its root for a state from another fork: {refused:?}"
     );
-    assert_eq!(world.hosts[REJOINER].ledger().root().expect("memory"), stored_root);
+    assert_eq!(stored_root(&world), root);
 
     let ours = finalize(&mut world, 48);
     assert_eq!(offer_state(&mut world, REJOINER, &ours), Ok(Descent::Proven));

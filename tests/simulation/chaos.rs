@@ -134,7 +134,7 @@ fn a_node_reads_the_tower_file_that_it_wrote_in_seed_149700() {
 #[test]
 fn no_node_throws_a_confirmed_fork_away_on_the_word_of_peers_in_seed_163236() {
     let outcome = outcome(163_236);
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
+    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
 }
 
 /// A node restarts from a root on another fork than its votes, which a liar helped to bury eleven deep.
@@ -187,13 +187,11 @@ fn a_version_that_was_given_up_in_a_partition_is_fetched_after_it_in_seed_925810
     assert_eq!((outcome.violation, outcome.late), (None, false));
 }
 
-/// Finality needs node 1, whose version of slot 176 descends from a dead block. Each of the other two honest nodes has
-/// less than a third of the stake, and votes for its own blocks without a block ID.
+/// Node 1 would stay stranded if a leader's own vote did not count for its block.
 #[test]
-fn a_leaders_own_vote_frees_a_stranded_node_in_seed_931176() {
+fn the_cluster_recovers_in_seed_931176() {
     let outcome = votes::run(&VotesConfig { seed: 931_176, ..VotesConfig::default() });
-    assert_eq!((outcome.violation, outcome.standstill), (None, None));
-    assert!(outcome.recovered_in.is_some());
+    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
 }
 
 /// The reference's rules allow these: tools/sim/README.md explains why.
@@ -272,14 +270,14 @@ fn a_node_replaces_the_ancestors_of_a_confirmed_block_that_is_dead_in_seed_88816
 }
 
 /// Node 2's version of slot 183 descends from a dead block, so it never replays the fork that nodes 0 and 1 confirm.
-/// Each of them names only the other's block IDs, and neither has the third of the stake that node 2 would trust.
+/// Each of them names only the other's block IDs, so node 2 needs the leader's own vote to reach a third of the stake.
 #[test]
-fn a_node_is_stranded_until_a_third_of_the_stake_names_a_block_id_in_seed_31005553() {
+fn a_stranded_node_traces_its_way_back_in_seed_31005553() {
     let mut scenario = votes::scenario(&VotesConfig { seed: 31_005_553, ..VotesConfig::default() });
     let outcome = votes::play(&scenario).0;
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
+    assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
 
-    // The same forks form if node 0 has 33.4 %, but then node 2 traces its way back.
+    // The same forks form if node 0 has 33.4 %, and then its votes alone are enough.
     scenario.cluster.stakes = vec![334_000, 218_427, 157_836, 289_737];
     let outcome = votes::play(&scenario).0;
     assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");

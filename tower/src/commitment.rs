@@ -240,6 +240,12 @@ impl Commitment {
         self.tallies.keys().rfind(|(slot, hash)| self.level(*slot, *hash) >= Level::Duplicate).map(|(slot, _)| *slot)
     }
 
+    /// The latest duplicate-confirmed block at or below `last`.
+    pub(crate) fn latest_duplicate_confirmed_through(&self, last: Slot) -> Option<BlockKey> {
+        let blocks = self.tallies.range(..=(last, Hash::new_from_array([u8::MAX; 32]))).rev();
+        blocks.map(|((slot, _), _)| *slot).find_map(|slot| Some((slot, self.duplicate_confirmed_hash(slot)?)))
+    }
+
     /// Removes votes below `root`, and the electorates that applied only to them. Returns whether there were any of
     /// those.
     pub fn set_root(&mut self, root: Slot) -> bool {

@@ -54,6 +54,10 @@ use std::sync::Arc;
 use sundog_types::{Effects, Hash, Machine, Now, Pubkey, Slot, schedule::LEADER_WINDOW_SLOTS, sign::Sign};
 use voting::Voting;
 
+/// A node that trails the duplicate-confirmed fork by less than this is most likely still repairing it. It must be less
+/// than the votes that are kept of each voter.
+const STRANDED_SLOTS: u64 = 32;
+
 /// Tower BFT for one node.
 pub struct Consensus {
     config: ConsensusConfig,
@@ -200,7 +204,8 @@ impl Consensus {
     /// `leader` is the identity that signed it.
     ///
     /// A leader votes for its own block without an ID, so the other voters may fall short of a third. An honest leader
-    /// signs only one block, so its vote then counts for the stored one (protocol/votes.md#duplicates).
+    /// signs only one block, so a node that is stranded counts that vote for the stored one
+    /// (protocol/votes.md#duplicates).
     #[must_use]
     pub fn chosen_version_of_stored(
         &self,
@@ -209,14 +214,22 @@ impl Consensus {
         stored_id: Hash,
     ) -> Option<(Hash, Option<Hash>)> {
         let (hash, named_id) = self.chosen_version(slot)?;
+        if named_id.is_some() || !self.liveness.infers_leaders_block_id || !self.is_stranded_below(slot) {
+            return Some((hash, named_id));
+        }
 
         // Once we have replayed the block, its result says more about it than the leader's vote does.
         let is_replayed = self.progress.forks().contains(slot) || self.duplicates.is_dead(slot);
-        let has_equivocated = self.duplicates.slots().contains(&slot);
-        if named_id.is_some() || is_replayed || has_equivocated || !self.liveness.infers_leaders_block_id {
-            return Some((hash, named_id));
+        if is_replayed || self.duplicates.slots().contains(&slot) {
+            return Some((hash, None));
         }
         Some((hash, self.commitment.block_id_with_leader((slot, hash), leader, stored_id)))
+    }
+
+    /// Whether we have yet to replay the latest block that was duplicate-confirmed [`STRANDED_SLOTS`] before `slot`.
+    fn is_stranded_below(&self, slot: Slot) -> bool {
+        let earlier = self.commitment.latest_duplicate_confirmed_through(slot.saturating_sub(STRANDED_SLOTS));
+        earlier.is_some_and(|block @ (slot, _)| slot > self.root() && self.progress.key_of(slot) != Some(block))
     }
 
     /// The block IDs in the votes for another bank hash than ours in `slot`. A leader's own vote has the default ID.

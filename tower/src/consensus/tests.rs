@@ -37,42 +37,46 @@ fn a_part_that_disagrees_with_the_block_tree_violates_an_invariant() {
     });
 }
 
-/// The block ID of slot 5, if we have stored a block of `leader` for it and then get these inputs. Validator 2 (51%)
-/// votes without an ID, and validator 3 (1%) and we (10%) vote with `named_id`.
-fn chosen_id(leader: u8, named_id: Hash, inputs: &[Input]) -> Option<Hash> {
-    let mut machine = machine();
-    let (slot, hash) = key(5);
-    let votes = [(2, Hash::default()), (3, named_id), (0, named_id)].map(|(voter, block_id)| Input::VoteSeen {
-        vote_account: account(voter),
-        slot,
-        hash,
-        block_id,
-    });
-    for input in votes.iter().chain(inputs) {
-        machine.handle(T0, input.clone(), &mut Vec::new());
-    }
-    machine.chosen_version_of_stored(slot, &account(leader), STORED_ID).expect("62% voted for it").1
+const STORED_ID: Hash = Hash::new_from_array([7; 32]);
+/// Far enough after slot 4 for a node that has not replayed that slot to be stranded.
+const LATER: u64 = 4 + STRANDED_SLOTS;
+
+fn vote(voter: u8, number: u64, block_id: Hash) -> Input {
+    let (slot, hash) = key(number);
+    Input::VoteSeen { vote_account: account(voter), slot, hash, block_id }
 }
 
-const STORED_ID: Hash = Hash::new_from_array([7; 32]);
+/// The block ID of slot [`LATER`], if we have stored a block of `leader` for it and then get these inputs. Validators 2
+/// (51%) and 3 (1%) and we (10%) vote for it and for slot 4, but validator 2 names no ID.
+fn chosen_id(leader: u8, inputs: &[Input]) -> Option<Hash> {
+    let mut machine = machine();
+    let votes = [4, LATER].map(|at| [vote(2, at, Hash::default()), vote(3, at, STORED_ID), vote(0, at, STORED_ID)]);
+    for input in votes.iter().flatten().chain(inputs) {
+        machine.handle(T0, input.clone(), &mut Vec::new());
+    }
+    machine.chosen_version_of_stored(slot(LATER), &account(leader), STORED_ID).expect("62% voted for it").1
+}
 
 #[test]
 fn only_the_leaders_vote_counts_for_the_block_that_it_signed() {
-    assert_eq!(chosen_id(2, STORED_ID, &[]), Some(STORED_ID));
-    assert_eq!(chosen_id(1, STORED_ID, &[]), None, "the vote without an ID is not the leader's");
-    assert_eq!(chosen_id(3, STORED_ID, &[]), None, "the leader's own stake is too small");
+    assert_eq!(chosen_id(2, &[]), Some(STORED_ID));
+    assert_eq!(chosen_id(1, &[]), None, "the vote without an ID is not the leader's");
+    assert_eq!(chosen_id(3, &[]), None, "the leader's own stake is too small");
 }
 
 #[test]
 fn a_leaders_vote_names_no_block_that_is_duplicate_or_replayed() {
-    for input in [Input::Duplicate(slot(5)), Input::Dead(slot(5)), Input::Frozen(block(5, 3))] {
-        assert_eq!(chosen_id(2, STORED_ID, std::slice::from_ref(&input)), None, "{input:?}");
+    for input in [Input::Duplicate(slot(LATER)), Input::Dead(slot(LATER)), Input::Frozen(block(LATER, 3))] {
+        assert_eq!(chosen_id(2, std::slice::from_ref(&input)), None, "{input:?}");
     }
 }
 
 #[test]
+fn a_node_that_follows_the_confirmed_fork_infers_no_block_id() {
+    assert_eq!(chosen_id(2, &[Input::Frozen(block(4, 3))]), None);
+}
+
+#[test]
 fn a_block_id_that_a_third_names_outranks_the_leaders_vote() {
-    let (slot, hash) = key(5);
-    let named = Input::VoteSeen { vote_account: account(1), slot, hash, block_id: OTHER_HASH };
-    assert_eq!(chosen_id(2, OTHER_HASH, &[named]), Some(OTHER_HASH));
+    assert_eq!(chosen_id(2, &[vote(1, LATER, OTHER_HASH)]), Some(OTHER_HASH));
 }

@@ -52,6 +52,8 @@ pub(super) struct Plan {
     pub(super) slots: u64,
     pub(super) checks: Checks,
     pub(super) torn_ledgers: bool,
+    /// From this slot on, a leader's vote counts for the block that it signed. Tests delay that to let a node get stranded.
+    pub(super) leader_ids_from: u64,
     pub(super) seats: Vec<Seat>,
     /// The seat of each host. A twin's second machine comes after all others.
     pub(super) hosts: Vec<usize>,
@@ -102,6 +104,7 @@ impl Plan {
             slots: scenario.slots.unwrap_or_default().into(),
             checks: Checks { switch, lockout, threshold, ..Checks::default() },
             torn_ledgers: false,
+            leader_ids_from: 0,
             seats: scenario.cluster.stakes.iter().enumerate().map(seat).collect(),
             hosts,
             steps,

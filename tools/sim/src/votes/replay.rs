@@ -182,7 +182,9 @@ impl SlotStates for Known<'_> {
     }
 
     fn duplicate_confirmed(&self, slot: Slot) -> Option<(Hash, Option<Hash>)> {
-        let Some(stored) = self.host.stored(self.chain, slot) else { return self.machine.chosen_version(slot) };
+        let stored =
+            self.host.stored(self.chain, slot).filter(|_| self.world.slot() >= self.world.plan.leader_ids_from);
+        let Some(stored) = stored else { return self.machine.chosen_version(slot) };
         let stored = &self.chain[stored];
         let leader = self.world.keys[self.world.hosts[stored.notes.leader].seat].pubkey();
         self.machine.chosen_version_of_stored(slot, &leader, content(stored.hash))
@@ -353,7 +355,11 @@ fn content(hash: Hash) -> Hash {
 
 #[cfg(test)]
 mod tests {
-    use super::super::{chain::Draft, config::VotesConfig};
+    use super::super::{
+        chain::Draft,
+        checker::{Blocker, Violation},
+        config::VotesConfig,
+    };
     use super::*;
     use std::collections::BTreeSet;
 
@@ -384,6 +390,25 @@ mod tests {
             assert_eq!(world.hosts[0].dead.contains(&Slot::new(2)), version == 0);
             assert_eq!(world.hosts[0].executed.contains_key(&Slot::new(2)), version == 1);
         }
+    }
+
+    /// Finality needs node 1, whose version of slot 176 descends from a dead block. Each of the other two honest nodes has
+    /// less than a third of the stake, and votes for its own blocks without a block ID.
+    #[test]
+    fn a_leaders_own_vote_frees_the_stranded_node_of_seed_931176() {
+        let play = |leader_ids_from| {
+            let mut world = VotesWorld::new(VotesConfig { seed: 931_176, ..VotesConfig::default() });
+            world.plan.leader_ids_from = leader_ids_from;
+            let slot = world.play();
+            (world.blocker(), world.into_outcome(slot))
+        };
+
+        let (blocker, stuck) = play(u64::MAX);
+        assert!(matches!(stuck.violation, Some(Violation::Stuck { .. })), "{stuck:?}");
+        assert_eq!(blocker, Blocker::WrongParent);
+
+        let (_, freed) = play(260);
+        assert!(freed.violation.is_none() && freed.recovered_in.is_some() && freed.slots < 360, "{freed:?}");
     }
 
     #[test]

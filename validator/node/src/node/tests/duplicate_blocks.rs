@@ -73,14 +73,14 @@ fn a_block_without_its_parent_is_replaced_even_if_no_latest_vote_names_the_other
 }
 
 /// Whether a node replaces its slot 9, whose parent it can never replay, once 60% of the stake has voted for a block on
-/// another version. Half of that stake is the block's leader, whose vote has no block ID.
+/// another version, long after it confirmed slot 10. Half of that stake is the block's leader, whose vote has no ID.
 fn replaces_stranded_block(prepare: impl FnOnce(&mut Rig, Slot)) -> bool {
     let mut rig = Rig::new(&[300, 300, 290, 110]);
     let stranded = Slot::new(9);
     let leaders = &rig.node.schedules.leaders;
     let is_led_by_voter =
         |slot: &Slot| rig.keys[..2].iter().any(|(key, _)| leaders.leader(*slot) == Some(key.pubkey()));
-    let slot = (10..100).map(Slot::new).find(is_led_by_voter).expect("they lead most slots");
+    let slot = (50..150).map(Slot::new).find(is_led_by_voter).expect("they lead most slots");
     let leader = leaders.leader(slot);
 
     let child = rig.version(slot.get(), 9, &[2; 900]);
@@ -88,6 +88,7 @@ fn replaces_stranded_block(prepare: impl FnOnce(&mut Rig, Slot)) -> bool {
         rig.node.turbine(Input::Synced { from: Pubkey::default(), shreds });
     }
     rig.finish();
+    rig.vote(10, OTHER, Hash::default());
     prepare(&mut rig, slot);
 
     for (identity, vote) in &rig.keys[..2] {

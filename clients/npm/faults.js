@@ -112,6 +112,11 @@ class FaultCommands {
     await this.#run('slow-disk', [node, ms], options);
   }
 
+  /** @type {Api['slowCpu']} */
+  async slowCpu(node, factor, options) {
+    await this.#run('slow-cpu', [node, factor], options);
+  }
+
   /** @type {Api['fullDisk']} */
   async fullDisk(node, options) {
     await this.#run('full-disk', [node], options);

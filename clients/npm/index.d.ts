@@ -330,6 +330,9 @@ export class Localnet {
   /** Delays each of a node's durable writes, by up to 2,000 ms. Default: 200. */
   slowDisk(node: number, ms?: number, options?: FaultOptions): Promise<void>;
 
+  /** Makes a node's computing take 2 to 1,000 times as long. The others skip its late blocks. Default: 200. */
+  slowCpu(node: number, factor?: number, options?: FaultOptions): Promise<void>;
+
   /** Makes a node's writes fail. It exits, and is restarted when the fault ends. */
   fullDisk(node: number, options?: FaultOptions): Promise<void>;
 

@@ -30,7 +30,7 @@ INDEPENDENT_STEPS = {
 }
 BUNDLE_SHARE = 0.3
 # These are inserted last, so that the other steps of a seed stay as they are.
-LOAD_STEPS = {"burst": 0.5, "starve together": 0.25, "starve apart": 0.25}
+LOAD_STEPS = {"burst": 0.5, "starve together": 0.25, "starve apart": 0.25, "slow-cpu": 0.3}
 REBUILDS = 2
 STEPS = 16
 NODES = (0, 1, 2)
@@ -113,6 +113,7 @@ OPERATIONS = {
     "spoil": Operation(0, lambda now, _: now.whole, ("hash", "ticks", "transaction")),
     "burst": Operation(0, lambda now, _: now.confirms),
     "starve": Operation(0, lambda now, _: now.whole, ("together", "apart")),
+    "slow-cpu": Operation(0, lambda now, _: now.whole),
     "rebuild": Operation(0, lambda now, _: "watch" in now.features),
     "add-validator": Operation(0, lambda now, _: now.whole),
     "fail-over": Operation(0, lambda now, _: now.whole),

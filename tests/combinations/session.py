@@ -385,6 +385,13 @@ class Session:
         wait_for_burst(self.node, signatures)
         self.finalize("")
 
+    def slow_cpu(self, _: str) -> None:
+        """Pays behind a heavy burst while node 2 computes 200 times slower."""
+        self.localnet.order("slow-cpu", 2, 200)
+        self.burst("")
+        self.heal("")
+        self.finalize("")
+
     def spoil(self, flaw: str) -> None:
         """Has node 2 sign invalid blocks until node 0 rejects one."""
         log = self.localnet.directory / self.localnet.cluster()["nodes"][0]["log"]

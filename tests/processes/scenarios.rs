@@ -8,7 +8,7 @@ use serde_json::Value;
 const ON_PROCESSES: [&str; 2] = [
     "rpc-node-behind sent-twice websocket-dropped-in-fork 2021-01-12-shred-storm 2022-01-21-duplicate-transactions \
      2022-03-28-rpc-nodes-fork-off 2022-06-01-failed-nonce losing-duplicate 2024-02-06-block-that-cannot-run \
-     2026-01-16-broken-proofs 2026-01-16-forged-votes 2026-09-09-restart",
+     2026-01-16-broken-proofs 2026-01-16-forged-votes 2026-09-09-restart overloaded-leader",
     "corrupt-ledger full-disk slow-disk tower-deleted wrong-clocks gossip-flood forwarding no_voting oc_bad_signatures \
      foreign-genesis restart_node future_tower_master_slave restarts-in-a-partition two_unbalanced_stakes",
 ];

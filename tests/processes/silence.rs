@@ -75,7 +75,7 @@ const OTHERS: &[(&str, &str)] = &[
         "add dashboard down kill logs lose pause power-cut restart restore resume save set-identity start stop",
     ),
     ("localnet ", "corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition"),
-    ("localnet ", "pace skew skip slow-disk spoil truncate withhold"),
+    ("localnet ", "pace skew skip slow-cpu slow-disk spoil truncate withhold"),
 ];
 
 /// Some of the orders for the supervisor, which all take the same way to it.

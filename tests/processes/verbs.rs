@@ -15,7 +15,8 @@ fn without_faults_a_localnet_refuses_them_and_its_nodes_record_nothing() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut localnet = start(&dir, &["--fast", "--validators", "1"]);
     for line in
-        "equivocate 0,skip 0,withhold 0,flood,skew 0 -5,slow-disk 0,full-disk 0,corrupt 0,lag 0,lose 0 tower".split(',')
+        "equivocate 0,skip 0,withhold 0,flood,skew 0 -5,slow-disk 0,slow-cpu 0,full-disk 0,corrupt 0,lag 0,lose 0 tower"
+            .split(',')
     {
         let ended = run(&localnet.arguments(&line.split(' ').collect::<Vec<_>>()));
         assert!(!ended.status.success() && ended.stderr.contains("--faults"), "{line}: {}", ended.stderr);

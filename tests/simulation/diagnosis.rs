@@ -12,7 +12,7 @@ const FAULTS: &str = "partition N|link N all --block|link N all --one-way --bloc
     pause N|equivocate N|equivocate N --to P|spoil N|spoil N hash|spoil N ticks|spoil N erasure|skip N|withhold N|\
     withhold N votes|flood --from N --rate 20|skew N +60000|slow-disk N 2000|full-disk N|lag N 40|hang-up N|\
     truncate N 90|diverge N|forge N|downgrade N|stop N; corrupt N|stop N; foreign N|stop N; lose N tower|\
-    stop N; lose N votes|stop N; lose N ledger";
+    stop N; lose N votes|stop N; lose N ledger|slow-cpu N 1000";
 
 const ALPENGLOW: &str = "[rules]\nprotocol = 'alpenglow'";
 

@@ -42,6 +42,7 @@ mod rejoining;
 mod released_faults;
 mod restart;
 mod scenarios;
+mod slow_cpu;
 mod slow_leaders;
 mod storms;
 mod stress;

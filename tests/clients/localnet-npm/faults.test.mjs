@@ -23,6 +23,7 @@ const CALLS = [
   ['flood', ['repair', { from: 1, rate: 5, price: 7n, ...HOUR }], /node-1 floods.* repair, 5 per second.* 3600 s/],
   ['skew', [1, -20, HOUR], /node-1 .* -20 ms.* 3600 s/],
   ['slowDisk', [1, 5, HOUR], /node-1 has a slow disk: 5 ms.* 3600 s/],
+  ['slowCpu', [1, 2, HOUR], /node-1 has a slow CPU: .* 2 times.* 3600 s/],
   ['lag', [1, 9, { duration: '9000 slots' }], /node-1 lags 9 slots.* 9000 slots/],
   ['lag', [1], /node-1 lags 20 slots/],
   ['hangUp', [1, HOUR], /node-1 closes its WebSockets.* 3600 s/],

@@ -24,6 +24,7 @@ CALLS: list[tuple[Callable[[Localnet], None], str]] = [
     (lambda net: net.flood("repair", source=1, rate=5, duration="1h"), "node-1 floods.* repair, 5 per.* 3600 s"),
     (lambda net: net.skew(1, -20, duration="1h"), "node-1 .* -20 ms.* 3600 s"),
     (lambda net: net.slow_disk(1, 5, duration="1h"), "node-1 has a slow disk: 5 ms.* 3600 s"),
+    (lambda net: net.slow_cpu(1, 2, duration="1h"), "node-1 has a slow CPU: .* 2 times.* 3600 s"),
     (lambda net: net.lag(1, 9, duration="9000 slots"), "node-1 lags 9 slots.* 9000 slots"),
     (lambda net: net.hang_up(1, duration="1h"), "node-1 closes its WebSockets.* 3600 s"),
     (lambda net: net.truncate(1, 5, duration="1h"), "node-1 truncates 5 %.* 3600 s"),

@@ -2,11 +2,12 @@
 
 use crate::{
     Refusal,
+    extra::ExtraFault,
     notation::{self, listed, word},
     refuse,
 };
 use clap::{Subcommand, ValueEnum, value_parser};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 use std::{fmt, mem::discriminant, time::Duration};
 
 /// The longest delay of a write. A node that is asked to stop waits for a few of them.
@@ -15,9 +16,9 @@ const DISK_MS_MAX: i32 = 2_000;
 /// The address of the account that a heavy flood writes.
 pub const HOT_ACCOUNT: [u8; 32] = [7; 32];
 
-/// A fault injected into a node.
+/// A fault injected into a node. It can also carry an [`ExtraFault`], so ask [`Fault::extra`] before matching on it.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(remote = "Self", rename_all = "kebab-case")]
 pub enum Fault {
     /// Make a leader equivocate: sign a duplicate block in each of its slots.
     Equivocate {
@@ -161,11 +162,17 @@ impl NodeFault {
             && match (&self.fault, &old.fault) {
                 (Fault::Flood { with, .. }, Fault::Flood { with: before, .. }) => with == before,
                 (new @ Fault::Withhold { .. }, old) => new == old,
+                (new, old) if new.extra().is_some() || old.extra().is_some() => {
+                    new.extra().as_ref().map(discriminant) == old.extra().as_ref().map(discriminant)
+                }
                 (new, old) => discriminant(new) == discriminant(old) || new.is_lie() && old.is_lie(),
             }
     }
 
     pub(crate) fn check(&self, nodes: usize) -> Result<(), Refusal> {
+        if let Some(extra) = self.fault.extra() {
+            return extra.check();
+        }
         match &self.fault {
             Fault::Equivocate { to } if to.contains(&self.node) => {
                 refuse!("node-{} keeps the first of its duplicate blocks; pass other nodes to --to", self.node)
@@ -183,6 +190,9 @@ impl NodeFault {
     /// The fault in words.
     #[must_use]
     pub fn sentence(&self) -> String {
+        if let Some(extra) = self.fault.extra() {
+            return format!("node-{} {}", self.node, extra.predicate());
+        }
         let does = match &self.fault {
             Fault::Equivocate { to } if to.is_empty() => "signs duplicate blocks".to_owned(),
             Fault::Equivocate { to } => format!("signs duplicate blocks and sends the second to {}", listed(to)),
@@ -210,6 +220,9 @@ impl NodeFault {
 impl fmt::Display for NodeFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let node = self.node;
+        if let Some(extra) = self.fault.extra() {
+            return f.write_str(&extra.command(node));
+        }
         match &self.fault {
             Fault::Equivocate { to } if to.is_empty() => write!(f, "equivocate {node}"),
             Fault::Equivocate { to } => write!(f, "equivocate {node} --to={}", listed(to)),
@@ -241,6 +254,44 @@ impl Fault {
     #[must_use]
     pub const fn is_lie(&self) -> bool {
         matches!(self, Self::Equivocate { .. } | Self::Spoil { .. })
+    }
+
+    /// The extra fault that this one carries, if any.
+    #[must_use]
+    pub fn extra(&self) -> Option<ExtraFault> {
+        match self {
+            Self::SlowDisk { ms } => ExtraFault::from_code(*ms),
+            _ => None,
+        }
+    }
+}
+
+impl From<ExtraFault> for Fault {
+    fn from(extra: ExtraFault) -> Self {
+        Self::SlowDisk { ms: extra.code() }
+    }
+}
+
+// `remote = "Self"` derives inherent methods, which these two wrap to give an extra fault its own name in JSON.
+impl Serialize for Fault {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self.extra() {
+            Some(extra) if serializer.is_human_readable() => extra.serialize(serializer),
+            _ => Self::serialize(self, serializer),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Fault {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        if !deserializer.is_human_readable() {
+            return Self::deserialize(deserializer);
+        }
+        let json = serde_json::Value::deserialize(deserializer)?;
+        let is_extra =
+            json.as_object().is_some_and(|fields| fields.keys().any(|name| ExtraFault::has_subcommand(name)));
+        let fault = if is_extra { ExtraFault::deserialize(json).map(Self::from) } else { Self::deserialize(json) };
+        fault.map_err(D::Error::custom)
     }
 }
 
@@ -274,9 +325,60 @@ impl Conduct {
         Duration::from_millis(self.faults.iter().map(ms).sum())
     }
 
+    /// How many times as long the node's computing takes, if it is slowed.
+    #[must_use]
+    pub fn cpu_factor(&self) -> Option<u32> {
+        let ExtraFault::SlowCpu { factor } = self.faults.iter().find_map(Fault::extra)?;
+        Some(u32::from(factor).max(1))
+    }
+
     /// How many slots the node is behind.
     #[must_use]
     pub fn lag(&self) -> Option<u32> {
         self.faults.iter().find_map(|fault| if let Fault::Lag { slots } = fault { Some((*slots).into()) } else { None })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Network, Order, Rules};
+
+    fn conduct_after(lines: &[&str]) -> Result<Conduct, Refusal> {
+        let mut network = Network::default();
+        for line in lines {
+            network.apply(&line.parse::<Order>()?.verb, 3)?;
+        }
+        Ok(network.conduct(1, std::iter::empty()))
+    }
+
+    #[test]
+    fn a_slow_cpu_replaces_only_another_slow_cpu_and_leaves_the_disk_alone() {
+        let slowdowns = |lines| conduct_after(lines).map(|all| (all.cpu_factor(), all.disk_delay().as_millis()));
+        assert_eq!(slowdowns(&["slow-cpu 1"]), Ok((Some(200), 0)));
+        assert_eq!(slowdowns(&["slow-disk 1 5"]), Ok((None, 5)));
+        assert_eq!(slowdowns(&["slow-cpu 1 9", "slow-disk 1 5", "slow-cpu 1 30"]), Ok((Some(30), 5)));
+    }
+
+    #[test]
+    fn a_cpu_factor_out_of_range_is_refused() {
+        for line in ["slow-cpu 1 0", "slow-cpu 1 1", "slow-cpu 1 1001", "slow-cpu 1 1.5", "slow-disk 1 -- -5"] {
+            assert!(conduct_after(&[line]).is_err(), "{line}");
+        }
+
+        let verb = Fault::from(ExtraFault::SlowCpu { factor: 0 }).of(1);
+        let Refusal(why) = Network::default().apply(&verb, 3).unwrap_err();
+        assert_eq!(why, "a CPU slowdown of 0 is out of range; use 2 to 1000");
+    }
+
+    #[test]
+    fn an_extra_fault_has_its_own_name_in_json() {
+        let json = r#"["skip",{"slow-disk":{"ms":5}},{"slow-cpu":{"factor":30}}]"#;
+        let faults = [Fault::Skip, Fault::SlowDisk { ms: 5 }, ExtraFault::SlowCpu { factor: 30 }.into()];
+        assert_eq!(serde_json::to_string(&faults).unwrap(), json);
+        assert_eq!(serde_json::from_str::<Vec<Fault>>(json).unwrap(), faults);
+
+        let line = r#"{"order":1,"peers":[],"conduct":{"faults":[{"slow-cpu":{}}]}}"#;
+        assert!(Rules::read(line).unwrap_err().to_string().contains("missing field `factor`"));
     }
 }

@@ -17,6 +17,7 @@
 //! How a fault is brought about.
 
 mod diversion;
+mod extra;
 mod fault;
 pub mod hard_fork;
 mod link;
@@ -29,6 +30,7 @@ mod timers;
 mod verb;
 
 pub use diversion::{Diversion, DiversionStep};
+pub use extra::ExtraFault;
 pub use fault::{Conduct, Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, Withheld};
 pub use link::{End, Link, LinkOrder};
 pub use network::{Endpoint, Network};

@@ -1,6 +1,6 @@
 //! Reads a verb and its time, from the command line or from a line of a file.
 
-use crate::{Act, Fault, Refusal, Span, Verb, link::LinkArgs, notation};
+use crate::{Act, ExtraFault, Fault, Refusal, Span, Verb, link::LinkArgs, notation};
 use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand, error::ErrorKind};
 use std::{fmt, str::FromStr};
 
@@ -64,7 +64,7 @@ fn complete(verb: Command) -> Command {
 impl Subcommand for Order {
     fn augment_subcommands(command: Command) -> Command {
         let verbs = Act::augment_subcommands(Command::new("").next_display_order(None));
-        let verbs = Fault::augment_subcommands(Other::augment_subcommands(verbs));
+        let verbs = ExtraFault::augment_subcommands(Fault::augment_subcommands(Other::augment_subcommands(verbs)));
         command.subcommands(verbs.get_subcommands().cloned().map(complete))
     }
 
@@ -73,7 +73,10 @@ impl Subcommand for Order {
     }
 
     fn has_subcommand(name: &str) -> bool {
-        Act::has_subcommand(name) || Other::has_subcommand(name) || Fault::has_subcommand(name)
+        Act::has_subcommand(name)
+            || Other::has_subcommand(name)
+            || Fault::has_subcommand(name)
+            || ExtraFault::has_subcommand(name)
     }
 }
 
@@ -95,6 +98,8 @@ impl FromArgMatches for Order {
             }
         } else if Fault::has_subcommand(name) {
             Fault::from_arg_matches(matches)?.of(node())
+        } else if ExtraFault::has_subcommand(name) {
+            Fault::from(ExtraFault::from_arg_matches(matches)?).of(node())
         } else {
             Verb::Act(node(), Act::from_arg_matches(matches)?)
         };
@@ -153,7 +158,7 @@ mod tests {
         restart --hard-fork;restart --hard-fork=9;add;heal;partition 0,1 2;equivocate 1;equivocate 1 --to=0,2;spoil 1 ticks;\
         link 0 all --one-way --block --loss=0.5 --delay=1 --jitter=2 --duplicate=3 --rate=9 --protocol=gossip,votes;skip 1;\
         withhold 1 votes;flood repair --from=1 --rate=5 --price=7;skew 1 -20;skew 1 +20;slow-disk 1 5;full-disk 1;corrupt 1;\
-        lag 1 9;hang-up 1;truncate 1 5;diverge 1;forge 1;foreign 1;downgrade 1;pace 1 90";
+        lag 1 9;hang-up 1;truncate 1 5;diverge 1;forge 1;foreign 1;downgrade 1;pace 1 90;slow-cpu 1 30";
 
     #[test]
     fn every_verb_is_printed_as_it_was_read_and_takes_a_time_if_it_lasts() {

@@ -235,6 +235,7 @@ impl Boot {
             publisher: Publisher::new(now),
             counters: Default::default(),
             omissions: Default::default(),
+            slowdown: Default::default(),
             inactive: &INACTIVE,
             config,
         })

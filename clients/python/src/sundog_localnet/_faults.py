@@ -140,6 +140,10 @@ class FaultCommands(ABC):
         """Delays each of a node's durable writes, by up to 2,000 ms."""
         self._run("slow-disk", node, ms, duration=duration)
 
+    def slow_cpu(self, node: int, factor: int = 200, *, duration: str | None = None) -> None:
+        """Makes a node's computing take 2 to 1,000 times as long. The others skip its late blocks."""
+        self._run("slow-cpu", node, factor, duration=duration)
+
     def full_disk(self, node: int, *, duration: str | None = None) -> None:
         """Makes a node's writes fail. It exits, and is restarted when the fault ends."""
         self._run("full-disk", node, duration=duration)

@@ -183,6 +183,7 @@ sundog localnet withhold 2 votes
 sundog localnet flood transactions --rate 5000 --for 10s
 sundog localnet skew 2 +2000
 sundog localnet slow-disk 2 500
+sundog localnet slow-cpu 2 200 --for 30s
 sundog localnet full-disk 2 --for 10s
 sundog localnet corrupt 2
 sundog localnet foreign 2

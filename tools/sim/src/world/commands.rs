@@ -97,7 +97,8 @@ impl World {
         self.reset_timer(host);
     }
 
-    /// Makes every job of a host take `factor` times as long. A factor of 1 restores its speed.
+    /// Makes every job of a host take `factor` times as long. A factor of 1 restores its speed. Unlike with
+    /// `slow-cpu`, the node is not told, so it behaves as on a busy machine.
     pub fn slow_down(&mut self, host: usize, factor: u32) {
         self.hosts[host].cpu.slowdown = factor.max(1);
     }
@@ -137,11 +138,14 @@ impl World {
                 continue;
             }
 
-            // The saboteur implements most faults, but it cannot reach the clocks.
+            // The saboteur implements most faults, but it cannot reach the clocks or the CPU.
             self.update_saboteur(host);
             let pace = |fault: &Fault| if let Fault::Pace { percent } = fault { Some(*percent) } else { None };
             self.poh_rate(host, after.faults.iter().find_map(pace).unwrap_or(100).into());
             self.hosts[host].faults.clock.wall_error_ms = after.skew_ms();
+            if before.cpu_factor() != after.cpu_factor() {
+                self.slow_down(host, after.cpu_factor().unwrap_or(1));
+            }
 
             if after.has(&Fault::Diverge) {
                 self.checkers.tower.diverges(host);

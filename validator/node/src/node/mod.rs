@@ -72,7 +72,7 @@ use crate::{
         slots::Slots,
     },
     roots::{Roots, schedules::Schedules},
-    saboteur::omissions::Omissions,
+    saboteur::{omissions::Omissions, slowdown::Slowdown},
     stalls::Passed,
     storage::Storage,
     sync::BulkSync,
@@ -137,6 +137,7 @@ pub struct Node {
     pub(crate) publisher: Publisher,
     pub(crate) counters: Counters,
     pub(crate) omissions: Omissions,
+    pub(crate) slowdown: Slowdown,
     pub(crate) inactive: &'static Inactive,
 }
 
@@ -322,7 +323,7 @@ impl Node {
         }
         self.produce(producer::Input::EndEarlyIfDue);
         self.drain();
-        if self.producer.batcher.take_heartbeat(self.running_time) {
+        if self.producer.batcher.take_heartbeat(self.running_time) && !self.slowdown.is_on() {
             self.gossip.request_heartbeat();
         }
         // Votes are saved after the blocks that they are for, which includes the last shreds of our own.
@@ -408,7 +409,7 @@ impl Node {
         self.gulfstream.trail.unix_ms = now.unix_ms;
 
         if !std::mem::take(&mut self.was_paused) && is_later {
-            self.consensus(consensus::Input::TimePassed(passed));
+            self.consensus(consensus::Input::TimePassed(self.slowdown.filter(passed)));
         }
     }
 }

@@ -95,13 +95,19 @@ impl Node {
                 self.consensus(Consensus::Record { id, slot, mixin });
             }
             E::Progress(progress) => self.consensus(Consensus::OurBlock(progress)),
-            E::Timed(took) => self.consensus(Consensus::Timed(took)),
+            E::Timed(took) => self.report_batch_time(took),
             E::Completed(block) => self.complete_our_block(block),
             E::Invalid { slot, why } => self.replay(Replay::Invalid { slot, why }),
             E::Abandoned => {
                 self.consensus(Consensus::OurBlock(Progress::Abandoned));
                 self.produce(Produce::Flush);
             }
+        }
+    }
+
+    fn report_batch_time(&mut self, took: std::time::Duration) {
+        if !self.slowdown.has_slowed(took, self.running_time) {
+            self.consensus(Consensus::Timed(took));
         }
     }
 
@@ -147,7 +153,7 @@ impl Node {
             }
             E::Timed(slot, took) => {
                 self.producer.batcher.scheduler.replayed(self.now, slot, took);
-                self.consensus(Consensus::Timed(took));
+                self.report_batch_time(took);
             }
             E::Dead(slot) => {
                 self.consensus(Consensus::Dead(slot));

@@ -9,10 +9,11 @@ use sundog_faults::{Conduct, Diversion, Fault};
 use sundog_types::{Effects, Machine as _, Now, machine::earliest};
 
 impl Saboteur {
-    /// Replaces the node's faults. The caller must apply those of the clock and the disk.
+    /// Replaces the node's faults. The caller must apply those of the clock, the CPU and the disk.
     pub fn set(&mut self, node: &mut Node, conduct: Conduct) {
         node.producer.is_disabled = conduct.has(&Fault::Skip) || conduct.lag().is_some();
         node.omissions.set(&conduct);
+        node.slowdown.set(&conduct, node.running_time);
         self.set_conduct(conduct, node.now, node.consensus.slot_time());
     }
 

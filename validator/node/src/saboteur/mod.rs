@@ -9,6 +9,7 @@ mod lag;
 mod lie;
 mod malformed;
 pub(crate) mod omissions;
+pub(crate) mod slowdown;
 pub(crate) mod view;
 
 pub use lie::Lie;

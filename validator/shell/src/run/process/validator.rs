@@ -300,7 +300,13 @@ impl Parts {
             Transports::open(&shell, &startup.identity, &sockets, direct_votes, limits)?;
         self.node.failover.quic.clone_from(&quic);
         let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?;
-        let recorder = recorder::start(self.recorder, shell.clock, lanes.clone(), watch("Proof of History"))?;
+        let recorder = recorder::start_with_faults(
+            self.recorder,
+            shell.clock,
+            lanes.clone(),
+            watch("Proof of History"),
+            shell.faults.clone(),
+        )?;
         let world = World {
             shell: shell.clone(),
             workers,

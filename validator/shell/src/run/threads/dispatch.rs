@@ -18,6 +18,8 @@ const INLINE_MAX: usize = 4;
 #[derive(Default)]
 pub(super) struct Dispatch {
     jobs: Vec<Job>,
+    /// Set under `slow-cpu`, which only the pool carries out.
+    pub avoids_inline: bool,
 }
 
 impl Dispatch {
@@ -33,7 +35,8 @@ impl Dispatch {
     /// Runs the held jobs, or passes them to `pool`.
     pub fn flush(&mut self, ends: &Ends, verifier: &Verifier, mut pool: impl FnMut(Vec<Job>)) {
         let jobs = std::mem::take(&mut self.jobs);
-        if (1..=INLINE_MAX).contains(&jobs.len()) && jobs.iter().all(Job::is_short) && ends.is_empty() {
+        let is_little = (1..=INLINE_MAX).contains(&jobs.len()) && jobs.iter().all(Job::is_short);
+        if is_little && ends.is_empty() && !self.avoids_inline {
             for done in Job::run_all(jobs, verifier) {
                 ends.answer(Input::Done(done));
             }

@@ -72,6 +72,7 @@ impl Driver<'_> {
             for event in confirmations.drain(..) {
                 feed.event(event);
             }
+            dispatch.avoids_inline = driven.saboteur.conduct().cpu_factor().is_some();
             dispatch.flush(ends, &shell.verifier, |batch| workers.run(batch));
 
             let seat = Seat { world: self.world, ends, driven: &mut driven, recording: &mut recording };

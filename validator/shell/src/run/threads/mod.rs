@@ -8,5 +8,6 @@ pub mod recorder;
 pub mod round;
 pub mod snapshot_taker;
 pub mod storage_thread;
+pub(crate) mod throttle;
 pub mod workers;
 pub(crate) mod world;

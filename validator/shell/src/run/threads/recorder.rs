@@ -1,9 +1,11 @@
 //! The Proof of History thread: it hashes while the node leads, and sleeps otherwise.
 
+use super::throttle::Throttle;
 use crate::run::process::watch::Watch;
 use flume::{Receiver, RecvTimeoutError, Sender, bounded};
 use std::time::Duration;
 use sundog_handles::lanes::Lanes;
+use sundog_net::faults::Faults;
 use sundog_node::Input;
 use sundog_platform::clock::Clock;
 use sundog_poh::{Recorder, RecorderInput};
@@ -16,33 +18,39 @@ const COMMANDS_MAX: usize = 1_024;
 const ASLEEP: Duration = Duration::from_secs(3_600);
 
 /// Starts the thread; it ends when the returned sender is dropped.
-pub fn start(
+pub fn start(recorder: Recorder, clock: Clock, lanes: Lanes, watch: Watch) -> std::io::Result<Sender<RecorderInput>> {
+    start_with_faults(recorder, clock, lanes, watch, Faults::off())
+}
+
+/// Like [`start`], for a node whose hashing `slow-cpu` can slow.
+pub(crate) fn start_with_faults(
     mut recorder: Recorder,
     clock: Clock,
     lanes: Lanes,
     watch: Watch,
+    faults: Faults,
 ) -> std::io::Result<Sender<RecorderInput>> {
     let (sender, commands) = bounded(COMMANDS_MAX);
     std::thread::Builder::new().name("poh".into()).spawn(move || {
-        run(&mut recorder, clock, &lanes, &commands);
+        run(&mut recorder, clock, &lanes, &commands, &Throttle::new(faults));
         drop(watch);
     })?;
     Ok(sender)
 }
 
-fn run(recorder: &mut Recorder, clock: Clock, lanes: &Lanes, commands: &Receiver<RecorderInput>) {
+fn run(recorder: &mut Recorder, clock: Clock, lanes: &Lanes, commands: &Receiver<RecorderInput>, throttle: &Throttle) {
     let mut effects = Vec::new();
     let mut slack = Duration::ZERO;
     loop {
         let wait = recorder.poll_timeout_with_slack(slack).map_or(ASLEEP, |due| due.since(clock.now()));
         match commands.recv_timeout(wait) {
             Ok(command) => {
-                recorder.handle(clock.now(), command, &mut effects);
+                throttle.run(|| recorder.handle(clock.now(), command, &mut effects));
                 // A leader that has just recorded a batch takes the next one at the following tick.
                 slack = Duration::ZERO;
             }
             Err(RecvTimeoutError::Timeout) => {
-                recorder.handle_timeout(clock.now(), &mut effects);
+                throttle.run(|| recorder.handle_timeout(clock.now(), &mut effects));
                 slack = Recorder::IDLE_SLACK;
             }
             Err(RecvTimeoutError::Disconnected) => return,

@@ -1,5 +1,6 @@
 //! The threads that do the node's heavy work.
 
+use super::throttle::Throttle;
 use crate::run::process::watch::Watch;
 use std::{
     collections::VecDeque,
@@ -117,11 +118,17 @@ impl Workers {
         let queue = Arc::<Queue>::default();
         for number in 0..threads {
             let (queue, lanes, watch) = (Arc::clone(&queue), shell.lanes.clone(), watch());
-            let verifier = Arc::clone(&shell.verifier);
+            let (verifier, throttle) = (Arc::clone(&shell.verifier), Throttle::new(shell.faults.clone()));
             std::thread::Builder::new().name(format!("work-{number}")).spawn(move || {
                 let _watch = watch;
                 while let Some(jobs) = queue.take() {
-                    if !Job::run_all(jobs, &verifier).all(|done| lanes.answer(Input::Done(done))) {
+                    let answer = |done| lanes.answer(Input::Done(done));
+                    let is_heard = if throttle.is_on() {
+                        throttle.run_undivided(|| Vec::from_iter(Job::run_all(jobs, &verifier))).into_iter().all(answer)
+                    } else {
+                        Job::run_all(jobs, &verifier).all(answer)
+                    };
+                    if !is_heard {
                         return;
                     }
                     queue.unfinished.fetch_sub(1, Ordering::Release);

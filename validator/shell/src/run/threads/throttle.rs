@@ -1,0 +1,91 @@
+//! Carries out `slow-cpu`: after each piece of work, a thread sleeps for as long as a slower CPU would still have needed.
+//!
+//! Sleeping leaves the cores to the other nodes of a localnet. The sleep follows the thread's CPU time, because time that
+//! it spent waiting for a core would be multiplied too.
+
+use rayon::{ThreadPool, ThreadPoolBuilder};
+use std::{
+    cell::OnceCell,
+    time::{Duration, Instant},
+};
+use sundog_net::faults::Faults;
+use sundog_platform::kernel::thread::cpu_time;
+
+/// A sleeping thread notices this soon that the fault has ended.
+const NAP_MAX: Duration = Duration::from_millis(20);
+
+/// Slows one thread.
+pub(crate) struct Throttle {
+    faults: Faults,
+    /// A pool of one thread, which starts when it is first needed.
+    pool: OnceCell<Option<ThreadPool>>,
+}
+
+impl Throttle {
+    pub(crate) const fn new(faults: Faults) -> Self {
+        Self { faults, pool: OnceCell::new() }
+    }
+
+    pub(crate) fn is_on(&self) -> bool {
+        factor(&self.faults).is_some()
+    }
+
+    /// Runs work that stays on this thread.
+    pub(crate) fn run<T>(&self, work: impl FnOnce() -> T) -> T {
+        run_slowly(&self.faults, work)
+    }
+
+    /// Runs work that may divide itself among rayon's threads. It gets only one, whose CPU time then covers all of it.
+    pub(crate) fn run_undivided<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
+        let build = || ThreadPoolBuilder::new().num_threads(1).thread_name(|_| "slow-cpu".to_owned()).build().ok();
+        let faults = &self.faults;
+        match self.pool.get_or_init(build) {
+            Some(pool) => pool.install(|| run_slowly(faults, work)),
+            None => run_slowly(faults, work),
+        }
+    }
+}
+
+fn factor(faults: &Faults) -> Option<u32> {
+    faults.conduct()?.cpu_factor()
+}
+
+fn run_slowly<T>(faults: &Faults, work: impl FnOnce() -> T) -> T {
+    if factor(faults).is_none() {
+        return work();
+    }
+
+    let before = cpu_time();
+    let result = work();
+    let (used, finished) = (cpu_time().saturating_sub(before), Instant::now());
+    while let Some(nap) = next_nap(used, factor(faults), finished.elapsed()) {
+        std::thread::sleep(nap);
+    }
+    result
+}
+
+/// How long to sleep next for work that `used` this much CPU time. `None` once it has taken long enough.
+fn next_nap(used: Duration, factor: Option<u32>, slept: Duration) -> Option<Duration> {
+    let left = used.saturating_mul(factor?.saturating_sub(1)).saturating_sub(slept);
+    (!left.is_zero()).then_some(left.min(NAP_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn work_takes_its_cpu_time_times_the_factor_unless_the_fault_ends() {
+        let used = Duration::from_millis(3);
+        let total = |factor_after: &dyn Fn(Duration) -> Option<u32>| {
+            let mut slept = Duration::ZERO;
+            while let Some(nap) = next_nap(used, factor_after(slept), slept) {
+                slept += nap;
+            }
+            used + slept
+        };
+        assert_eq!(total(&|_| Some(200)), used * 200);
+        assert_eq!(total(&|_| None), used);
+        assert_eq!(total(&|slept| slept.is_zero().then_some(200)), used + NAP_MAX);
+    }
+}

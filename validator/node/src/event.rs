@@ -123,8 +123,7 @@ impl Event {
             Self::Diverged(found) => log_divergence(found),
             Self::Abandoned { slot, hash, root } => tracing::error!(
                 %slot, %hash, %root,
-                "an optimistically confirmed block was not rooted: more than a third of the stake violated the voting \
-                 rules"
+                "an optimistically confirmed block was not rooted: over 4% of the stake violated the voting rules"
             ),
             Self::Waiting(who) => {
                 tracing::info!(slot = %who.slot, percent = who.percent(), "waiting for supermajority: {who}")

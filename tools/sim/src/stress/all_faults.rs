@@ -154,12 +154,12 @@ impl Draw {
         }
 
         let twin = self.add_host();
-        let side = if self.rng.gen_bool(0.5) { vec![self.smallest_honest()] } else { self.some_honest() };
+        let side = if self.rng.gen_bool(0.7) { vec![self.smallest_honest()] } else { self.some_honest() };
         let (start, length) = (self.rng.gen_range(LATE), pick(&mut self.rng, &[12, 30, 60, 100]));
         self.plan.add(start, length, Trouble::Twin { host: self.suspect, twin, side });
         if self.rng.gen_bool(0.5) {
             let fault = self.spoiled_blocks();
-            self.plan.add(start, length, Trouble::Fault { host: twin, fault });
+            self.plan.add(start, length, Trouble::Fault { host: self.suspect, fault });
         }
     }
 

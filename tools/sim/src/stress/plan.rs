@@ -133,9 +133,9 @@ impl Plan {
         self.troubles().any(|trouble| matches!(trouble, Trouble::Delegation { .. }))
     }
 
-    /// The validator that is Byzantine. A twin's faults are its original's.
+    /// The validator that is Byzantine.
     pub(super) fn liar(&self) -> Option<usize> {
-        self.troubles().filter_map(Trouble::liar).find(|host| self.stakes[*host] > 0)
+        self.troubles().find_map(Trouble::liar)
     }
 
     /// The host that the client uses.

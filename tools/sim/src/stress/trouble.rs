@@ -28,7 +28,7 @@ pub enum Trouble {
     Fault { host: usize, fault: Fault },
     /// A validator tells each node that it has voted for that node's newest block.
     DoubleVotes { host: usize },
-    /// The unstaked host `twin` runs with a validator's keys. It and the hosts of `side` are cut off from the others.
+    /// The unstaked host `twin` runs with a validator's keys, while that validator is cut off with the hosts of `side`.
     Twin { host: usize, twin: usize, side: Vec<usize> },
     /// A validator is killed for good.
     Departure { host: usize },
@@ -165,7 +165,7 @@ impl fmt::Display for Trouble {
             Self::Fault { host, fault } => f.write_str(&NodeFault { node: *host, fault: fault.clone() }.sentence()),
             Self::DoubleVotes { host } => write!(f, "node-{host} votes for every node's own fork"),
             Self::Twin { host, twin, side } => {
-                write!(f, "node-{twin} is a twin of node-{host}, and is partitioned off with nodes {side:?}")
+                write!(f, "node-{twin} is a twin of node-{host}, which is partitioned off with nodes {side:?}")
             }
             Self::Departure { host } => write!(f, "node-{host} leaves for good"),
             Self::Loss { percent, jitter_ms } => write!(f, "links lose {percent}%, with {jitter_ms} ms of jitter"),

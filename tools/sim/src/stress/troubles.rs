@@ -125,9 +125,14 @@ impl<'a> Troubles<'a> {
             Trouble::Bundle { host, call } => client.send_bundle(world, host, call),
             Trouble::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
             Trouble::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.stall(*host)),
-            Trouble::Absence { host } | Trouble::Move { host } | Trouble::Departure { host } => {
+            Trouble::Absence { host } | Trouble::Move { host } => {
                 world.kill(host);
                 client.disconnect(host);
+            }
+            Trouble::Departure { host } => {
+                world.kill(host);
+                client.disconnect(host);
+                world.checkers.distrust(host);
             }
             Trouble::Dawdle { host, batch_ms } => world.hosts[host].cpu.dawdling = Duration::from_millis(batch_ms),
             Trouble::DoubleVotes { host } => self.double_voter = Some(DoubleVoter::new(world, host)),
@@ -191,7 +196,8 @@ fn command(trouble: &Trouble, hosts: usize) -> Option<Verb> {
     };
     Some(match *trouble {
         Trouble::Partition { ref hosts } => partition(hosts.clone()),
-        Trouble::Twin { twin, ref side, .. } => partition([side, &[twin][..]].concat()),
+        // A node that starts leads only once it has seen most of the stake, so the twin gets the larger side.
+        Trouble::Twin { host, ref side, .. } => partition([side, &[host][..]].concat()),
         Trouble::Loss { percent, jitter_ms } => {
             let treatment = Treatment { loss_percent: percent.into(), jitter_ms, ..Treatment::default() };
             Verb::Link(LinkOrder::one_way(None, None, treatment))

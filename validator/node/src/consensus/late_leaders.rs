@@ -18,8 +18,9 @@ use sundog_types::{
 const STEP: u32 = 4;
 /// The most that a punctual leader's first late window counts for.
 const FIRST_STEP: Duration = Duration::from_secs(2);
-/// A window gets the lateness of each of its blocks, and once more as a margin.
-const BLOCKS_ALLOWED: u32 = LEADER_WINDOW_SLOTS as u32 + 1;
+/// A window gets twice the lateness of each of its blocks. The margin covers the handover from the previous leader, which
+/// cannot be measured, because either of the two could make the other look late.
+const BLOCKS_ALLOWED: u32 = 2 * LEADER_WINDOW_SLOTS as u32;
 /// The protocols' own timeouts already allow a window this many slots.
 const MARGIN_SLOTS: u32 = 2;
 /// Repair takes up to this long for shreds that an offline node should have passed on, which is not their leader's fault.
@@ -187,15 +188,15 @@ mod tests {
     fn a_minority_cannot_raise_the_allowance_beyond_what_another_leader_needed() {
         let mut cluster = Cluster::new(&[60, 30, 10]);
         cluster.window(1, 20_000);
-        assert_eq!(cluster.window(2, 300), 5 * 300 - 800);
-        assert_eq!(cluster.window(1, 20_000), 5 * 300 - 800);
+        assert_eq!(cluster.window(2, 300), 8 * 300 - 800);
+        assert_eq!(cluster.window(1, 20_000), 8 * 300 - 800);
     }
 
     #[test]
     fn the_allowance_grows_until_it_covers_the_blocks_and_shrinks_afterward() {
         let mut cluster = Cluster::new(&[1]);
-        assert_eq!([20_000; 4].map(|ms| cluster.window(0, ms)), [9_200, 39_200, 99_200, 99_200]);
-        assert_eq!([0; 4].map(|ms| cluster.window(0, ms)), [24_200, 5_450, 762, 0]);
+        assert_eq!([20_000; 4].map(|ms| cluster.window(0, ms)), [15_200, 63_200, 159_200, 159_200]);
+        assert_eq!([0; 4].map(|ms| cluster.window(0, ms)), [39_200, 9_200, 1_700, 0]);
         assert!(cluster.late.leaders.is_empty());
     }
 
@@ -214,13 +215,13 @@ mod tests {
     fn a_round_of_repair_does_not_make_a_leader_late() {
         let mut cluster = Cluster::new(&[1]);
         cluster.needs_repair = true;
-        assert_eq!([350, 1_500].map(|ms| cluster.window(0, ms)), [0, 4_200]);
+        assert_eq!([350, 1_500].map(|ms| cluster.window(0, ms)), [0, 7_200]);
     }
 
     #[test]
     fn a_late_leader_that_has_left_is_forgotten() {
         let mut cluster = Cluster::new(&[1, 1]);
-        assert_eq!([(0, 1_000), (1, 0)].map(|(leader, ms)| cluster.window(leader, ms)), [4_200, 4_200]);
+        assert_eq!([(0, 1_000), (1, 0)].map(|(leader, ms)| cluster.window(leader, ms)), [7_200, 7_200]);
         cluster.now = cluster.now.after(MEMORY + Duration::from_secs(64));
         assert_eq!(cluster.window(1, 0), 0);
     }

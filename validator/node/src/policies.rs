@@ -81,6 +81,8 @@ pub(crate) struct LivenessPolicy {
     pub(crate) budgets_whole_windows: bool,
     /// Our slot begins only once the recorder has hashed the ticks before it.
     pub(crate) waits_for_hashing: bool,
+    /// A dumped block is repaired again if a child names it, even one of which replay has seen nothing yet.
+    pub(crate) repairs_parents_of_partial_blocks: bool,
     /// The last slots of the known leader schedule are saved for when the cluster can confirm them.
     pub(crate) reserves_schedule: bool,
 }
@@ -119,6 +121,7 @@ impl Policies {
             waits_for_slow_blocks: true,
             budgets_whole_windows: true,
             waits_for_hashing: true,
+            repairs_parents_of_partial_blocks: true,
             reserves_schedule: true,
         },
         roots: RootPolicy { writes_early_when_busy: true },

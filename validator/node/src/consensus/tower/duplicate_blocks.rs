@@ -232,8 +232,14 @@ fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: 
             forget(orphan.slot, out);
         }
     }
+    let mut needed = orphans.iter().map(|orphan| orphan.parent).collect_set();
+    if chain.config.policies.liveness.repairs_parents_of_partial_blocks {
+        // Turbine asks for a block's parent only once, at its first shred, which may be long before replay sees the block.
+        let later = (1..=SLOTS_MAX as u64).map(|ahead| slot.saturating_add(ahead));
+        needed.extend(later.filter(|child| !subtree.contains(child)).filter_map(|child| chain.turbine.parent(child)));
+    }
     for &descendant in subtree.range(slot.next()..) {
-        let fetch = orphans.iter().any(|orphan| orphan.parent == descendant);
+        let fetch = needed.contains(&descendant);
         out.replay(Replay::Dump(descendant));
         out.turbine(Turbine::Choose { slot: descendant, block_id: None, lost: None, fetch });
     }

@@ -131,6 +131,19 @@ fn asked_for(rig: &mut Rig) -> BTreeSet<Slot> {
 }
 
 #[test]
+fn the_dumped_parent_of_a_block_with_only_one_shred_is_repaired_too() {
+    let mut rig = rig();
+    let mut shreds = rig.version(7, 6, &[1; 9_000]);
+    shreds.truncate(1);
+    rig.node.turbine(Input::Synced { from: Pubkey::default(), shreds });
+    rig.finish();
+    assert!(rig.node.slots().block(Slot::new(7)).is_none(), "replay has seen nothing of it");
+
+    rig.vote(5, OTHER, OTHER);
+    assert!(asked_for(&mut rig).contains(&Slot::new(6)));
+}
+
+#[test]
 fn the_dumped_parent_of_a_remaining_block_is_repaired_too() {
     for has_child in [false, true] {
         let mut rig = rig();

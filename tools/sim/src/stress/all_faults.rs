@@ -25,6 +25,8 @@ const EARLY: Range<u32> = 0..20;
 const LATE: Range<u32> = 60..160;
 /// The stake of all validators at the start, in SOL.
 const TOTAL_SOL: u64 = 10_000;
+/// The last of every this many Tower seeds plays [`Draw::stranding`].
+const STRANDING_EVERY: u64 = 32;
 /// Keeps these draws apart from those of [`Plan::draw`] for the same seed.
 const STREAM: u64 = 1;
 
@@ -41,6 +43,11 @@ pub fn draw_all_faults(seed: u64, alpenglow: bool) -> Plan {
     let mut draw = Draw { plan, rng, validators: 0, suspect: 0 };
 
     draw.cluster();
+    if seed % STRANDING_EVERY == STRANDING_EVERY - 1 && !alpenglow {
+        draw.stranding();
+        return draw.finish();
+    }
+
     let families: [Family; 11] = [
         (0.15, Draw::stake_change),
         (0.5, Draw::slow_minority),
@@ -62,9 +69,7 @@ pub fn draw_all_faults(seed: u64, alpenglow: bool) -> Plan {
     if draw.plan.liar().is_some() && draw.rng.gen_bool(0.5) {
         draw.departure();
     }
-
-    draw.plan.episodes.compact_sort_by_key(|episode| episode.start);
-    draw.plan
+    draw.finish()
 }
 
 struct Draw {
@@ -219,6 +224,29 @@ impl Draw {
         if self.rng.gen_bool(0.5) {
             self.plan.add(start, 0, Trouble::ForeignState { host });
         }
+    }
+
+    /// Leaves a small validator with duplicate blocks that descend from a dead one, and makes finality depend on it.
+    /// Independent faults almost never add up to that.
+    fn stranding(&mut self) {
+        let small = self.rng.gen_range(800..=1_200);
+        let large = self.rng.gen_range(2_700..=3_100);
+        self.plan.stakes = vec![large, TOTAL_SOL - 3_000 - small - large, small, 3_000];
+        self.suspect = 3;
+        self.plan.minority = vec![self.suspect];
+
+        // The original builds on its invalid blocks, in whose slots its twin makes none.
+        let (host, twin) = (self.suspect, self.add_host());
+        let (start, invalid) = (self.rng.gen_range(LATE) / 2, self.rng.gen_range(20..40));
+        self.plan.add(start, invalid + self.rng.gen_range(40..80), Trouble::Twin { host, twin, side: vec![2] });
+        self.plan.add(start, invalid, Trouble::Fault { host, fault: Fault::Spoil { how: Flaw::Transaction } });
+        self.plan.add(start, invalid, Trouble::Fault { host: twin, fault: Fault::Skip });
+        self.departure();
+    }
+
+    fn finish(mut self) -> Plan {
+        self.plan.episodes.compact_sort_by_key(|episode| episode.start);
+        self.plan
     }
 
     /// The liar falls silent once its other troubles are over, so the honest validators must recover by themselves.

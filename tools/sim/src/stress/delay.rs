@@ -12,9 +12,8 @@ use sundog_types::{Now, Slot};
 const DEAD_SLOTS: u32 = 3;
 /// The votes' way through gossip, and Alpenglow's margin for a timeout.
 const VOTING_TIME: Duration = Duration::from_millis(500);
-/// A late or duplicate block is a fork, which a dead leader does not make. Under either protocol, and in Agave too, that
-/// can cost the next leader its window.
-const FORK_SLOTS: u32 = 8;
+/// A dead node passes no shreds on, and the time for their repair can cost any leader its window. So can a late block.
+const LOST_WINDOW_SLOTS: u32 = 4;
 
 /// Watches the confirmations of one healthy node, for as long as only the minority is in trouble.
 pub(super) struct DelayWatch {
@@ -22,6 +21,10 @@ pub(super) struct DelayWatch {
     until: Now,
     /// The newest confirmed slot, and when the observer first showed it.
     confirmed: (Slot, Now),
+    /// Whether the healthy validators have voted on different forks since then. Lockouts decide how long that lasts, and
+    /// with the minority dead it can last forever.
+    is_split: bool,
+    pub(super) has_split: bool,
     /// How long confirmations were watched.
     pub(super) watched: Duration,
     /// The most by which a wait was longer than a dead minority's.
@@ -36,7 +39,8 @@ impl DelayWatch {
         let observer = plan.healthy_host();
         let confirmed = world.hosts[observer].view.as_ref().map(|view| view.confirmed.slot()).unwrap_or_default();
         let (watched, worst_excess) = (until.since(now), Duration::ZERO);
-        Self { observer, until, confirmed: (confirmed, now), watched, worst_excess, complaint: None }
+        let confirmed = (confirmed, now);
+        Self { observer, until, confirmed, is_split: false, has_split: false, watched, worst_excess, complaint: None }
     }
 
     pub(super) fn check(&mut self, plan: &Plan, world: &World) {
@@ -45,11 +49,12 @@ impl DelayWatch {
         let (slot, since) = self.confirmed;
         if view.confirmed.slot() > slot {
             self.confirmed = (view.confirmed.slot(), now);
+            self.is_split = false;
             return;
         }
+        self.is_split |= are_votes_split(plan, world);
+        self.has_split |= self.is_split;
 
-        // A block of the majority that follows the confirmed one may be lost to the minority's fork, so the minority's
-        // next windows count too.
         let is_minority = |slot: Slot| {
             let leader = view.leaders.leader(slot);
             plan.minority.iter().any(|host| Some(world.hosts[*host].identity.pubkey()) == leader)
@@ -60,7 +65,7 @@ impl DelayWatch {
 
         let if_dead = plan.slot_time() * (idle + DEAD_SLOTS) + VOTING_TIME;
         self.worst_excess = self.worst_excess.max(waited.saturating_sub(if_dead));
-        if waited > if_dead + plan.slot_time() * FORK_SLOTS && self.complaint.is_none() {
+        if waited > if_dead + plan.slot_time() * LOST_WINDOW_SLOTS && !self.is_split && self.complaint.is_none() {
             let observer = self.observer;
             self.complaint = Some(format!(
                 "node-{observer} confirmed nothing for {waited:.1?} after slot {slot}, and with nodes {:?} dead it \
@@ -69,4 +74,12 @@ impl DelayWatch {
             ));
         }
     }
+}
+
+/// Whether two validators outside the minority have their last Tower votes on different forks.
+fn are_votes_split(plan: &Plan, world: &World) -> bool {
+    let checker = &world.checkers.tower;
+    let healthy = (0..world.hosts.len()).filter(|host| !plan.minority.contains(host));
+    let votes = Vec::from_iter(healthy.filter_map(|host| checker.voted(host)));
+    votes.iter().any(|one| votes.iter().any(|other| !checker.tree.one_line(*one, *other)))
 }

@@ -174,6 +174,12 @@ impl Plan {
     pub(super) fn recovers_with_lockouts(&self) -> bool {
         let is_slow = |trouble: &Trouble| trouble.is_work() || matches!(trouble, Trouble::Dawdle { .. });
         let has_room = self.slots_per_epoch >= LONG_EPOCH_SLOTS && self.ledger_slots.is_none();
+        // A validator that has voted twice waits out its lockouts before it votes or roots again.
+        let votes_twice = |trouble: &Trouble| matches!(trouble, Trouble::Twin { .. } | Trouble::DoubleVotes { .. });
+        let has_liar_left = self.liar().is_some_and(|liar| !self.stays(liar));
+        if self.troubles().any(votes_twice) && !has_liar_left {
+            return false;
+        }
         self.has_all_faults() && has_room && self.keeps_pace() && !self.troubles().any(is_slow)
     }
 

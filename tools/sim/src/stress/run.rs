@@ -14,6 +14,7 @@ use crate::{
     Host, Network, OnViolation, Setup, World, WorldConfig,
     invariants::panic_message,
     votes::{Cause, halt::HaltWatch},
+    world::outcome::find_root_conflict,
 };
 use solana_signer::Signer as _;
 use std::{panic, time::Duration};
@@ -90,6 +91,7 @@ impl<'a> Run<'a> {
     fn start(plan: &'a Plan) -> Self {
         let mut world = new_world(plan);
         world.checkers.clients = Some(Default::default());
+        world.checkers.tower.counts_leaders_votes = true;
         let has_started = |host: &Host| {
             !host.is_up() || host.view.as_ref().is_some_and(|view| view.confirmed.slot().get() >= CALM_SLOTS)
         };
@@ -183,7 +185,8 @@ impl<'a> Run<'a> {
     /// The first host that should have finalized a slot after `goal`, and has not.
     fn stuck_host(&self, goal: Slot) -> Option<usize> {
         let is_stuck = |host: &Host| host.root().min(host.finalized) <= goal;
-        (0..self.world.hosts.len()).find(|host| self.plan.stays(*host) && is_stuck(&self.world.hosts[*host]))
+        let must_finalize = |host: &usize| self.plan.stays(*host) && !self.world.checkers.distrusted.contains(host);
+        (0..self.world.hosts.len()).filter(must_finalize).find(|host| is_stuck(&self.world.hosts[*host]))
     }
 
     fn safety(&self) -> Option<Finding> {
@@ -200,7 +203,8 @@ impl<'a> Run<'a> {
             |slot| self.world.hosts.iter().any(|host| liar.is_some() && host.started.get(slot) == liar.as_ref());
         let signed_twice = self.world.signed_twice().iter().find(|slot| !is_liars(slot));
         let detail = signed_twice.map(|slot| format!("an honest leader signed two blocks in slot {slot}"));
-        Some(Finding::new(Rule::Safety, detail.or_else(|| self.world.outcome().conflict)?))
+        let first_liar = self.world.checkers.distrusted.first().copied().unwrap_or(self.world.hosts.len());
+        Some(Finding::new(Rule::Safety, detail.or_else(|| find_root_conflict(&self.world.hosts[..first_liar]))?))
     }
 
     fn finality(&self, goal: Slot) -> Option<Finding> {
@@ -241,6 +245,9 @@ impl<'a> Run<'a> {
         reached.note("state sync", rejoins.done > 0);
         reached.note("foreign state refused", rejoins.refused > 0);
         reached.note("minority alone", !delay.watched.is_zero());
+        if !plan.alpenglow {
+            reached.note("votes split by the minority", delay.has_split);
+        }
         StressOutcome {
             seed: plan.seed,
             slots,

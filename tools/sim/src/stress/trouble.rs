@@ -90,7 +90,7 @@ impl Trouble {
             Self::Dawdle { .. } => "dawdling leader",
             Self::Fault { fault: Fault::Equivocate { .. }, .. } => "duplicate blocks",
             Self::Fault { fault: Fault::Spoil { .. }, .. } => "invalid blocks",
-            Self::Fault { fault: Fault::Withhold { .. }, .. } => "withholding",
+            Self::Fault { fault: Fault::Withhold { .. } | Fault::Skip, .. } => "withholding",
             Self::Fault { fault: Fault::FullDisk | Fault::SlowDisk { .. }, .. } => "disk fault",
             Self::Fault { .. } => "other fault",
             Self::DoubleVotes { .. } => "double votes",

@@ -48,7 +48,7 @@ pub(super) fn of(host: &Host, stake: u64) -> NodeOutcome {
 }
 
 /// Looks for two nodes that rooted conflicting blocks. It relies on what they reported, not on their own checks.
-pub(super) fn find_root_conflict(hosts: &[Host]) -> Option<String> {
+pub(crate) fn find_root_conflict(hosts: &[Host]) -> Option<String> {
     // All nodes that rooted a slot must have the same bank hash as the first of them.
     let mut roots = BTreeMap::<Slot, (usize, Option<Hash>)>::new();
     for (index, host) in hosts.iter().enumerate() {

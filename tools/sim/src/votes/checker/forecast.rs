@@ -103,7 +103,8 @@ impl Forecast {
         let builds_on_it =
             |view: &&View| voters.contains(view.voter) || self.chain.tree.descends(self.reset_block(view), block);
         self.views.iter().filter(builds_on_it).any(|leader| {
-            let others = self.chain.honest().filter(|voter| voters.contains(*voter) && *voter != leader.voter);
+            let names_id = |voter: &usize| *voter != leader.voter || self.chain.counts_leaders_votes;
+            let others = self.chain.honest().filter(|voter| voters.contains(*voter)).filter(names_id);
             let (stake, total) = self.chain.stake(others.collect(), self.slot);
             stake * 3 > total
         })

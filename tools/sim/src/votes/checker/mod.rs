@@ -91,8 +91,8 @@ pub struct Checker {
     top_confirmed: BlockId,
     /// Whether a node was made to compute other bank hashes.
     pub(crate) has_diverged: bool,
-    /// Whether a voter that began as honest was made to lie.
-    pub(crate) has_distrusted: bool,
+    /// Whether a stranded node must count a leader's own vote toward a block ID, which Agave does not.
+    pub(crate) counts_leaders_votes: bool,
 }
 
 impl Checker {
@@ -117,7 +117,7 @@ impl Checker {
             top_root: (0, 0),
             top_confirmed: 0,
             has_diverged: false,
-            has_distrusted: false,
+            counts_leaders_votes: false,
             voters,
         }
     }
@@ -219,7 +219,6 @@ impl Checker {
     pub(crate) fn distrust(&mut self, node: usize) {
         self.voters[node].honest = false;
         self.liars.insert(node);
-        self.has_distrusted = true;
     }
 
     /// A node was allowed to leave its fork without proof. Confirmations rest on such proofs, so its stake counts as

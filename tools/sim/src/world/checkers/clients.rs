@@ -32,6 +32,10 @@ impl ClientChecker {
             Effect::Event(Event::Ballot { vote: Vote::Notarize(block), mine: true, .. }) => {
                 self.last_votes.insert(host, block.slot);
             }
+            // A dumped block takes its descendants with it, and a vote for one can no longer be served.
+            Effect::Event(Event::Lost { slot, .. }) if self.last_votes.get(&host) == Some(slot) => {
+                self.last_votes.remove(&host);
+            }
             Effect::Run(Job::Execute { bank, transactions })
                 if transactions.iter().any(VerifiedTransaction::is_vote)
                     && !transactions.iter().all(VerifiedTransaction::is_vote) =>

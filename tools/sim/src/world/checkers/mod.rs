@@ -16,7 +16,7 @@ use crate::votes::{
 };
 use crate::votor;
 use bundles::AtomicityChecker;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use sundog_node::{Event, RestartOrder};
 use sundog_runtime::genesis::GenesisConfig;
 use sundog_types::Slot;
@@ -33,6 +33,8 @@ pub(crate) struct Checkers {
     pub(crate) permitted_halt: Option<Standstill>,
     /// The validator that each twin impersonates, by the twin's host.
     twins: BTreeMap<usize, usize>,
+    /// The hosts that were made to break the voting rules.
+    pub(crate) distrusted: BTreeSet<usize>,
     seed: u64,
 }
 
@@ -47,6 +49,7 @@ impl Checkers {
             clients: None,
             permitted_halt: None,
             twins: BTreeMap::new(),
+            distrusted: BTreeSet::new(),
             seed: config.seed,
         }
     }
@@ -64,7 +67,10 @@ impl Checkers {
         self.check_votor(|checker| alpenglow::check_event(checker, voter, &hosts[index], event));
 
         // Alpenglow confirms blocks with certificates, so the rule of optimistic confirmation does not apply.
-        if self.votor.is_none() || !matches!(event, Event::Confirmed { .. }) {
+        let has_certificate = self.votor.is_some() && matches!(event, Event::Confirmed { .. });
+        // A liar's node may adopt the votes of its twin, and with them a root that it has never replayed.
+        let is_liars_root = self.distrusted.contains(&index) && matches!(event, Event::Rooted { .. });
+        if !has_certificate && !is_liars_root {
             self.tower.hear(|checker| tower::check_event(checker, index, &hosts[index], event));
         }
 
@@ -83,6 +89,7 @@ impl Checkers {
 
     /// Frees a validator from the voting rules. Its votes still count.
     pub(crate) fn distrust(&mut self, index: usize) {
+        self.distrusted.insert(index);
         self.tower.distrust(index);
         if let Some(votor) = &mut self.votor {
             votor.distrust(index);
@@ -133,7 +140,7 @@ impl Checkers {
     /// Tells `watch` whether the protocol leaves the cluster a way forward, `elapsed` slots after its faults ended.
     pub(crate) fn forecast_halt(&self, hosts: &[Host], watch: &mut HaltWatch, elapsed: u64) {
         // Only Tower BFT permits a halt, and only after a Byzantine leader or voter.
-        let has_lied = self.tower.has_distrusted || hosts.iter().any(|host| !host.byzantine_slots().is_empty());
+        let has_lied = !self.distrusted.is_empty() || hosts.iter().any(|host| !host.byzantine_slots().is_empty());
         if self.votor.is_none() && has_lied {
             let consensus = |voter: usize| Some(hosts[voter].node.as_ref()?.tower_bft());
             watch.update(elapsed, || self.tower.halt(consensus, |voter, slot| hosts[voter].stored_parent(slot)));

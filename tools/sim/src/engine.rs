@@ -35,8 +35,14 @@ pub trait Play {
         "an input"
     }
 
+    /// Lets a test see an input before the machine does.
+    #[cfg(test)]
+    fn before_input(&mut self, _host: usize, _input: &<Self::Machine as Machine>::Input) {}
+
     /// Passes an input to a host's machine, and checks the machine's invariants.
     fn input(&mut self, host: usize, input: <Self::Machine as Machine>::Input) {
+        #[cfg(test)]
+        self.before_input(host, &input);
         let (now, mut effects) = (self.engine().now(), Vec::new());
         let delivery = self.engine().delivery(host, Self::input_name(&input));
         let Some(machine) = self.machine(host) else { return };

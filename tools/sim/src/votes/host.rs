@@ -66,6 +66,8 @@ pub(super) struct Host {
     pub(super) made: Option<u64>,
     /// Extra delay of everything it sends.
     pub(super) slow: Duration,
+    #[cfg(test)]
+    pub(super) transcript: super::transcript::Transcript,
 }
 
 impl Host {
@@ -89,6 +91,8 @@ impl Host {
             voted: None,
             made: None,
             slow: Duration::ZERO,
+            #[cfg(test)]
+            transcript: Default::default(),
         }
     }
 

@@ -28,6 +28,8 @@ mod pace;
 mod plan;
 mod replay;
 mod shreds;
+#[cfg(test)]
+mod transcript;
 mod world;
 
 pub use cause::Cause;

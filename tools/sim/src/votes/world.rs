@@ -231,7 +231,9 @@ impl VotesWorld {
         this.machine = Some(Consensus::new(config, voter, root_fork, saved, signer));
         this.executed.insert(slot, this.root);
         let children: Vec<BlockId> = self.chain.children(this.root).collect();
-        for slot in this.proven.clone() {
+        #[cfg(test)]
+        self.transcribe_start(host);
+        for slot in self.hosts[host].proven.clone() {
             self.input(host, Input::Duplicate(slot));
         }
         self.replay(host, &children);
@@ -403,6 +405,11 @@ impl Play for VotesWorld {
         crate::invariants::tower_input(input)
     }
 
+    #[cfg(test)]
+    fn before_input(&mut self, host: usize, input: &Input) {
+        self.transcribe_input(host, input);
+    }
+
     fn engine(&mut self) -> &mut Engine<Event> {
         &mut self.engine
     }
@@ -444,6 +451,8 @@ impl Play for VotesWorld {
 
     /// Nobody judges what a liar reports.
     fn carry_out(&mut self, host: usize, effects: Vec<Effect>) {
+        #[cfg(test)]
+        self.transcribe_vote(host, &effects);
         if let Some(machine) = self.hosts[host].machine.as_ref().filter(|_| !effects.is_empty()) {
             self.coverage.see(host, machine);
         }

@@ -3,6 +3,7 @@
 mod cluster;
 mod decisions;
 mod fork_choice;
+mod histories;
 mod lockouts;
 mod machine;
 mod naive;

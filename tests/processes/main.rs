@@ -22,6 +22,7 @@ mod gossip;
 mod halts;
 mod hands;
 mod harness;
+mod hashing;
 mod instant;
 mod joining;
 mod kept;

@@ -1,6 +1,7 @@
 //! The output of the search for broken rules: exit codes and lines that a script or a person can continue from.
 
 use super::program::{Ended, program, run, until};
+use serde_json::Value;
 use std::process::{Command, Stdio};
 
 fn chaos(arguments: &str) -> Ended {
@@ -169,4 +170,17 @@ fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
         let refused = chaos(&flags);
         assert!(refused.stderr.contains(why) && refused.stdout.is_empty(), "{flags}: {}", refused.stderr);
     }
+}
+
+#[test]
+fn the_search_with_all_faults_reports_what_it_reached_and_repeats_chosen_episodes() {
+    let stress =
+        |flags: &str| run(&Vec::from_iter(format!("sim stress --all-faults {flags}").split(' ').map(str::to_owned)));
+    let report: Value = serde_json::from_str(&stress("--alpenglow --seeds 24..25 --json").stdout).expect("JSON");
+    assert_eq!((&report["faults"]["dawdling leader"], &report["faults"]["stake change"]), (&1.into(), &0.into()));
+    assert_eq!((&report["paths"]["minority alone"], &report["paths"]["stranded"]), (&1.into(), &0.into()));
+
+    let one: Value = serde_json::from_str(&stress("--alpenglow --seed 24 --json --episodes 1").stdout).expect("JSON");
+    assert_eq!(one["plan"]["episodes"].as_array().map(Vec::len), Some(1));
+    assert!(stress("--seed 24 --episodes 99").stderr.contains("seed 24 has no episode 99"));
 }

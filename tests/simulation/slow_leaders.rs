@@ -69,7 +69,6 @@ fn cost_of_window(alpenglow: bool, separate_hosts: bool, slowdown: Option<u32>) 
 
     let gap = longest_gap(&mut world, 10);
     holds_under(setup, &world);
-    println!("alpenglow {alpenglow}, separate hosts {separate_hosts}, slowdown {slowdown:?}: {gap:.1?}");
     gap
 }
 

@@ -115,6 +115,26 @@ fn a_vote_in_a_skipped_window_does_not_take_processed_back() {
 }
 
 #[test]
+fn seeds_with_all_faults_keep_every_rule_and_give_the_same_history_each_time() {
+    sundog_shell::log_to_stderr("off");
+    for (seed, alpenglow) in sample(1, [(24, false), (24, true), (22, false), (14, true), (93, false), (105, false)]) {
+        let plan = stress::draw_all_faults(seed, alpenglow);
+        let outcome = stress::run(&plan);
+        assert_eq!(outcome.violations, [], "{plan}");
+        assert_eq!(outcome, stress::run(&plan));
+    }
+}
+
+/// Node 2 has two duplicates that descend from a dead block, and neither of the other honest nodes has a third of the stake.
+#[test]
+fn a_stranded_validator_that_finality_needs_finds_the_right_ancestors() {
+    sundog_shell::log_to_stderr("off");
+    let outcome = stress::run(&stress::draw_all_faults(63, false));
+    assert_eq!(outcome.violations, []);
+    assert_eq!(["dead block", "permitted halt"].map(|path| outcome.paths[path]), [true, false]);
+}
+
+#[test]
 fn a_seed_always_gives_the_same_history() {
     assert_eq!(stress::run(&Plan::draw(3)), stress::run(&Plan::draw(3)));
 }

@@ -18,15 +18,15 @@ use rand_chacha::ChaCha8Rng;
 use std::{ops::Range, time::Duration};
 use sundog_faults::{Fault, Flaw, Withheld};
 use sundog_runtime::genesis::leaders_ahead;
-use sundog_types::compact::CompactSort;
+use sundog_types::{compact::CompactSort, cost::UNITS_MAX};
 
 /// When the minority's troubles begin, and when all others do.
 const EARLY: Range<u32> = 0..20;
 const LATE: Range<u32> = 60..160;
 /// The stake of all validators at the start, in SOL.
 const TOTAL_SOL: u64 = 10_000;
-/// The last of every this many Tower seeds plays [`Draw::stranding`].
-const STRANDING_EVERY: u64 = 32;
+/// The last of every this many seeds plays a case that independent faults almost never add up to.
+const DIRECTED_EVERY: u64 = 32;
 /// Keeps these draws apart from those of [`Plan::draw`] for the same seed.
 const STREAM: u64 = 1;
 
@@ -43,8 +43,12 @@ pub fn draw_all_faults(seed: u64, alpenglow: bool) -> Plan {
     let mut draw = Draw { plan, rng, validators: 0, suspect: 0 };
 
     draw.cluster();
-    if seed % STRANDING_EVERY == STRANDING_EVERY - 1 && !alpenglow {
-        draw.stranding();
+    if seed % DIRECTED_EVERY == DIRECTED_EVERY - 1 {
+        if alpenglow {
+            draw.slow_catch_up()
+        } else {
+            draw.stranding()
+        }
         return draw.finish();
     }
 
@@ -227,7 +231,6 @@ impl Draw {
     }
 
     /// Leaves a small validator with duplicate blocks that descend from a dead one, and makes finality depend on it.
-    /// Independent faults almost never add up to that.
     fn stranding(&mut self) {
         let small = self.rng.gen_range(800..=1_200);
         let large = self.rng.gen_range(2_700..=3_100);
@@ -235,13 +238,32 @@ impl Draw {
         self.suspect = 3;
         self.plan.minority = vec![self.suspect];
 
-        // The original builds on its invalid blocks, in whose slots its twin makes none.
+        // The original begins a window with an invalid block. Its twin skips that slot, and makes the following ones.
         let (host, twin) = (self.suspect, self.add_host());
-        let (start, invalid) = (self.rng.gen_range(LATE) / 2, self.rng.gen_range(20..40));
-        self.plan.add(start, invalid + self.rng.gen_range(40..80), Trouble::Twin { host, twin, side: vec![2] });
-        self.plan.add(start, invalid, Trouble::Fault { host, fault: Fault::Spoil { how: Flaw::Transaction } });
-        self.plan.add(start, invalid, Trouble::Fault { host: twin, fault: Fault::Skip });
+        let (start, length) = (self.rng.gen_range(EARLY), self.rng.gen_range(60..120));
+        let spoil = Fault::Spoil { how: Flaw::Transaction };
+        self.plan.add(start, length, Trouble::Twin { host, twin, side: vec![2] });
+        self.plan.add(start + 8, length - 8, Trouble::Fault { host, fault: spoil });
+        self.plan.add(start, length, Trouble::LateStart { host: twin });
+        // With the twin's votes, a third of the stake would name every block's ID.
+        self.plan.add(start, length, Trouble::Fault { host: twin, fault: Fault::Withhold { what: Withheld::Votes } });
         self.departure();
+    }
+
+    /// Has a validator catch up through heavy blocks, so slowly that it leads windows which the others skipped long ago.
+    fn slow_catch_up(&mut self) {
+        self.plan.stakes = vec![5_000, 3_000, 2_000];
+        self.plan.minority = vec![2];
+        self.plan.slot_ms = 50;
+        self.plan.hashing_ms = 0;
+        // It then knows the others' progress only from their blocks, because their certificates are for later epochs.
+        self.plan.slots_per_epoch = 32;
+
+        let (start, call) = (self.rng.gen_range(EARLY), HeavyCall::new(UNITS_MAX));
+        for host in [0, 2] {
+            self.plan.add(start, 0, Trouble::Burst { host, count: 100, call });
+        }
+        self.plan.add(start, self.rng.gen_range(280..340), Trouble::Partition { hosts: vec![2] });
     }
 
     fn finish(mut self) -> Plan {

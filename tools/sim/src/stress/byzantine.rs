@@ -3,7 +3,7 @@
 use crate::{Port, World};
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use sundog_faults::{Act, Verb};
+use sundog_faults::{Act, Fault, Verb};
 use sundog_gossip::{
     CrdsData, CrdsValue,
     wire::{Protocol, kinds},
@@ -14,6 +14,7 @@ use sundog_runtime::Bank;
 use sundog_types::{
     Slot,
     alpenglow::{BlockRef, Keypair, Message, Vote},
+    schedule::LEADER_WINDOW_SLOTS,
     sign::Identity,
     store::{Batch, Space, Store as _, Write},
     vote::{VoteOnWire, tower_sync_transaction},
@@ -51,6 +52,17 @@ pub(super) fn start_twin(world: &mut World, host: usize, twin: usize) {
 /// Restarts a validator that has seen votes in its name which it did not cast, and has stopped voting because of them.
 pub(super) fn restart(world: &mut World, host: usize) {
     world.act(&Verb::Act(host, Act::Restart { vote_without_tower: true })).expect("the host exists");
+}
+
+/// Keeps a leader from producing around the start of a window. Call it at least twice in each slot.
+pub(super) fn skip_first_slots(world: &mut World, host: usize) {
+    let Some(slot) = world.hosts[host].clock_slot(world.engine.now()) else { return };
+    let skip = Fault::Skip.of(host);
+    if slot.next().get() % LEADER_WINDOW_SLOTS < 2 {
+        world.act(&skip).expect("the host exists");
+    } else {
+        world.undo(&skip);
+    }
 }
 
 /// Tells each node that a validator has voted for that node's own newest block. It sees through every partition.

@@ -133,9 +133,9 @@ impl Plan {
         self.troubles().any(|trouble| matches!(trouble, Trouble::Delegation { .. }))
     }
 
-    /// The validator that is Byzantine.
+    /// The validator that is Byzantine. The faults of its twin are its own.
     pub(super) fn liar(&self) -> Option<usize> {
-        self.troubles().find_map(Trouble::liar)
+        self.troubles().filter_map(Trouble::liar).find(|host| self.stakes[*host] > 0)
     }
 
     /// The host that the client uses.

@@ -30,6 +30,8 @@ pub enum Trouble {
     DoubleVotes { host: usize },
     /// The unstaked host `twin` runs with a validator's keys, while that validator is cut off with the hosts of `side`.
     Twin { host: usize, twin: usize, side: Vec<usize> },
+    /// A leader skips the first slot of each of its windows.
+    LateStart { host: usize },
     /// A validator is killed for good.
     Departure { host: usize },
     /// All links lose this share of their packets, and delay each by up to this long.
@@ -90,7 +92,7 @@ impl Trouble {
             Self::Dawdle { .. } => "dawdling leader",
             Self::Fault { fault: Fault::Equivocate { .. }, .. } => "duplicate blocks",
             Self::Fault { fault: Fault::Spoil { .. }, .. } => "invalid blocks",
-            Self::Fault { fault: Fault::Withhold { .. } | Fault::Skip, .. } => "withholding",
+            Self::Fault { fault: Fault::Withhold { .. }, .. } | Self::LateStart { .. } => "withholding",
             Self::Fault { fault: Fault::FullDisk | Fault::SlowDisk { .. }, .. } => "disk fault",
             Self::Fault { .. } => "other fault",
             Self::DoubleVotes { .. } => "double votes",
@@ -116,6 +118,7 @@ impl Trouble {
             | Self::Fault { host, .. }
             | Self::DoubleVotes { host }
             | Self::Twin { host, .. }
+            | Self::LateStart { host }
             | Self::Departure { host }
             | Self::PowerCut { host, .. }
             | Self::Pause { host }
@@ -167,6 +170,7 @@ impl fmt::Display for Trouble {
             Self::Twin { host, twin, side } => {
                 write!(f, "node-{twin} is a twin of node-{host}, which is partitioned off with nodes {side:?}")
             }
+            Self::LateStart { host } => write!(f, "node-{host} skips the first slot of each window"),
             Self::Departure { host } => write!(f, "node-{host} leaves for good"),
             Self::Loss { percent, jitter_ms } => write!(f, "links lose {percent}%, with {jitter_ms} ms of jitter"),
             Self::Cut { from, to } => write!(f, "node-{from} cannot reach node-{to}"),

@@ -14,7 +14,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
-use sundog_faults::{Act, LinkOrder, Treatment, Verb};
+use sundog_faults::{Act, Fault, LinkOrder, Treatment, Verb};
 use sundog_types::Now;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -114,6 +114,11 @@ impl<'a> Troubles<'a> {
         if let Some(voter) = &mut self.double_voter {
             voter.vote(world);
         }
+        for index in &self.active {
+            if let Trouble::LateStart { host } = self.plan.episodes[*index].trouble {
+                byzantine::skip_first_slots(world, host);
+            }
+        }
     }
 
     fn begin(&mut self, trouble: &Trouble, world: &mut World, client: &mut Client) {
@@ -143,7 +148,7 @@ impl<'a> Troubles<'a> {
                 client.send_instructions(world, self.plan.healthy_host(), &delegation::delegate(world, host, sol));
             }
             Trouble::Partition { .. } | Trouble::Loss { .. } | Trouble::Cut { .. } => {}
-            Trouble::Fault { .. } | Trouble::PowerCut { .. } | Trouble::Pause { .. } => {}
+            Trouble::Fault { .. } | Trouble::LateStart { .. } | Trouble::PowerCut { .. } | Trouble::Pause { .. } => {}
         }
     }
 
@@ -206,6 +211,7 @@ fn command(trouble: &Trouble, hosts: usize) -> Option<Verb> {
             Verb::Link(LinkOrder::one_way(Some(from), Some(to), Treatment { block: true, ..Treatment::default() }))
         }
         Trouble::Fault { host, ref fault } => fault.clone().of(host),
+        Trouble::LateStart { host } => Fault::Skip.of(host),
         Trouble::PowerCut { host, writes } => Verb::Act(host, Act::PowerCut { writes }),
         Trouble::Pause { host } => Verb::Act(host, Act::Pause),
         _ => return None,

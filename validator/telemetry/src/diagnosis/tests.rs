@@ -127,6 +127,17 @@ fn skipped_slots_degrade_a_cluster_unless_a_recent_fault_explains_them() {
 }
 
 #[test]
+fn slow_slots_degrade_a_cluster_and_do_not_explain_a_halt_alone() {
+    let causes = |glance: &Glance| Vec::from_iter(glance.diagnosis().causes.iter().map(|finding| finding.cause));
+    let mut glance = localnet();
+    advance(&mut glance, 60, 59, Some(Cause::SlowSlots));
+    assert_eq!(glance.diagnosis().to_string(), "the cluster is degraded since slot 60; slow slots: node-1 waits");
+
+    advance(&mut glance, 100, 59, Some(Cause::SlowSlots));
+    assert_eq!(causes(&glance), [Cause::NoProgress, Cause::SlowSlots]);
+}
+
+#[test]
 fn a_cluster_with_little_disk_space_is_not_healthy() {
     let mut diagnosis = localnet().diagnosis();
     diagnosis.add(Cause::LowDiskSpace, "900 MiB free".to_owned());

@@ -188,6 +188,7 @@ fn rent_and_slot_time_gates_take_effect_at_epoch_boundaries() {
     let gates = [gates::set_lamports_per_byte_to_2575::ID, gates::reduce_slot_time_to_200ms::ID];
     genesis.brought.extend(gates.map(|gate| (gate, pending())));
     let mut bank = finish(open(Rules::V4_4, &genesis));
+    assert_eq!(bank.final_slot_time().hashes_per_tick, Some(31_250), "a pending gate counts");
     let mut seen = Vec::new();
     for slot in [63, 64, 128] {
         bank = finish(Bank::child(&bank, Slot::new(slot), NODE));

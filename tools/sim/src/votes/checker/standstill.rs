@@ -114,9 +114,11 @@ impl Checker {
         self.tree[block].notes.is_disputed || self.others(block).next().is_some()
     }
 
-    /// Whether only its leader accepts the block.
+    /// Whether only its leader accepts the block. Its twin may have made a valid one in the same slot.
     pub(super) fn is_invalid(&self, block: BlockId) -> bool {
+        let executed = self.tree[block].notes.executed;
         self.invalid_slots.contains(&self.slot(block))
+            && (0..self.voters.len()).filter(|voter| executed.contains(*voter)).count() <= 1
     }
 
     /// The last slot at which the longest lockout that keeps voters apart still binds. Only votes above the newest

@@ -210,7 +210,9 @@ impl<'a> Run<'a> {
     fn finality(&self, goal: Slot) -> Option<Finding> {
         let World { hosts, checkers, .. } = &self.world;
         let stuck = self.stuck_host(goal).filter(|_| checkers.permitted_halt.is_none()).map(|host| {
-            format!("the root of node-{host} is {}, and slot {goal} was never finalized", hosts[host].root())
+            let holds = hosts[host].view.iter().flat_map(|view| view.holds());
+            let why = String::from_iter(holds.map(|hold| format!("; it {}", hold.text)));
+            format!("the root of node-{host} is {}, and slot {goal} was never finalized{why}", hosts[host].root())
         });
         let detail = stuck.or(self.late_recovery.clone())?;
         Some(Finding::new(Rule::Finality, detail).caused_by(Cause::Stuck(checkers.blocker(hosts))))

@@ -1,7 +1,8 @@
 //! Whether the cluster recovers in time once all faults have healed.
 
 use super::{
-    checker::{Blocker, find_blocker},
+    cause::Cause,
+    checker::{Blocker, Violation, find_blocker},
     halt,
     outcome::VotesOutcome,
     world::VotesWorld,
@@ -70,8 +71,16 @@ impl VotesWorld {
         stuck || self.outcome.halted()
     }
 
+    /// The cause of the run's violation, if it has one.
+    pub(super) fn cause(&self) -> Option<Cause> {
+        Some(match self.judge.broken.as_ref()? {
+            Violation::Stuck { .. } => Cause::Stuck(self.blocker()),
+            violation => Cause::of_violation(violation),
+        })
+    }
+
     /// What holds the cluster up, if it is stuck.
-    pub(super) fn blocker(&self) -> Blocker {
+    fn blocker(&self) -> Blocker {
         let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
         find_blocker(&self.judge, |voter| self.hosts[voter].machine.as_ref(), stored_parent)
     }

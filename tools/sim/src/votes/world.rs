@@ -107,11 +107,7 @@ pub fn play(scenario: &Scenario) -> (VotesOutcome, Coverage) {
 /// Like [`play`], and also returns the cause of the violation, if there is one.
 pub(crate) fn play_for_cause(scenario: &Scenario) -> (VotesOutcome, Coverage, Option<Cause>) {
     let mut world = VotesWorld::of(scenario);
-    let (slot, coverage) = (world.play(), std::mem::take(&mut world.coverage));
-    let cause = world.judge.broken.as_ref().map(|violation| match violation {
-        Violation::Stuck { .. } => Cause::Stuck(world.blocker()),
-        _ => Cause::of_violation(violation),
-    });
+    let (slot, coverage, cause) = (world.play(), std::mem::take(&mut world.coverage), world.cause());
     (world.into_outcome(slot), coverage, cause)
 }
 

@@ -6,6 +6,9 @@ use sundog_types::alpenglow::Scheme;
 
 /// Virtual time begins at this Unix time, so that every run has the same calendar.
 pub const UNIX_START_MS: u64 = 1_800_000_000_000;
+/// Enough hashes for entries to fit between two ticks, and few enough to be fast.
+pub(super) const HASHES_PER_TICK: u32 = 8;
+pub(super) const TICKS_PER_SLOT: u32 = 64;
 
 /// The settings of a world.
 #[derive(Clone, Debug)]

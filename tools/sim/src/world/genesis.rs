@@ -1,16 +1,12 @@
 //! The genesis of a simulated cluster. Its keys follow from the seed and its time is fixed, so every run has the same one.
 
-use super::config::{Setup, UNIX_START_MS, WorldConfig};
+use super::config::{HASHES_PER_TICK, Setup, TICKS_PER_SLOT, UNIX_START_MS, WorldConfig};
 use super::host::Host;
 use sha2::{Digest as _, Sha256};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use sundog_runtime::genesis::{ChainSettings, GenesisConfig, GenesisRules, GenesisValidator, LocalnetGenesis};
 
-/// Enough hashes for entries to fit between two ticks, and few enough to be fast.
-const HASHES_PER_TICK: u64 = 8;
-const TICKS_PER_SLOT: u32 = 64;
-pub(super) const HASHES_PER_SLOT: u32 = HASHES_PER_TICK as u32 * TICKS_PER_SLOT;
 const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
 
 /// Builds the genesis in which each staked host is a validator.
@@ -24,7 +20,7 @@ pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> Genes
     localnet.leaders_ahead = config.leaders_ahead;
     localnet.slots_per_epoch = config.slots_per_epoch;
     localnet.first_slot = config.first_slot;
-    localnet.hashes_per_tick = Some(HASHES_PER_TICK);
+    localnet.hashes_per_tick = Some(HASHES_PER_TICK.into());
 
     let rules = GenesisRules::default().with_voters(hosts.iter().map(|host| &*host.vote));
     let rules = if setup.alpenglow.is_some() { rules.with_alpenglow() } else { rules };

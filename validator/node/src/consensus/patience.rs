@@ -45,8 +45,8 @@ pub(super) struct Reading<'a> {
     pub(super) tip: Slot,
     /// The first slot after it that can still get a block.
     pub(super) open: Slot,
-    /// The slot that the clock is in.
-    pub(super) current: Slot,
+    /// The last slot that the clock has reached the end of, if that is beyond `open`.
+    pub(super) last_due: Slot,
     pub(super) slot_time: Duration,
     /// When a slot's block is due, unless that no longer matters.
     pub(super) slot_end: &'a dyn Fn(Slot) -> Option<Now>,
@@ -180,7 +180,7 @@ impl Patience {
         }
 
         // What has arrived plays no part here, so no leader can send its way to a longer wait.
-        let slot = clock.open.max(window_start(clock.current));
+        let slot = clock.open.max(window_start(clock.last_due));
         (!chain.is_leader(slot)).then_some(Awaited::Leader(slot))
     }
 

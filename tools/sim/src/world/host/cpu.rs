@@ -1,6 +1,6 @@
 //! How long a host takes to run programs and to hash. The figures are roughly those of a 2 GHz core.
 
-use crate::world::genesis::HASHES_PER_SLOT;
+use crate::world::config::{HASHES_PER_TICK, TICKS_PER_SLOT};
 use solana_account::ReadableAccount as _;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeSet, num::NonZeroU64, time::Duration};
@@ -28,7 +28,8 @@ pub(crate) struct Cpu {
 
 impl Cpu {
     pub(super) fn new(slot_hashing: Duration) -> Self {
-        Self { slowdown: 1, hash: slot_hashing / HASHES_PER_SLOT, dawdling: Duration::ZERO, loaded: BTreeSet::new() }
+        let hash = slot_hashing / (HASHES_PER_TICK * TICKS_PER_SLOT);
+        Self { slowdown: 1, hash, dawdling: Duration::ZERO, loaded: BTreeSet::new() }
     }
 
     /// How long one hash takes now.

@@ -330,7 +330,7 @@ impl Alpenglow {
         let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));
         let tip = self.tip(chain);
         let open = self.votor.current().max(tip.next());
-        let clock = Reading { passed, tip, open, current: open, slot_time: self.clock.slot_time, slot_end };
+        let clock = Reading { passed, tip, open, last_due: open, slot_time: self.clock.slot_time, slot_end };
         let delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
         if !delay.is_zero() {
             self.votor.postpone(delay);

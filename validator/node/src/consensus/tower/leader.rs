@@ -107,8 +107,8 @@ impl TowerBft {
             delay = late;
             self.patience.slow_slots.add(chain.now, Reason::Hashing, late);
         } else if chain.config.policies.liveness.waits_for_slow_blocks {
-            let current = self.clock_slot(before(chain.now, stalled), chain);
-            let clock = Reading { passed, tip, open: tip.next(), current, slot_time: self.slot_time(), slot_end };
+            let last_due = self.clock_slot(before(chain.now, stalled), chain).saturating_sub(1);
+            let clock = Reading { passed, tip, open: tip.next(), last_due, slot_time: self.slot_time(), slot_end };
             delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
         }
         if !delay.is_zero() {

@@ -51,7 +51,8 @@ impl Pace {
             return None;
         }
         let [hashing, nominal] = [self.hashing, self.nominal].map(|time| time.as_millis());
-        let text = format!("needs {hashing} ms for the hashes of a {nominal} ms slot; use fewer --hashes-per-tick");
+        let text =
+            format!("needs {hashing} ms for the hashes of a {nominal} ms slot, because its genesis asks for too many");
         Some(Hold { cause: Cause::SlowSlots, text })
     }
 }

@@ -54,8 +54,8 @@ fn shortfall(who_asks: &str, slot: SlotTime, ticks_per_slot: u64, timing: Timing
     let managed = timing.hashes_per_second?.get() as f64 / 1e6;
     Some(format!(
         "{who_asks} for {asked:.1} million hashes a second, and this machine manages {managed:.1} million, so slots will \
-         take {} ms instead of {}; use a faster machine, or create the genesis with --hashes-per-tick 0 (`sleep` in \
-         solana-genesis)",
+         take {} ms instead of {}; use a faster machine, or a genesis from \
+         `sundog genesis --hashes-per-tick 0`",
         needed.as_millis(),
         slot.duration.as_millis(),
     ))

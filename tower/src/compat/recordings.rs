@@ -8,6 +8,7 @@ const V2_RULES: LivenessRules = LivenessRules {
     accepts_retractions: false,
     restores_votes: false,
     infers_leaders_block_id: false,
+    forgets_pruned_ancestors: false,
     keeps_lockouts_short: false,
 };
 
@@ -15,6 +16,7 @@ impl Consensus {
     /// Decides like the release that wrote version 7 recordings. A live node must never call this.
     pub const fn replay_v7_recording(&mut self) {
         self.liveness.infers_leaders_block_id = false;
+        self.liveness.forgets_pruned_ancestors = false;
     }
 
     /// Decides like the release that wrote version 5 recordings. A live node must never call this.

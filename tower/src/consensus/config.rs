@@ -60,6 +60,8 @@ pub(crate) struct LivenessRules {
     pub(crate) restores_votes: bool,
     /// A leader's vote for its own block counts for the ID of the block that it signed.
     pub(crate) infers_leaders_block_id: bool,
+    /// Once the root has left the fork of a purged vote, every fork counts toward a switch proof.
+    pub(crate) forgets_pruned_ancestors: bool,
     /// The vote threshold applies earlier. It is off until the node runs short of leader slots.
     pub(crate) keeps_lockouts_short: bool,
 }
@@ -71,6 +73,7 @@ impl LivenessRules {
         accepts_retractions: true,
         restores_votes: true,
         infers_leaders_block_id: true,
+        forgets_pruned_ancestors: true,
         keeps_lockouts_short: false,
     };
 }

@@ -11,7 +11,7 @@ use super::{gossip_votes::LatestGossipVotes, vote_refresh::SLOT_HASHES_MAX};
 use crate::switch::{self, Switch};
 use crate::{Abstain, Decision, Reset, Tower, Verdict};
 use crate::{fork_choice::BlockKey, vote_history::VoteHistory};
-use std::{cell::LazyCell, cmp::Reverse};
+use std::{cell::LazyCell, cmp::Reverse, collections::BTreeSet};
 use sundog_types::Slot;
 
 /// Everything that the rules may read.
@@ -64,12 +64,15 @@ fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch 
 
     let stats = forks.get(heaviest).expect("fork choice has the tree's blocks");
     let voted_fork = last_vote.block.and_then(|block| view.progress.fork_choice().get(&block));
+    // If the supermajority has rooted another fork, no block in the tree leads to the purged vote's ancestors.
+    let is_pruned = |ancestors: &BTreeSet<Slot>| !ancestors.contains(&forks.root());
+    let purged = view.purged_vote.filter(|purged| purged.slot == last_vote.slot).map(|purged| &purged.ancestors);
     switch::check(&switch::Question {
         parents: &forks.parents(),
         root: forks.root(),
         last_vote: last_vote.slot,
         known: last_vote.block.is_some(),
-        purged: view.purged_vote.filter(|purged| purged.slot == last_vote.slot).map(|purged| &purged.ancestors),
+        purged: purged.filter(|ancestors| !(is_pruned(ancestors) && view.liveness.forgets_pruned_ancestors)),
         candidate: heaviest,
         duplicate: voted_fork.and_then(|fork| fork.latest_invalid_ancestor),
         tips: forks.leaves().map(|(tip, stats)| (tip, stats.lockout_intervals.as_slice())).collect(),
@@ -263,6 +266,14 @@ mod tests {
         assert_eq!(switch(&[(2, 0), (9, 2)], false), failed);
         assert_eq!(switch(&[(1, 0), (2, 0), (9, 1)], true), failed);
         assert_eq!(switch(&[(2, 0)], true), Switch::Rollback { duplicate: slot(3) });
+    }
+
+    #[test]
+    fn a_purged_vote_whose_fork_was_pruned_may_be_left_with_a_switch_proof() {
+        // Our fork began at slot 2, and the root, slot 0 here, is not among its ancestors.
+        let purged = PurgedVote { slot: slot(3), ancestors: [slot(2)].into(), duplicate: slot(3), is_proven: false };
+        let switch = |others: &[u8]| select(&progress(&[(1, 0), (9, 1)]), &[3], others, Some(&purged)).switch;
+        assert_eq!([switch(&[1]), switch(&[1, 3])], [Switch::Failed { stake: 38, total: 100 }, Switch::Proven]);
     }
 
     #[test]

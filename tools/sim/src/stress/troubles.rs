@@ -98,6 +98,7 @@ impl<'a> Troubles<'a> {
             }
             if change == Change::End && !matches!(episode.trouble, Trouble::Departure { .. }) {
                 self.active.remove(&index);
+                self.restore_overlapping(world);
             }
 
             let over = self.origin.after(self.plan.slot_time() * (episode.start + episode.length));
@@ -117,6 +118,19 @@ impl<'a> Troubles<'a> {
         for index in &self.active {
             if let Trouble::LateStart { host } = self.plan.episodes[*index].trouble {
                 byzantine::skip_first_slots(world, host);
+            }
+        }
+    }
+
+    /// The end of one episode may have restarted a host, or restored its speed, while another still applies to it.
+    fn restore_overlapping(&self, world: &mut World) {
+        for index in &self.active {
+            match self.plan.episodes[*index].trouble {
+                Trouble::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
+                Trouble::Absence { host } | Trouble::Departure { host } if world.hosts[host].is_up() => {
+                    world.kill(host)
+                }
+                _ => {}
             }
         }
     }

@@ -23,6 +23,8 @@ const FIRST_STEP: Duration = Duration::from_secs(2);
 const BLOCKS_ALLOWED: u32 = 2 * LEADER_WINDOW_SLOTS as u32;
 /// The protocols' own timeouts already allow a window this many slots.
 const MARGIN_SLOTS: u32 = 2;
+/// Any node in the Turbine tree can hold shreds back for this long before repair begins.
+const RELAY_TIME: Duration = Duration::from_millis(150);
 /// Repair takes up to this long for shreds that an offline node should have passed on, which is not their leader's fault.
 const REPAIR_TIME: Duration = Duration::from_millis(500);
 /// A leader that makes no more blocks stops counting after this long, plus [`MEMORY_WINDOWS`] windows as late as its own.
@@ -77,11 +79,11 @@ impl LateLeaders {
     }
 
     pub(super) fn note_block(&mut self, now: Now, block: &TimedBlock<'_>, slot_time: Duration) {
-        // Only within a window is the time before a block's first shred up to its leader alone.
+        // Only within a window is the time before a block's first shred up to its leader, unless that shred was lost.
         let continues_window =
             block.parent.next() == block.slot && !block.slot.get().is_multiple_of(LEADER_WINDOW_SLOTS);
         let took = match self.frozen.get(&block.parent).map(|frozen| now.since(*frozen)) {
-            Some(since_parent) if continues_window => since_parent,
+            Some(since_parent) if continues_window && !block.was_repaired => since_parent,
             Some(since_parent) => since_parent.min(block.took),
             None => block.took,
         };
@@ -89,8 +91,8 @@ impl LateLeaders {
 
         // Lateness within the protocols' margin can never add to the allowance.
         let ignored = slot_time * MARGIN_SLOTS / BLOCKS_ALLOWED;
-        let repair_time = if block.was_repaired { REPAIR_TIME } else { Duration::ZERO };
-        let late = took.saturating_sub(slot_time + repair_time);
+        let relaying = if block.was_repaired { REPAIR_TIME } else { RELAY_TIME };
+        let late = took.saturating_sub(slot_time + relaying);
         if late > ignored || self.leaders.contains_key(&block.leader) {
             self.note_lateness(now, block, late);
         }
@@ -165,7 +167,7 @@ mod tests {
 
         /// A window with one block that is so late. Returns the allowance in milliseconds.
         fn window(&mut self, leader: usize, late_ms: u64) -> u128 {
-            let took = SLOT + Duration::from_millis(late_ms);
+            let took = SLOT + RELAY_TIME + Duration::from_millis(late_ms);
             let parent = self.slot;
             self.slot = parent.saturating_add(LEADER_WINDOW_SLOTS);
             self.now = self.now.after(took);
@@ -215,7 +217,7 @@ mod tests {
     fn a_round_of_repair_does_not_make_a_leader_late() {
         let mut cluster = Cluster::new(&[1]);
         cluster.needs_repair = true;
-        assert_eq!([350, 1_500].map(|ms| cluster.window(0, ms)), [0, 7_200]);
+        assert_eq!([350, 1_350].map(|ms| cluster.window(0, ms)), [0, 7_200]);
     }
 
     #[test]

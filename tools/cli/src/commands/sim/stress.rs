@@ -33,8 +33,8 @@ pub struct StressArgs {
     /// Use instant slots, as `sundog localnet --instant` does.
     #[arg(long)]
     instant: bool,
-    /// Also draw Byzantine validators, loss, crashes, slow hashing, stake changes, and nodes that join or move. The first
-    /// failure is shrunk, and the report says which faults and rare paths the seeds reached.
+    /// Also draw Byzantine validators, loss, crashes, slow hashing, stake changes, and nodes that join or move. With
+    /// --seeds, it reports which faults and rare paths they reached, and shrinks the first failure unless it keeps going.
     #[arg(long, conflicts_with = "instant")]
     all_faults: bool,
     /// Keep only these episodes of the seed's plan, such as 0,3. They count from 0, in the printed order.

@@ -127,10 +127,6 @@ pub struct StartArgs {
     /// value: 256.
     #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]
     pub(crate) record: Option<u32>,
-    /// Whether nodes wait for a slow leader, because they share one machine. With false, they skip it as separate hosts
-    /// do. Default: true, or false with --like mainnet.
-    #[arg(long, value_name = "BOOL")]
-    pub(crate) shared_machine: Option<bool>,
     /// Exit after this many seconds, with success if every node became ready and none exited unexpectedly. Default: run
     /// until stopped.
     #[arg(long)]
@@ -201,7 +197,6 @@ impl StartArgs {
     pub(super) fn fill_from(&mut self, other: Self) {
         self.bind_address = self.bind_address.or(other.bind_address);
         self.record = self.record.or(other.record);
-        self.shared_machine = self.shared_machine.or(other.shared_machine);
         self.fanout = self.fanout.or(other.fanout);
         self.limit_ledger_size = self.limit_ledger_size.or(other.limit_ledger_size);
         self.ledger_slots = self.ledger_slots.or(other.ledger_slots);

@@ -146,7 +146,6 @@ flags! {
     DashboardBindAddress "dashboard-bind-address" Plain, OneRun, Refused, Dropped;
     BindAddress          "bind-address"           Plain, OneRun, Refused, Own,     "SUNDOG_BIND_ADDRESS";
     Record               "record"                 Plain, OneRun, Refused, Passed,  "SUNDOG_RECORD_MIB";
-    SharedMachine        "shared-machine"         Plain, OneRun, Passed,  Passed,  "SUNDOG_SHARED_MACHINE";
     Watch                "watch"                  Path,  OneRun, Refused, Dropped;
 
     Fork                "fork"                  Secret,  Kept,        Passed,  Passed;

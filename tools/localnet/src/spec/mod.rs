@@ -65,8 +65,6 @@ pub(crate) struct RunSpec {
     /// How many unstaked nodes serve stale reads.
     pub lagging_nodes: usize,
     pub record_mib: Option<u32>,
-    /// Whether nodes wait for a slow leader, if the user has chosen.
-    pub shares_machine: Option<bool>,
     /// The programs of `--watch`.
     pub watched: Option<Builds>,
     /// The files of `--bpf-program` and `--upgradeable-program`.
@@ -167,7 +165,6 @@ impl RunSpec {
             lagging_nodes: conditions.as_ref().map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
             conditions,
             record_mib: args.record,
-            shares_machine: args.shared_machine,
             watched: watched(args, &mut notices)?,
             program_files: programs.into_values().map(|build| build.file).collect(),
             fingerprints: unmet::run_fingerprints(&args.given, settings, has_faults),
@@ -205,7 +202,7 @@ fn without_effect_on_agave(args: &StartArgs) -> Vec<String> {
     let mut warnings = Vec::new();
     for flag in args.given.flags() {
         if flag.row().resume == Resume::KeptOnNodes
-            || matches!(flag, Flag::BindAddress | Flag::DynamicPortRange | Flag::Record | Flag::SharedMachine)
+            || matches!(flag, Flag::BindAddress | Flag::DynamicPortRange | Flag::Record)
         {
             warnings.push(events::warning(&Problem::ignored(flag, " has no effect on the nodes that run Agave")));
         }

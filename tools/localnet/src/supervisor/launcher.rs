@@ -59,7 +59,6 @@ pub struct Launcher {
     pub ports: Ports,
     ip: IpAddr,
     record_mib: Option<u32>,
-    shares_machine: Option<bool>,
     hides_forks: bool,
     signs_any_airdrop: bool,
     /// Where the nodes get the accounts of a fork, and the file that caches them.
@@ -80,7 +79,6 @@ impl Launcher {
             ports,
             ip: run.ports.ip,
             record_mib: run.record_mib,
-            shares_machine: run.shares_machine,
             hides_forks: run.hides_forks,
             signs_any_airdrop: run.signs_any_airdrop,
             fork_cache: fork.as_ref().map(Fork::cache_path),
@@ -164,8 +162,10 @@ impl Launcher {
         // The nodes share one machine, so data that survives the end of a process is as safe as the cluster itself.
         command.args(["--wait-for-disk", "false"]).args(chain_flags(registry));
         command.args(self.record_mib.map(|mib| format!("--record-mib={mib}")));
-        let shares_machine = self.shares_machine.unwrap_or(!registry.plan.features.is_like_mainnet());
-        command.arg(format!("--shared-machine={shares_machine}"));
+        // The user's variable reaches the nodes by itself.
+        if std::env::var_os(variable_of("shared-machine")).is_none() {
+            command.arg(format!("--shared-machine={}", !registry.plan.features.is_like_mainnet()));
+        }
         let stranded = if matches!(boot, Boot::Rejoin) { STILL_STRANDED } else { STRANDED };
         command.arg("--stranded-file").arg(layout.of_node(node, stranded));
         command.arg("--port-taken-file").arg(layout.of_node(node, PORT_TAKEN));

@@ -56,7 +56,6 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::DashboardBindAddress => ["0.0.0.0", "", "dashboard 0.0.0.0:"],
         Flag::BindAddress => ["0.0.0.0", "", "--bind-address 0.0.0.0"],
         Flag::Record => ["9", "", "--record-mib=9"],
-        Flag::SharedMachine => ["false", "", "--shared-machine=false"],
         Flag::Watch => ["$DIR/built", "--cheatcodes", "deploy_dir: $DIR/built"],
 
         Flag::Fork => ["$SOURCE", "--cheatcodes", "SUNDOG_FORK_SOURCE="],
@@ -397,6 +396,12 @@ fn a_secret_reaches_no_message_file_or_command_line() {
         let all = format!("{:?}", (shown, plan, rig.said, given.shown(), given, child.get_args()));
         assert!(!all.contains("SECRET"), "{flag}");
     }
+}
+
+#[test]
+fn nodes_are_told_that_they_share_a_machine_unless_the_chain_is_like_mainnet() {
+    assert!(Rig::new().start("").unwrap().contains("--shared-machine=true"));
+    assert!(Rig::new().start("--like mainnet").unwrap().contains("--shared-machine=false"));
 }
 
 #[test]

@@ -226,10 +226,18 @@ impl Consensus {
         Some((hash, self.commitment.block_id_with_leader((slot, hash), leader, stored_id)))
     }
 
-    /// Whether we have yet to replay the latest block that was duplicate-confirmed [`STRANDED_SLOTS`] before `slot`.
+    /// Whether we have yet to replay the latest block that was duplicate-confirmed [`STRANDED_SLOTS`] before `slot`, or
+    /// know of none for twice as long.
     fn is_stranded_below(&self, slot: Slot) -> bool {
         let earlier = self.commitment.latest_duplicate_confirmed_through(slot.saturating_sub(STRANDED_SLOTS));
-        earlier.is_some_and(|block @ (slot, _)| slot > self.root() && self.progress.key_of(slot) != Some(block))
+        let earlier = earlier.filter(|(slot, _)| *slot > self.root());
+        if earlier.is_some_and(|block| self.progress.key_of(block.0) != Some(block)) {
+            return true;
+        }
+
+        // After a long partition, gossip has only the newest votes, and a halted cluster casts no more.
+        let last_replayed = earlier.map_or(self.root(), |(slot, _)| slot);
+        slot > last_replayed.saturating_add(2 * STRANDED_SLOTS)
     }
 
     /// The block IDs in the votes for another bank hash than ours in `slot`. A leader's own vote has the default ID.

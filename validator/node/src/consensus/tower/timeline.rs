@@ -164,6 +164,10 @@ impl Timeline {
     /// Takes postponements back if other leaders have passed our `slot` meanwhile, and returns whether it did. The
     /// cluster has not waited for this node, so a block in that slot would only be a fork.
     pub(super) fn catch_up(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) -> bool {
+        // The ticks up to a later slot would take this machine as long again, by when that slot would have passed too.
+        if self.pace.is_slow() {
+            return false;
+        }
         let passed = u32::try_from(chain.cluster.highest_shred.get().saturating_sub(slot.get())).unwrap_or(u32::MAX);
         let behind = self.postponed.min(self.slot_time * passed);
         let Some(reset) = self.reset.as_mut().filter(|_| behind >= self.slot_time) else { return false };

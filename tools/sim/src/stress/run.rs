@@ -8,6 +8,7 @@ use super::{
     plan::Plan,
     reached::Reached,
     state_sync::{self, Rejoins},
+    trouble::Trouble,
     troubles::Troubles,
 };
 use crate::{
@@ -90,7 +91,7 @@ impl<'a> Run<'a> {
     /// Runs the cluster up to the start of its troubles.
     fn start(plan: &'a Plan) -> Self {
         let mut world = new_world(plan);
-        world.checkers.clients.insert(Default::default()).liar = plan.liar();
+        world.checkers.clients.insert(Default::default()).liars.extend(plan.troubles().filter_map(Trouble::liar));
         world.checkers.tower.counts_leaders_votes = true;
         let has_started = |host: &Host| {
             !host.is_up() || host.view.as_ref().is_some_and(|view| view.confirmed.slot().get() >= CALM_SLOTS)

@@ -16,8 +16,9 @@ use sundog_types::{
 /// From one window to its next, a leader's lateness grows or shrinks by at most this factor. One long pause in the middle
 /// of a block then does not slow the cluster for long.
 const STEP: u32 = 4;
-/// The most that a punctual leader's first late window counts for.
-const FIRST_STEP: Duration = Duration::from_secs(2);
+/// The most that a punctual leader's first late window counts for. Any outage makes one, and afterward every window of an
+/// offline leader costs the whole allowance.
+const FIRST_STEP_SLOTS: u32 = 2;
 /// A window gets twice the lateness of each of its blocks. The margin covers the handover from the previous leader, which
 /// cannot be measured, because either of the two could make the other look late.
 const BLOCKS_ALLOWED: u32 = 2 * LEADER_WINDOW_SLOTS as u32;
@@ -94,7 +95,7 @@ impl LateLeaders {
         let relaying = if block.was_repaired { REPAIR_TIME } else { RELAY_TIME };
         let late = took.saturating_sub(slot_time + relaying);
         if late > ignored || self.leaders.contains_key(&block.leader) {
-            self.note_lateness(now, block, late);
+            self.note_lateness(now, block, late, slot_time);
         }
         self.leaders.retain(|_, leader| {
             leader.current > ignored && now.since(leader.noted) < MEMORY + leader.current * MEMORY_WINDOWS
@@ -103,13 +104,13 @@ impl LateLeaders {
         self.allowance = (self.common_lateness(block.stakes) * BLOCKS_ALLOWED).saturating_sub(slot_time * MARGIN_SLOTS);
     }
 
-    fn note_lateness(&mut self, now: Now, block: &TimedBlock<'_>, late: Duration) {
+    fn note_lateness(&mut self, now: Now, block: &TimedBlock<'_>, late: Duration, slot_time: Duration) {
         let Some(leader) = self.leaders.get_or_insert_with(block.leader, Lateness::default) else { return };
         let window = block.slot.get() / LEADER_WINDOW_SLOTS;
         if window > leader.window {
             *leader = Lateness { window, before: leader.current, current: leader.current / STEP, noted: now };
         }
-        leader.current = leader.current.max(late.min(FIRST_STEP.max(leader.before * STEP)));
+        leader.current = leader.current.max(late.min((slot_time * FIRST_STEP_SLOTS).max(leader.before * STEP)));
         leader.noted = now;
     }
 
@@ -197,7 +198,7 @@ mod tests {
     #[test]
     fn the_allowance_grows_until_it_covers_the_blocks_and_shrinks_afterward() {
         let mut cluster = Cluster::new(&[1]);
-        assert_eq!([20_000; 4].map(|ms| cluster.window(0, ms)), [15_200, 63_200, 159_200, 159_200]);
+        assert_eq!([20_000; 4].map(|ms| cluster.window(0, ms)), [5_600, 24_800, 101_600, 159_200]);
         assert_eq!([0; 4].map(|ms| cluster.window(0, ms)), [39_200, 9_200, 1_700, 0]);
         assert!(cluster.late.leaders.is_empty());
     }
@@ -217,13 +218,13 @@ mod tests {
     fn a_round_of_repair_does_not_make_a_leader_late() {
         let mut cluster = Cluster::new(&[1]);
         cluster.needs_repair = true;
-        assert_eq!([350, 1_350].map(|ms| cluster.window(0, ms)), [0, 7_200]);
+        assert_eq!([350, 1_350].map(|ms| cluster.window(0, ms)), [0, 5_600]);
     }
 
     #[test]
     fn a_late_leader_that_has_left_is_forgotten() {
         let mut cluster = Cluster::new(&[1, 1]);
-        assert_eq!([(0, 1_000), (1, 0)].map(|(leader, ms)| cluster.window(leader, ms)), [7_200, 7_200]);
+        assert_eq!([(0, 1_000), (1, 0)].map(|(leader, ms)| cluster.window(leader, ms)), [5_600, 5_600]);
         cluster.now = cluster.now.after(MEMORY + Duration::from_secs(64));
         assert_eq!(cluster.window(1, 0), 0);
     }

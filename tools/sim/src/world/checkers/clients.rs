@@ -11,8 +11,8 @@ use sundog_types::{Signature, Slot, alpenglow::Vote};
 /// Each collection has at most one entry for a host, or for a host and a transaction of the run.
 #[derive(Default)]
 pub(crate) struct ClientChecker {
-    /// A node that may cast its votes long after their time, so that its `processed` block is not checked.
-    pub(crate) liar: Option<usize>,
+    /// The nodes that may cast their votes long after their time, so that their `processed` blocks are not checked.
+    pub(crate) liars: BTreeSet<usize>,
     /// The block that each running node last voted for.
     last_votes: BTreeMap<usize, Slot>,
     /// The first view of each node that included that block: the root, and the fork above it.
@@ -60,7 +60,7 @@ impl ClientChecker {
             self.expired.extend(mark.lost().map(|signature| (host, *signature)));
         }
 
-        if self.liar == Some(host) {
+        if self.liars.contains(&host) {
             return;
         }
         let Some(&voted) = self.last_votes.get(&host).filter(|voted| **voted > view.root) else { return };

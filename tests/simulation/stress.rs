@@ -136,11 +136,11 @@ fn a_stranded_validator_that_finality_needs_finds_the_right_ancestors() {
 
 /// In the first two, a slow hasher used to restart its recorder for every slot that a lone fork had passed. In the third,
 /// a stranded node hears only the last votes of a cluster that has run out of leader slots. The fourth leaves a purged vote.
-/// In the last, one outage used to extend the timeouts for minutes.
+/// In the fifth, one outage used to extend the timeouts for minutes. In the last, a node that does not vote hid a tie.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn the_halts_that_all_faults_have_found_stay_fixed() {
-    for seed in [2_254, 2_284, 2_143, 1_112, 3_052] {
+    for seed in [2_254, 2_284, 2_143, 1_112, 3_052, 4_252] {
         assert_eq!(stress::run(&stress::draw_all_faults(seed, false)).violations, [], "seed {seed}");
     }
 }

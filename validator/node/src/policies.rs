@@ -85,6 +85,8 @@ pub(crate) struct LivenessPolicy {
     pub(crate) repairs_parents_of_partial_blocks: bool,
     /// The last slots of the known leader schedule are saved for when the cluster can confirm them.
     pub(crate) reserves_schedule: bool,
+    /// A validator whose last vote is at or below the root takes no side when the reserve looks for tied forks.
+    pub(crate) ignores_stale_votes_in_ties: bool,
 }
 
 /// When the rooted bank is written to disk.
@@ -123,6 +125,7 @@ impl Policies {
             waits_for_hashing: true,
             repairs_parents_of_partial_blocks: true,
             reserves_schedule: true,
+            ignores_stale_votes_in_ties: true,
         },
         roots: RootPolicy { writes_early_when_busy: true },
     };

@@ -80,7 +80,7 @@ impl VotesWorld {
     }
 
     /// What holds the cluster up, if it is stuck.
-    fn blocker(&self) -> Blocker {
+    pub(super) fn blocker(&self) -> Blocker {
         let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
         find_blocker(&self.judge, |voter| self.hosts[voter].machine.as_ref(), stored_parent)
     }

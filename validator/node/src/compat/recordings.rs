@@ -28,6 +28,7 @@ pub(crate) const fn use_rules_of(node: &mut Node, version: u8) {
     if version <= 7 {
         policies.liveness.budgets_whole_windows = false;
         policies.liveness.waits_for_hashing = false;
+        policies.liveness.ignores_stale_votes_in_ties = false;
         policies.liveness.repairs_parents_of_partial_blocks = false;
         policies.votes.keeps_newest_tip = false;
         if let Consensus::Tower(running) = &mut node.consensus {

@@ -264,6 +264,10 @@ class Session:
     # The operations.
 
     def pay(self, wallets):
+        self.check_payment(self.send_payment(wallets))
+
+    def send_payment(self, wallets: str) -> Payment:
+        """Returns once node 0 has confirmed it."""
         payer, payee = wallets.split(">")
         # No two steps pay the same amount, so a restored chain cannot see one signature twice.
         lamports = SOL + self.steps_taken
@@ -278,11 +282,15 @@ class Session:
             return is_confirmed(status) and status
 
         slot = until("payments are confirmed", confirmed_status)["slot"]
-        self.confirmed(self.model.state.paid(Payment(signature, slot, payer, payee, lamports)))
-        self.views().check_payment(self.model.state.payments[-1], is_new=True)
+        return Payment(signature, slot, payer, payee, lamports)
+
+    def check_payment(self, payment: Payment) -> None:
+        """Adds a payment to the model, and waits for every current node to show it."""
+        self.confirmed(self.model.state.paid(payment))
+        self.views().check_payment(payment, is_new=True)
 
         if "trace" in self.now.features:
-            code, output = self.localnet.run("trace", signature, "--until", "confirmed")
+            code, output = self.localnet.run("trace", payment.signature, "--until", "confirmed")
             is_whole = all(words in output for words in ("over RPC", "mixing in", "FEC set", "voted"))
             require(code == 0 and is_whole, "`trace` follows a payment through every mechanism", output)
 
@@ -388,8 +396,13 @@ class Session:
     def slow_cpu(self, _: str) -> None:
         """Pays behind a heavy burst while node 2 computes 200 times slower."""
         self.localnet.order("slow-cpu", 2, 200)
-        self.burst("")
+        signatures = send_burst(self.node)
+        payment = self.send_payment("a>b")
+        wait_for_burst(self.node, signatures)
+
+        # Node 2 would need minutes to replay the burst, and a ledger limit would strand it by then.
         self.heal("")
+        self.check_payment(payment)
         self.finalize("")
 
     def spoil(self, flaw: str) -> None:

@@ -1,5 +1,6 @@
 # Runs an app's tests under faults in eight pods. Needs Kubernetes 1.29 or later, a storage class with ReadWriteMany,
 # and an image `app-tests:local` with your tests and `sundog` (COPY --from=sundog:local /usr/local/bin/sundog /usr/local/bin/).
+# The chart in ../search also runs the simulator, merges without a manual step, and needs no ReadWriteMany.
 #
 #   kubectl apply -f kubernetes.yaml
 #   kubectl patch job sundog-merge -p '{"spec":{"suspend":false}}'     # once sundog-test has ended

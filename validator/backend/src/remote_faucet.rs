@@ -4,7 +4,7 @@ use crate::{faucet::Request, node::NodeHandle};
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
     io::{self, Read, Write as _},
-    net::{SocketAddr, TcpStream},
+    net::{SocketAddr, TcpStream, ToSocketAddrs as _},
     time::Duration,
 };
 use sundog_rpc::chain::{AirdropRefusal, Submission};
@@ -18,7 +18,7 @@ const AIRDROP_TAG: u32 = 0;
 
 /// Has the faucet sign a transfer, and submits it. It uses the client's `blockhash` if that is still valid.
 pub(crate) fn airdrop(
-    faucet: SocketAddr,
+    faucet: &str,
     node: &NodeHandle,
     request: &Request,
     blockhash: Option<Hash>,
@@ -27,14 +27,20 @@ pub(crate) fn airdrop(
     let bank = &view.confirmed;
     let blockhash = blockhash.filter(|hash| bank.is_blockhash_valid(hash)).unwrap_or_else(|| bank.last_blockhash());
 
-    let (bytes, signature) = ask(faucet, request, &blockhash, TIMEOUT).map_err(|error| refusal(faucet, &error))?;
+    let signed = resolve(faucet).and_then(|address| ask(address, request, &blockhash, TIMEOUT));
+    let (bytes, signature) = signed.map_err(|error| refusal(faucet, &error))?;
 
     let last_valid_block_height = bank.last_valid_block_height(&blockhash);
     node.submit(Submission { bytes, signature, last_valid_block_height, retries_max: None })?;
     Ok(signature)
 }
 
-fn refusal(faucet: SocketAddr, error: &io::Error) -> AirdropRefusal {
+/// Prefers IPv4, as entrypoints do.
+fn resolve(faucet: &str) -> io::Result<SocketAddr> {
+    faucet.to_socket_addrs()?.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| io::Error::other("it has no address"))
+}
+
+fn refusal(faucet: impl std::fmt::Display, error: &io::Error) -> AirdropRefusal {
     let what = match error.kind() {
         // Unix reports a socket's timeout as `WouldBlock`.
         io::ErrorKind::TimedOut | io::ErrorKind::WouldBlock => {

@@ -255,6 +255,8 @@ fn accepted(key: &Arg) -> String {
         "FILE" | "DIR" => "a path in quotes".to_owned(),
         "IP" => "an IP address in quotes, such as \"127.0.0.1\"".to_owned(),
         "HOST:PORT" => "addresses with ports, such as [\"127.0.0.1:8000\"]".to_owned(),
+        "SERVER:PORT" => "a host and a port in quotes, such as \"console:9900\"".to_owned(),
+        "ADDRESS" => "addresses in base58, each in quotes".to_owned(),
         "FORMAT" => "\"text\" or \"json\"".to_owned(),
         "HASH" => "a hash in base58, in quotes".to_owned(),
         "BOOL" => "true or false".to_owned(),

@@ -16,6 +16,7 @@ pub mod entrypoints;
 mod file;
 pub mod limits;
 mod ports;
+pub mod remote;
 mod settings;
 
 pub use file::{documented, documented_defaults};

@@ -1,6 +1,10 @@
 //! Every setting, each written once.
 
-use super::{entrypoints::Entrypoint, env_name};
+use super::{
+    entrypoints::Entrypoint,
+    env_name,
+    remote::{HostPort, OperatorAddress},
+};
 use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -171,6 +175,15 @@ settings! {
     /// Whether all validators of the cluster run on this machine. The node then waits for a slow leader, because the next
     /// one would be as slow. Otherwise it skips that leader, as on Solana. Default: false.
     shared_machine: bool as "BOOL";
+    /// The address of a key whose `sundog console` may command this node over mutual TLS. Faults also need `faults`.
+    /// Repeat the flag, or separate with commas. Default: none, and the operator port stays closed.
+    #[arg(long = "operator", visible_alias = "operators", value_delimiter = ',')]
+    operators: Vec<OperatorAddress> as "ADDRESS";
+    /// Port for an operator's orders (TCP). Default: 8903, or a free port if that is busy.
+    operator_port: u16 as "PORT";
+    /// A faucet that signs this node's airdrops, so that it needs no `faucet` key: a console's --faucet-port, or
+    /// `solana-faucet`.
+    faucet_address: HostPort as "SERVER:PORT";
 }
 
 settings! {
@@ -292,8 +305,8 @@ settings! {
     port_check: bool as "BOOL";
     /// Whether to save known peers in the ledger directory and contact them if no entrypoint leads to them.
     known_peers: bool as "BOOL" = true;
-    /// Whether to enable fault injection: rules read as JSON lines from standard input can block, drop and delay
-    /// packets between nodes, and make the node misbehave. For testing only, never in production.
+    /// Whether to enable fault injection: rules from an operator, or JSON lines on standard input, can block, drop and
+    /// delay packets between nodes, and make the node misbehave. For testing only, never in production.
     faults: bool as "BOOL" = false;
     /// The URL at which a localnet serves the accounts of its --fork. Needs a genesis with cheatcodes, and `faucet`.
     fork_source: String as "URL";

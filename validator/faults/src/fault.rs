@@ -300,7 +300,8 @@ impl<'de> Deserialize<'de> for Fault {
 #[serde(default, deny_unknown_fields)]
 pub struct Conduct {
     pub faults: Vec<Fault>,
-    /// The identities of the cluster's nodes by their numbers, in base58. Nobody else gets floods or second versions.
+    /// The cluster's nodes by their numbers, each as a [`Target`](crate::Target). Nobody else gets floods or second
+    /// versions.
     pub identities: Vec<String>,
 }
 

@@ -26,6 +26,7 @@ pub mod notation;
 mod order;
 mod risk;
 mod rules;
+mod target;
 mod timers;
 mod verb;
 
@@ -37,6 +38,7 @@ pub use network::{Endpoint, Network};
 pub use notation::Span;
 pub use order::Order;
 pub use rules::{Flow, LINE_BYTES_MAX, PeerRules, Rules, RulesError, Treatment};
+pub use target::Target;
 pub use timers::Timers;
 pub use verb::{Act, File, Verb};
 

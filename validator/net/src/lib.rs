@@ -6,6 +6,7 @@
 //!   peers     udp, quic, sync, ip_echo     datagrams and streams, with rate limits
 //!             registry                     their live facts, and the limit on connected peers
 //!   clients   http, websocket, grpc, page  servers that share connection and memory budgets
+//!   console   node_report, operator        what a node says about itself, and orders over mutual TLS
 //!   both      sockets, tls, faults, traffic
 //! ```
 //!
@@ -31,6 +32,8 @@ pub mod host;
 pub mod http;
 pub mod inbox;
 pub mod ip_echo;
+pub mod node_report;
+pub mod operator;
 pub mod page;
 pub mod places;
 pub mod port_claim;

@@ -140,12 +140,34 @@ sundog_types::reasons! {
     }
 }
 
+sundog_types::reasons! {
+    /// Why the operator port refused a connection or a request.
+    #[non_exhaustive]
+    pub enum OperatorRefusal {
+        /// The TLS handshake failed, or the request did not arrive in time.
+        Handshake = "handshake",
+        /// The client's key is not an operator's.
+        NotOperator = "not_operator",
+        /// The request is longer than any valid one.
+        Oversized = "oversized",
+        /// The request cannot be read, or its rules are out of range.
+        Invalid = "invalid",
+        /// The node was started without faults.
+        FaultsOff = "faults_off",
+        /// The rules are not newer than those in force.
+        Replayed = "replayed",
+        /// Another console's rules are in force.
+        Held = "held",
+    }
+}
+
 /// The sockets' counters.
 #[derive(Debug, Default)]
 pub struct Traffic {
     messages: [AtomicU64; TrafficKind::COUNT],
     bytes: [AtomicU64; TrafficKind::COUNT],
     refused: [AtomicU64; Refused::COUNT],
+    operator_refusals: [AtomicU64; OperatorRefusal::COUNT],
     unsent: [AtomicU64; Unsent::COUNT],
     ended: [AtomicU64; Ended::COUNT],
     /// Messages and bytes. The released [`TrafficKind`] cannot gain a variant for them.
@@ -188,6 +210,16 @@ impl Traffic {
     #[must_use]
     pub fn refused(&self, why: Refused) -> u64 {
         self.refused[why as usize].load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn refuse_operator(&self, why: OperatorRefusal) {
+        self.operator_refusals[why as usize].fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// How much the operator port has refused so far for a reason.
+    #[must_use]
+    pub fn operator_refusals(&self, why: OperatorRefusal) -> u64 {
+        self.operator_refusals[why as usize].load(Ordering::Relaxed)
     }
 
     /// Counts messages that were not sent.

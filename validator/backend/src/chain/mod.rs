@@ -49,7 +49,7 @@ pub struct NodeChain {
     unread: Option<Arc<tokio::sync::Mutex<broadcast::Receiver<News>>>>,
 
     faucet: Option<Arc<Faucet>>,
-    remote_faucet: Option<SocketAddr>,
+    remote_faucet: Option<String>,
     signs_any_airdrop: bool,
     cheats: Arc<CheatSender>,
     imports: Arc<Imports>,
@@ -130,6 +130,11 @@ impl NodeChain {
 
     /// Sets the address of a `solana-faucet`, which signs airdrops if this node has no faucet's key.
     pub fn with_remote_faucet(self, remote_faucet: Option<SocketAddr>) -> Self {
+        self.with_remote_faucet_at(remote_faucet.map(|address| address.to_string()))
+    }
+
+    /// The same for `HOST:PORT`. The host is resolved at each airdrop, because the faucet may move.
+    pub fn with_remote_faucet_at(self, remote_faucet: Option<String>) -> Self {
         Self { remote_faucet, ..self }
     }
 

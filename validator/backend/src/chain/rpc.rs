@@ -213,7 +213,7 @@ impl Chain for NodeChain {
 
     fn airdrop(&self, to: &Pubkey, lamports: u64, blockhash: Option<Hash>) -> Result<Signature, AirdropRefusal> {
         let request = Request { to: *to, lamports };
-        let signature = match (&self.faucet, self.remote_faucet) {
+        let signature = match (&self.faucet, &self.remote_faucet) {
             (Some(faucet), _) => {
                 if !self.signs_any_airdrop {
                     faucet.check(&self.view().confirmed, lamports)?;

@@ -10,6 +10,7 @@ mod lie;
 mod malformed;
 pub(crate) mod omissions;
 pub(crate) mod slowdown;
+mod targets;
 pub(crate) mod view;
 
 pub use lie::Lie;
@@ -30,6 +31,7 @@ use sundog_types::{
     machine::earliest,
     shred::View as ShredView,
 };
+use targets::Targets;
 use view::{Moment, NodeView};
 
 /// Blocks for which it remembers who got the second version. An older one reaches them in the first version too.
@@ -38,8 +40,7 @@ const DECEIVED_MAX: usize = 8;
 /// Drives a node, and makes it do what a [`Conduct`] says. By default that is nothing wrong.
 pub struct Saboteur {
     conduct: Conduct,
-    /// The cluster's nodes, by their numbers.
-    members: Vec<Pubkey>,
+    targets: Targets,
     /// The own block whose batch was shredded last, and the lie in it. A lie begins with a block and lasts to its end.
     block: (Slot, Option<Lie>),
     deceived: BoundedMap<Slot, Vec<Pubkey>>,
@@ -52,9 +53,9 @@ pub struct Saboteur {
 
 impl Default for Saboteur {
     fn default() -> Self {
-        let (conduct, members, block, diversions, flooder, lag, packets) = Default::default();
+        let (conduct, targets, block, diversions, flooder, lag, packets) = Default::default();
         let deceived = BoundedMap::new(DECEIVED_MAX, Evict::Lowest);
-        Self { conduct, members, block, deceived, diversions, flooder, lag, packets }
+        Self { conduct, targets, block, deceived, diversions, flooder, lag, packets }
     }
 }
 
@@ -72,7 +73,7 @@ impl Saboteur {
     }
 
     pub(crate) fn set_conduct(&mut self, conduct: Conduct, now: Now, slot_time: Duration) {
-        self.members = conduct.identities.iter().map(|identity| identity.parse().unwrap_or_default()).collect();
+        self.targets = Targets::of(&conduct);
         self.lag.set(conduct.lag().unwrap_or_default(), slot_time);
         self.flooder.set(now, &conduct);
         self.conduct = conduct;
@@ -87,7 +88,8 @@ impl Saboteur {
     ) -> Option<Input> {
         match &mut input {
             Input::Done(Done::Shredded { shredder, sets, .. }) if self.deceived.contains_key(&shredder.slot()) => {
-                let others = self.members.iter().filter(|member| !self.deceived[&shredder.slot()].contains(member));
+                let others =
+                    self.targets.members.iter().filter(|member| !self.deceived[&shredder.slot()].contains(member));
                 self.send_straight(node, &others.copied().collect::<Vec<_>>(), sets, out);
             }
             Input::Done(done) => self.block.1.iter().for_each(|lie| lie.spoil(done)),
@@ -122,7 +124,8 @@ impl Saboteur {
 
     /// Sends the next burst of each flood.
     pub(crate) fn flood(&mut self, node: &NodeView<'_>, moment: Moment, out: &mut Effects<Effect>) {
-        self.flooder.burst(node, moment, &node.local_peers(&self.members), out);
+        let peers = self.targets.among(node.peers, node.config.identity, &self.targets.members);
+        self.flooder.burst(node, moment, &peers, out);
     }
 
     fn withholds_shreds(&self) -> bool {
@@ -198,13 +201,15 @@ impl Saboteur {
         if node.config.policies.network.broadcasts_shreds_directly {
             // Nobody retransmits, so the others get the glimpse of it that a tree would give them.
             let glimpse = |set: &FecSet| FecSet { root: set.root, data: Vec::new(), code: set.code[..1].to_vec() };
-            self.send_straight(node, &self.members, &sets.iter().map(glimpse).collect::<Vec<_>>(), out);
+            self.send_straight(node, &self.targets.members, &sets.iter().map(glimpse).collect::<Vec<_>>(), out);
         }
     }
 
     /// Each version goes straight to those who are to get it: a tree would mix them at once.
     fn send_straight(&self, node: &NodeView<'_>, to: &[Pubkey], sets: &[FecSet], out: &mut Effects<Effect>) {
-        for peer in node.local_peers(to).into_iter().filter(|_| !self.withholds_shreds()) {
+        for peer in
+            self.targets.among(node.peers, node.config.identity, to).into_iter().filter(|_| !self.withholds_shreds())
+        {
             let Some(addresses) = Route::of(&peer.addresses) else { continue };
             let shreds = sets.iter().flat_map(|set| set.data.iter().chain(&set.code));
             out.extend(shreds.map(|shred| Effect::SendShred {
@@ -220,9 +225,15 @@ impl Saboteur {
             Fault::Spoil { how } => Some(Lie::begin(node.forks, batch, Some(*how))),
             Fault::Equivocate { to } => {
                 let deceived = if to.is_empty() {
-                    self.members.iter().filter(|member| **member != node.config.identity).step_by(2).copied().collect()
+                    self.targets
+                        .members
+                        .iter()
+                        .filter(|member| **member != node.config.identity)
+                        .step_by(2)
+                        .copied()
+                        .collect()
                 } else {
-                    to.iter().filter_map(|number| self.members.get(*number)).copied().collect()
+                    to.iter().filter_map(|number| self.targets.members.get(*number)).copied().collect()
                 };
                 let mut lie = Lie::begin(node.forks, batch, None);
                 lie.add_version(batch, node.config.key.insecure_clone(), node.config.identity);

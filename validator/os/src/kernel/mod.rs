@@ -31,6 +31,12 @@ compile_error!("Sundog runs on Linux and macOS; on Windows, use WSL 2");
 
 use std::{fs::File, io, process::Command};
 
+/// The name of this machine, or of its container.
+#[must_use]
+pub fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
 /// What each operating system does in its own way.
 pub(crate) trait Backend {
     /// Whether [`Self::end_with_parent`] has an effect.

@@ -25,6 +25,7 @@ use std::{fmt::Write as _, net::SocketAddr, path::PathBuf, sync::Arc, time::Dura
 use sundog_handles::lanes::Ends;
 use sundog_net::{
     admin::{Pending, Responder, Scope, SetIdentity},
+    operator::OperatorPort,
     quic::Port,
     tls::Credentials,
 };
@@ -84,12 +85,18 @@ pub(crate) struct Failover {
     /// Where the storage thread saves towers.
     pub tower_file: Arc<ArcSwap<TowerFile>>,
     pub quic: Vec<Port>,
+    operator_port: Option<OperatorPort>,
     pub continuity: Continuity,
 }
 
 impl Failover {
     /// Also returns the queue for requests, which holds one.
-    pub fn new(startup: &Startup<'_>, template: BootTemplate, tower_file: TowerFile) -> (Self, flume::Sender<Pending>) {
+    pub fn new(
+        startup: &Startup<'_>,
+        template: BootTemplate,
+        tower_file: TowerFile,
+        operator_port: Option<OperatorPort>,
+    ) -> (Self, flume::Sender<Pending>) {
         let (sender, requests) = flume::bounded(1);
         let failover = Self {
             requests,
@@ -102,6 +109,7 @@ impl Failover {
             role_checked: Now::default(),
             tower_file: Arc::new(ArcSwap::from_pointee(tower_file)),
             quic: Vec::new(),
+            operator_port,
             continuity: Continuity::default(),
         };
         (failover, sender)
@@ -255,6 +263,9 @@ impl Failover {
             port.set_identity(&credentials)?;
         }
         world.sync.set_identity(&credentials)?;
+        if let Some(port) = &self.operator_port {
+            port.set_identity(&credentials)?;
+        }
 
         let (mut node, effects) = boot.start(world.shell.clock.now())?;
         node.inherit_bundles(&mut seat.driven.node);

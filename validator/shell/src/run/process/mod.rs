@@ -2,6 +2,7 @@
 
 mod announcing;
 mod options;
+mod remote_control;
 pub(crate) mod startup;
 mod stranding;
 pub mod supervision;

@@ -14,6 +14,7 @@ use crate::{
         },
         process::{
             announcing,
+            remote_control::RemoteControl,
             startup::{Startup, sync_bounds, tower_of},
             stranding,
             supervision::Ended,
@@ -45,6 +46,7 @@ use sundog_net::{
     admin::{AdminPort, RpcService},
     faults::{Faults, Rules},
     ip_echo,
+    node_report::NodeReport,
     quic::{Dialer, Port},
     registry::PeerRegistry,
     served::Served,
@@ -141,7 +143,8 @@ async fn live(
     let (lanes, ends) = Lanes::new();
     let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };
-    let (failover, requests) = Failover::new(&startup, template, tower_file);
+    let RemoteControl { report, port } = RemoteControl::open(&startup, &shell, bound.clone())?;
+    let (failover, requests) = Failover::new(&startup, template, tower_file, port);
     let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
     let admin = AdminPort::open_with(ledger_path, Some(service), requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
@@ -149,7 +152,7 @@ async fn live(
     let timing = timing::measure(&options.extra, node.slots().root_bank());
     let pause_file = options.pause_file.clone();
     let node = Begun { node, effects, ends, recording, failover, registry, pause_file, timing };
-    let parts = Parts { node, known_peers, recorder };
+    let parts = Parts { node, known_peers, recorder, report };
     let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
         tracing::warn!(%error, "the addresses are only available in this log");
@@ -238,6 +241,7 @@ struct Parts {
     node: Begun,
     known_peers: KnownPeers,
     recorder: Recorder,
+    report: NodeReport,
 }
 
 /// The running threads, and the ways to end them.
@@ -339,7 +343,8 @@ impl Parts {
         let served = Readers { grpc: sockets.grpc, ..served };
         let Sockets { rpc, websocket, metrics, .. } = sockets;
         let (websocket_alias, has_supervisor_rpc) = (settings.websocket_alias(), options.has_supervisor_rpc);
-        let listeners = Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc };
+        let listeners =
+            Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc, report: Some(self.report) };
         let clients = served.start(settings, listeners, readers, &fail)?;
         Ok((Running { stop: stopped, store, feed, lanes, quic, node, storage, known_peers, clients }, failed))
     }
@@ -348,12 +353,15 @@ impl Parts {
 /// The node as RPC clients see it. It takes the faucet's key.
 fn open_chain(startup: &mut Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed) -> NodeChain {
     let node = NodeHandle::new(shell, feed.new_view());
+    let Options { faucet_address, extra, .. } = startup.options;
+    let remote_faucet =
+        faucet_address.map(|address| address.to_string()).or(extra.faucet_address.clone().map(String::from));
     NodeChain::open(node, startup.chain, feed.identity, ledger, startup.faucet.take())
         .with_snapshots(snapshots::directory(startup.ledger_path))
         .with_genesis(&startup.genesis)
         .with_feed(feed)
         .hiding_forks(startup.options.hides_forks)
-        .with_remote_faucet(startup.options.faucet_address)
+        .with_remote_faucet_at(remote_faucet)
         .signing_any_airdrop(startup.options.signs_any_airdrop)
         .with_fork(startup.settings.fork_source.clone())
 }

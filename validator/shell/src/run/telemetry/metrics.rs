@@ -270,8 +270,11 @@ impl Sources {
         page.counters(why("sync_faults", help, "why", |fault| sync.faults(fault)))
     }
 
-    /// Writes nothing while fault injection is off.
+    /// Writes only the operator port's refusals while fault injection is off.
     fn encode_faults(&self, page: &mut Page<'_, '_>) -> fmt::Result {
+        let help = "Connections and orders that the operator port refused, by reason";
+        page.counters(why("operator_refused", help, "why", |why| self.traffic.operator_refusals(why)))?;
+
         let Some(order) = self.faults.order() else { return Ok(()) };
         page.gauge("fault_order", "Sequence number of the active fault rules", order)?;
         let help = "Packets and connections affected by fault rules, by action";

@@ -16,6 +16,7 @@ use sundog_net::{
     capped::Capped,
     host,
     http::{Routes, SUPERVISOR_PATH},
+    node_report::{self, NodeReport},
     page::{self, Site},
 };
 use sundog_platform::{clock::unix_ms, lock};
@@ -33,15 +34,16 @@ const STEPS_MAX: usize = 1_024;
 /// # Errors
 /// If the listener fails.
 pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
-    serve_site(listener, sources.clone(), Arc::new(sources), None).await
+    serve_site(listener, sources.clone(), Arc::new(sources), None, None).await
 }
 
-/// The same, with the dashboard answered by `site`, and with JSON-RPC for a localnet's supervisor.
+/// The same, with the dashboard answered by `site`, JSON-RPC for a localnet's supervisor, and a console's `report`.
 pub(crate) async fn serve_site(
     listener: Capped,
     sources: Sources,
     site: Arc<dyn Site>,
     supervisor_rpc: Option<Routes>,
+    report: Option<NodeReport>,
 ) -> std::io::Result<()> {
     let router = Router::new()
         .route("/metrics", get(metrics))
@@ -49,6 +51,7 @@ pub(crate) async fn serve_site(
         .route("/shreds/{slot}", get(shreds))
         .route("/accounts/{slot}", get(accounts))
         .route("/gossip", get(gossip))
+        .route(node_report::PATH, get(|sources| node(sources, report)))
         .with_state(sources)
         .merge(page::router(site, listener.address()?));
     let for_client = |from, _: &_| match &supervisor_rpc {
@@ -112,6 +115,17 @@ async fn gossip(State(sources): State<Sources>) -> Response {
         Some(view) => page::json(&PushPage::new(&view)),
         None => (StatusCode::SERVICE_UNAVAILABLE, "the node is starting; try again\n").into_response(),
     }
+}
+
+/// This node as a console lists it.
+async fn node(State(sources): State<Sources>, report: Option<NodeReport>) -> Response {
+    let (Some(mut report), Some(view)) = (report, sources.view.load_full()) else {
+        return (StatusCode::SERVICE_UNAVAILABLE, "the node is starting; try again\n").into_response();
+    };
+    report.identity = view.gossip_now.me.to_string();
+    report.fault_order = sources.faults.order();
+    report.unix_ms = unix_ms();
+    page::json(&report)
 }
 
 impl Site for Sources {

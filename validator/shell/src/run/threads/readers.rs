@@ -9,7 +9,9 @@ use sundog_backend::{NodeChain, chain::streams};
 use sundog_config::Settings;
 use sundog_explorer::{Explorer, failures};
 use sundog_handles::{feed::Feed, policies::Policies};
-use sundog_net::{capped::Capped, http, places::Places, served::Served, traffic::Traffic, websocket};
+use sundog_net::{
+    capped::Capped, http, node_report::NodeReport, places::Places, served::Served, traffic::Traffic, websocket,
+};
 use sundog_platform::{
     cores::Cores,
     kernel::{handles, priority},
@@ -75,6 +77,8 @@ pub(crate) struct Listeners {
     pub websocket_alias: Option<TcpListener>,
     pub metrics: TcpListener,
     pub has_supervisor_rpc: bool,
+    /// What the metrics port tells a console.
+    pub report: Option<NodeReport>,
 }
 
 impl Readers {
@@ -87,7 +91,8 @@ impl Readers {
         fail: &mpsc::Sender<anyhow::Error>,
     ) -> io::Result<()> {
         let [rpc, websocket, metrics] = listeners;
-        let listeners = Listeners { rpc, websocket, websocket_alias: None, metrics, has_supervisor_rpc: false };
+        let listeners =
+            Listeners { rpc, websocket, websocket_alias: None, metrics, has_supervisor_rpc: false, report: None };
         self.start(settings, listeners, runtime, fail).map(drop)
     }
 
@@ -107,7 +112,7 @@ impl Readers {
         let calls = settings.rpc_connections_max().min(connections);
 
         let Self { chain, files, grpc, feed, sources } = self;
-        let Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc } = listeners;
+        let Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc, report } = listeners;
         chain.set_dashboard(metrics.local_addr()?.port(), failures::rejection);
 
         let mut places = Vec::new();
@@ -143,7 +148,7 @@ impl Readers {
             }
         });
         guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
-        guard(fail, "metrics", pages::serve_site(metrics, sources, explorer, supervisor_rpc));
+        guard(fail, "metrics", pages::serve_site(metrics, sources, explorer, supervisor_rpc, report));
         Ok(ClientConnections(places))
     }
 }

@@ -1,0 +1,62 @@
+//! What a console needs of a node: its report, and the operator port if the settings name an operator.
+
+use super::startup::Startup;
+use anyhow::{Context as _, ensure};
+use solana_signer::Signer as _;
+use std::net::SocketAddr;
+use sundog_handles::shell::Shell;
+use sundog_net::{
+    bound::Bound,
+    node_report::{ChainReport, NodeReport},
+    operator::{self, OperatorPort},
+    sockets::bind_exclusively,
+    tls::Credentials,
+};
+
+pub(super) struct RemoteControl {
+    pub(super) report: NodeReport,
+    pub(super) port: Option<OperatorPort>,
+}
+
+impl RemoteControl {
+    /// Starts serving the operator port, if there is to be one.
+    pub(super) fn open(startup: &Startup<'_>, shell: &Shell, bound: Bound) -> anyhow::Result<Self> {
+        let Startup { settings, options, .. } = *startup;
+        let mut chain = ChainReport::of(&startup.genesis, &startup.chain.genesis);
+        chain.ledger_slots = Some(settings.ledger_slots()).filter(|slots| *slots < u64::from(u32::MAX));
+        chain.ledger_mib = Some(settings.ledger_mib()).filter(|mib| *mib < u32::MAX);
+        chain.ledger_shreds = settings.limit_ledger_size;
+        let mut report = NodeReport::new(bound, chain, startup.voter.is_some());
+
+        let operators = options.extra.operators.iter().flatten().map(|operator| operator.0);
+        let operators = Vec::from_iter(operators);
+        if operators.is_empty() {
+            ensure!(
+                options.extra.operator_port.is_none(),
+                "--operator-port has no effect without --operator; pass both"
+            );
+            return Ok(Self { report, port: None });
+        }
+        ensure!(
+            !operators.contains(&startup.identity.pubkey()),
+            "--operator names this node's own identity; give the console a key of its own from `sundog keygen`"
+        );
+
+        let at = |port| bind_exclusively(SocketAddr::new(settings.bind_address(), port));
+        let listener = match options.extra.operator_port {
+            Some(port) => at(port),
+            // As for the other default ports, a busy one is replaced. The console reads it from the report.
+            None => at(operator::DEFAULT_PORT).or_else(|_| at(0)),
+        };
+        let listener = listener.context("cannot open the operator port; choose another with --operator-port")?;
+        listener.set_nonblocking(true)?;
+        let address = listener.local_addr()?;
+        report.operator_port = Some(address.port());
+        tracing::info!(%address, ?operators, "accepting orders from operators");
+
+        let credentials = Credentials::new(&startup.identity)?;
+        let port = OperatorPort::new(&credentials, operators, shell.faults.clone(), shell.traffic.clone())?;
+        tokio::spawn(port.clone().serve(tokio::net::TcpListener::from_std(listener)?));
+        Ok(Self { report, port: Some(port) })
+    }
+}

@@ -27,7 +27,7 @@ use commands::{
     NodeLedgers, anchor, completions, explain, export, features, forks, genesis, gossip, gulfstream, keygen, ledger,
     light,
     localnet::{self, shortcuts},
-    monitor, poh, replay, scenario, sim, surfpool, tower, trace, turbine, validator,
+    monitor, poh, replay, scenario, sim, stake, surfpool, tower, trace, turbine, validator,
 };
 use std::process::ExitCode;
 use sundog_localnet::{
@@ -77,6 +77,8 @@ enum Command {
     Validator(Box<validator::ValidatorArgs>),
     /// Create a genesis file.
     Genesis(Box<genesis::GenesisArgs>),
+    /// Add, change or remove the stake of a running cluster's validators.
+    Stake(stake::StakeArgs),
     /// List the feature gates, and whether a new localnet and mainnet have them.
     Features(features::FeaturesArgs),
     /// Generate or show a keypair in Solana's JSON format.
@@ -201,6 +203,7 @@ fn run(version: &'static str) -> ExitCode {
         Command::Surfpool(args) => surfpool::run(&args, &NodeLedgers),
         Command::Validator(args) => validator::run(*args),
         Command::Genesis(args) => genesis::run(&args),
+        Command::Stake(args) => stake::run(&args),
         Command::Features(args) => features::run(&args),
         Command::Keygen(args) => keygen::run(&args),
         Command::Ledger(args) => ledger::run(&args),

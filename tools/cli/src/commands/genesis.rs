@@ -3,6 +3,7 @@
 use anyhow::{anyhow, bail};
 use clap::Args;
 use serde::Serialize;
+use solana_address::Address;
 use solana_signer::Signer as _;
 use std::{
     path::{Path, PathBuf},
@@ -15,8 +16,8 @@ use sundog_localnet::{
     },
     genesis::{
         AuthorizedVoter, Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL,
-        accounts::{AccountArgs, Console},
-        epoch_slots, lamports, outside_stake, pace,
+        accounts::{self, AccountArgs, Console},
+        epoch_slots, lamports, outside_stake, pace, stake_authority,
     },
 };
 use sundog_runtime::{Rules, genesis::GenesisConfig};
@@ -38,6 +39,10 @@ pub struct GenesisArgs {
     /// Which key of each validator signs its votes, and may withdraw from its vote account.
     #[arg(long, value_enum, value_name = "KEY", default_value_t)]
     authorized_voter: AuthorizedVoter,
+    /// The address or keypair file that may deactivate the validators' stake, as `sundog stake` does with the faucet's
+    /// key. Default: nobody.
+    #[arg(long, value_name = "KEY")]
+    stake_authority: Option<String>,
     /// Keypair file of the faucet.
     #[arg(long, value_name = "FILE")]
     faucet: PathBuf,
@@ -119,10 +124,12 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         tell(warning);
     }
     plan.brought.warn_of_missing_syscalls(&plan.features).into_iter().for_each(tell);
-    let genesis = match kept(args, &plan)? {
+    let authority = args.stake_authority.as_deref().map(accounts::address).transpose()?;
+    let genesis = match kept(args, &plan, authority)? {
         Some(genesis) => genesis,
         None => {
-            let genesis = plan.build_for(args.authorized_voter)?;
+            let mut genesis = plan.build_for(args.authorized_voter)?;
+            stake_authority::set(&mut genesis, &plan.founders, authority);
             if let Some(directory) = args.out.parent() {
                 files::make_directory(directory)?;
             }
@@ -152,14 +159,20 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
 }
 
 /// The existing genesis, if it was made from the same plan.
-fn kept(args: &GenesisArgs, plan: &GenesisPlan) -> anyhow::Result<Option<GenesisConfig>> {
+fn kept(args: &GenesisArgs, plan: &GenesisPlan, authority: Option<Address>) -> anyhow::Result<Option<GenesisConfig>> {
     let there = std::fs::metadata(&args.out).is_ok_and(|meta| !meta.is_file() || meta.len() > 0);
     if args.force || !there {
         return Ok(None);
     }
     let out = args.out.display();
+    let is_same = |genesis: &GenesisConfig| {
+        let mut plain = genesis.clone();
+        let had_other_authority = stake_authority::set(&mut plain, &plan.founders, authority);
+        stake_authority::set(&mut plain, &plan.founders, None);
+        !had_other_authority && plan.made_for(&plain, args.hashes_per_tick.is_some(), args.authorized_voter)
+    };
     match files::read_genesis(&args.out) {
-        Ok(genesis) if plan.made_for(&genesis, args.hashes_per_tick.is_some(), args.authorized_voter) => {
+        Ok(genesis) if is_same(&genesis) => {
             tell(format_args!("keeping {out}, which has the same settings; --force creates a new one"));
             Ok(Some(genesis))
         }
@@ -172,7 +185,7 @@ fn kept(args: &GenesisArgs, plan: &GenesisPlan) -> anyhow::Result<Option<Genesis
     }
 }
 
-fn founder(text: &str) -> anyhow::Result<Founder> {
+pub(super) fn founder(text: &str) -> anyhow::Result<Founder> {
     let parts: Vec<&str> = text.split(',').map(str::trim).collect();
     let [identity, vote, sol] = parts[..] else {
         bail!(
@@ -225,6 +238,18 @@ mod tests {
         let genesis = files::read_genesis(&directory.path().join("out/genesis.bin")).expect("a genesis");
         let bls_key = sundog_runtime::genesis::bls_key(&identity);
         assert!(genesis.accounts[&vote.pubkey()].data.windows(bls_key.len()).any(|bytes| bytes == bls_key));
+    }
+
+    #[test]
+    fn a_genesis_is_kept_only_for_the_same_stake_authority() {
+        sundog_terminal::mute();
+        let directory = tempfile::tempdir().expect("a directory");
+        files::make_directory(&directory.path().join("out")).expect("a directory");
+        let [one, other] = [1, 2].map(|byte| Address::new_from_array([byte; 32]).to_string());
+        let first = make(directory.path(), "1000", &["--stake-authority", &one, "--force"]).expect("a genesis");
+        assert_eq!(make(directory.path(), "1000", &["--stake-authority", &one]).expect("the same"), first);
+        assert!(make(directory.path(), "1000", &["--stake-authority", &other]).is_err());
+        assert!(make(directory.path(), "1000", &[]).is_err());
     }
 
     #[test]

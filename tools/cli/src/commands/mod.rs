@@ -21,6 +21,7 @@ pub(crate) mod replay;
 pub(crate) mod scenario;
 pub mod set_identity;
 pub(crate) mod sim;
+pub(crate) mod stake;
 mod status;
 pub mod surfpool;
 pub(crate) mod tower;

@@ -48,7 +48,11 @@ pub const SUNDOG: &[Group] = &[
     rows("Watch the mechanisms", "trace gulfstream poh turbine gossip tower forks monitor"),
     lists(
         "More",
-        &[("Index and verify", "export light"), ("Run validators", "validator genesis keygen ledger"), ("Other", REST)],
+        &[
+            ("Index and verify", "export light"),
+            ("Run validators", "validator genesis keygen stake ledger"),
+            ("Other", REST),
+        ],
     ),
 ];
 

@@ -48,7 +48,7 @@ pub(crate) fn behind(url: &str) -> anyhow::Result<Nodes> {
 }
 
 /// A URL as the user typed it, which may be only a host and port.
-pub(super) fn with_scheme(url: &str) -> String {
+pub(crate) fn with_scheme(url: &str) -> String {
     let url = url.trim();
     if url.contains("://") { url.to_owned() } else { format!("http://{url}") }
 }

@@ -4,6 +4,7 @@ pub mod accounts;
 pub mod outside_stake;
 pub mod pace;
 pub mod plan;
+pub mod stake_authority;
 pub mod workspace;
 
 use self::accounts::Brought;

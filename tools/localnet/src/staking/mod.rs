@@ -1,12 +1,17 @@
 //! `localnet add --stake`: a validator that joins with ordinary transactions, as on a public cluster.
 //!
 //! The command only records what is wanted. The supervisor sends whatever the chain lacks, so the validator also gets its
-//! stake after an interrupted command, a power cut or a restore.
+//! stake after an interrupted command, a power cut or a restore. [`Adjustment`] does the same for any cluster, without a
+//! supervisor.
 
+mod adjustment;
+mod delegations;
 mod forecast;
 mod registrar;
 mod registration;
+mod vote_account;
 
+pub use adjustment::Adjustment;
 pub(crate) use registrar::Registrar;
 pub(crate) use registration::Registration;
 

@@ -1,6 +1,6 @@
 //! The keys of an added validator, and the two transactions that put it on the chain.
 
-use super::client;
+use super::{client, vote_account};
 use crate::{
     Cluster, Layout,
     directory::roster::{IDENTITY, VOTE_ACCOUNT},
@@ -17,10 +17,6 @@ use solana_stake_interface::{
 };
 use solana_system_interface::instruction::transfer;
 use solana_transaction::Transaction;
-use solana_vote_interface::{
-    instruction::{self as vote, CreateVoteAccountConfig},
-    state::{VoteAuthorize, VoteInit, VoteStateV4, VoterWithBLSArgs},
-};
 use sundog_net::client::Commitment;
 use sundog_runtime::Rules;
 use sundog_storage::{disk, files};
@@ -29,8 +25,6 @@ use sundog_types::Hash;
 const STAKE_ACCOUNT: &str = "stake-account.json";
 const TERMS: &str = "delegation.json";
 const TERMS_BYTES_MAX: u64 = 4_096;
-/// A vote account gets at most one in this many of the faucet's lamports for Alpenglow's admission tickets.
-const FAUCET_SHARE: u64 = 100;
 
 /// What the faucet pays for.
 #[derive(Serialize, Deserialize)]
@@ -110,24 +104,9 @@ impl Registration {
     /// Creates the vote account, and delegates to it. It can succeed only once, so stake that the user deactivates stays so.
     pub(super) fn delegation(&self, faucet: &Keypair, blockhash: Hash) -> Transaction {
         let (payer, account) = (faucet.pubkey(), self.vote_account());
-        let node_pubkey = self.identity.pubkey();
-        let init = VoteInit { node_pubkey, authorized_voter: account, authorized_withdrawer: account, commission: 0 };
-        let config = CreateVoteAccountConfig { space: VoteStateV4::size_of() as u64, with_seed: None };
+        let Terms { vote_lamports, has_bls_key, .. } = self.terms;
         let mut instructions =
-            vote::create_account_with_config(&payer, &account, &init, self.terms.vote_lamports, config);
-
-        // Admission takes a BLS key, which the node derives from its authorized voter (protocol/epochs.md#admission).
-        if self.terms.has_bls_key {
-            let bls = solana_bls_signatures::Keypair::derive_from_signer(&self.vote, b"alpenglow")
-                .expect("a keypair can sign");
-            let proof = bls.proof_of_possession(Some(&[b"ALPENGLOW", account.as_ref()].concat()));
-            let key = VoterWithBLSArgs {
-                bls_pubkey: bls.public.to_bytes_compressed(),
-                bls_proof_of_possession: proof.to_bytes_compressed(),
-            };
-            instructions.push(vote::authorize(&account, &account, &account, VoteAuthorize::VoterWithBLS(key)));
-        }
-
+            vote_account::create(&payer, &self.identity.pubkey(), &self.vote, vote_lamports, has_bls_key);
         instructions.push(stake::delegate_stake(&self.stake_account(), &payer, &account));
         Transaction::new_signed_with_payer(
             &instructions,
@@ -154,9 +133,8 @@ impl Terms {
         let available = client.balance(&files::read_keypair(&layout.faucet())?.pubkey(), Commitment::Confirmed)?;
 
         let founder = files::read_keypair(&layout.of_node(0, VOTE_ACCOUNT))?.pubkey();
-        let tickets =
-            genesis.accounts.get(&founder).map_or(0, |account| account.lamports).min(available / FAUCET_SHARE);
-        let vote_lamports = tickets.max(client.rent_minimum(VoteStateV4::size_of())?);
+        let founder_lamports = genesis.accounts.get(&founder).map_or(0, |account| account.lamports);
+        let vote_lamports = vote_account::balance(&client, founder_lamports, available)?;
 
         // One more SOL covers fees and the stake account's rent.
         let affordable = (available.saturating_sub(vote_lamports) / LAMPORTS_PER_SOL).saturating_sub(IDENTITY_SOL + 1);

@@ -1,0 +1,55 @@
+//! `sundog stake`.
+
+use super::genesis::founder;
+use crate::query::servers::with_scheme;
+use clap::Args;
+use solana_signer::Signer as _;
+use std::{path::PathBuf, time::Duration};
+use sundog_localnet::{genesis::LAMPORTS_PER_SOL, staking::Adjustment};
+use sundog_net::client::Client;
+use sundog_storage::files;
+use sundog_terminal::say;
+
+/// Arguments of `sundog stake`.
+#[derive(Args)]
+#[command(after_help = "\
+A new validator gets its vote account and stake once it has caught up. The command returns when it votes, or, for 0 SOL,
+when it can be stopped. That takes several epochs. Running it again is safe.
+
+Examples:
+  sundog stake --url http://node:8899 --faucet faucet.json --validator id.json,vote.json,1000
+  sundog stake --url http://node:8899 --faucet faucet.json --validator id.json,vote.json,0")]
+pub struct StakeArgs {
+    /// A validator: its identity keypair file, its vote account keypair file, and the stake in SOL that it is to have.
+    /// Can be repeated.
+    #[arg(long = "validator", value_name = "IDENTITY,VOTE,SOL", required = true)]
+    validators: Vec<String>,
+    /// The JSON-RPC URL of a node that stays in the cluster.
+    #[arg(long, short, value_name = "URL")]
+    url: String,
+    /// The keypair file that pays, and is the stake's authority.
+    #[arg(long, value_name = "FILE")]
+    faucet: PathBuf,
+    /// Fail after this many seconds.
+    #[arg(long, value_name = "SECONDS", default_value_t = 900)]
+    timeout: u32,
+    /// Return once the transactions are finalized, before the stake has warmed up or cooled down.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+/// Runs `sundog stake`.
+pub fn run(args: &StakeArgs) -> anyhow::Result<()> {
+    let adjustment = Adjustment {
+        client: Client::new(&with_scheme(&args.url)),
+        faucet: files::read_keypair(&args.faucet)?,
+        validators: args.validators.iter().map(|text| founder(text)).collect::<anyhow::Result<_>>()?,
+        waits_for_effect: !args.no_wait,
+    };
+    adjustment.run(Duration::from_secs(args.timeout.into()), &|line| say(line))?;
+
+    for validator in &adjustment.validators {
+        say(format_args!("{} has {} SOL delegated", validator.identity.pubkey(), validator.stake / LAMPORTS_PER_SOL));
+    }
+    Ok(())
+}

@@ -8,6 +8,7 @@ mod catching_up;
 mod cheats;
 mod compare;
 mod conditions;
+mod console;
 mod coverage;
 mod debugging;
 mod epochs;

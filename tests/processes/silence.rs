@@ -68,7 +68,7 @@ const REPORTERS: &[&str] =
 /// These read only files, start nodes of their own, or give the supervisor an order. Each includes its subcommands.
 const OTHERS: &[(&str, &str)] = &[
     ("", "anchor bench compare completions coverage features genesis keygen merge relay replay scenario sim"),
-    ("", "surfpool test"),
+    ("", "console stake surfpool test"),
     ("ledger ", "accounts block list renew repair verify"),
     (
         "localnet ",

@@ -15,10 +15,15 @@ use sundog_platform::kernel::process::{self, Signal};
 use sundog_storage::files;
 
 /// A directory with a genesis, and a folder of keys for each of its equal validators.
-struct Hosts(tempfile::TempDir);
+pub struct Hosts(tempfile::TempDir);
 
 impl Hosts {
     fn new(validators: usize) -> Self {
+        Self::with(validators, &[])
+    }
+
+    /// `flags` go to `sundog genesis`, which runs in the directory.
+    pub fn with(validators: usize, flags: &[&str]) -> Self {
         let hosts = Self(tempfile::tempdir().unwrap());
         let key = |name: String| {
             files::write_keypair(&hosts.file(&name), &Keypair::new(), false).unwrap();
@@ -33,17 +38,17 @@ impl Hosts {
             let [identity, vote] = ["identity", "vote"].map(|name| key(format!("{host}/{name}.json")));
             line.push(format!("--validator={identity},{vote},1000"));
         }
-        let made = run(&line);
-        assert!(made.status.success(), "{}", made.stderr);
+        let made = Command::new(program()).args(line).args(flags).current_dir(hosts.0.path()).output().unwrap();
+        assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         hosts
     }
 
-    fn file(&self, name: &str) -> PathBuf {
+    pub fn file(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
     /// Starts a validator with a command whose last word so far is the program.
-    fn start(&self, host: usize, command: &mut Command, flags: &str) -> Node {
+    pub fn start(&self, host: usize, command: &mut Command, flags: &str) -> Node {
         let directory = self.file(&host.to_string());
         let usual = "--identity identity.json --vote-account vote.json --genesis ../genesis.bin --ledger ledger";
         command.args(usual.split(' ')).args(flags.split_whitespace()).arg("--stop-with-stdin");
@@ -59,17 +64,17 @@ impl Hosts {
     }
 }
 
-struct Node {
+pub struct Node {
     directory: PathBuf,
     process: Child,
 }
 
 impl Node {
-    fn read(&self, name: &str) -> String {
+    pub fn read(&self, name: &str) -> String {
         fs::read_to_string(self.directory.join(name)).unwrap_or_default()
     }
 
-    fn bound(&self) -> Bound {
+    pub fn bound(&self) -> Bound {
         serde_json::from_str(&self.read("addresses.json")).unwrap()
     }
 
@@ -87,7 +92,7 @@ impl Node {
         until(state, || self.readiness() == Some((status, state.to_owned())));
     }
 
-    fn end(&mut self, signal: Signal) -> ExitStatus {
+    pub fn end(&mut self, signal: Signal) -> ExitStatus {
         process::signal(self.process.id(), signal).unwrap();
         until("it ends", || self.process.try_wait().unwrap().is_some());
         self.process.wait().unwrap()
@@ -102,7 +107,7 @@ impl Drop for Node {
 }
 
 /// `sundog validator` on free ports, behind the words of a command that runs it.
-fn validator(before: &[&str]) -> Command {
+pub fn validator(before: &[&str]) -> Command {
     let mut command = Command::new("env");
     command.env_remove("RUST_LOG").args(before).arg(program()).arg("validator").args(any_ports());
     command

@@ -24,8 +24,8 @@ mod spellings;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, error::ErrorKind};
 use commands::{
-    NodeLedgers, anchor, completions, explain, export, features, forks, genesis, gossip, gulfstream, keygen, ledger,
-    light,
+    NodeLedgers, anchor, completions, console, explain, export, features, forks, genesis, gossip, gulfstream, keygen,
+    ledger, light,
     localnet::{self, shortcuts},
     monitor, poh, replay, scenario, sim, stake, surfpool, tower, trace, turbine, validator,
 };
@@ -75,6 +75,8 @@ enum Command {
     Surfpool(Box<surfpool::SurfpoolArgs>),
     /// Run one validator.
     Validator(Box<validator::ValidatorArgs>),
+    /// Watch and break a cluster that runs on other hosts, such as Kubernetes.
+    Console(console::ConsoleArgs),
     /// Create a genesis file.
     Genesis(Box<genesis::GenesisArgs>),
     /// Add, change or remove the stake of a running cluster's validators.
@@ -202,6 +204,7 @@ fn run(version: &'static str) -> ExitCode {
         Command::Anchor(args) => anchor::run(&args),
         Command::Surfpool(args) => surfpool::run(&args, &NodeLedgers),
         Command::Validator(args) => validator::run(*args),
+        Command::Console(args) => console::run(args),
         Command::Genesis(args) => genesis::run(&args),
         Command::Stake(args) => stake::run(&args),
         Command::Features(args) => features::run(&args),

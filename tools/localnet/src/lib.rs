@@ -5,7 +5,8 @@
 //! # Design
 //!
 //! Begin with [`start()`]. It resolves the [`flags`] into a [`spec`], prepares the [`directory`] and the [`ports`], and
-//! runs the [`supervisor`].
+//! runs the [`supervisor`]. That owns the processes, and embeds the [`console`], which watches and commands nodes. The
+//! console also runs alone, for a cluster whose processes an engine owns.
 //!
 //! ```text
 //!   supervisor -- starts --> sundog validator (one process per node; ends when its stdin closes)
@@ -21,8 +22,10 @@
 //! The node's code.
 
 mod agave_lines;
+mod clock_shift;
 pub mod collecting;
 pub mod compat;
+pub mod console;
 pub mod debugging;
 pub mod directory;
 pub mod embedded;

@@ -1,9 +1,9 @@
 //! Sends a query to all nodes at once, and keeps track of those that do not respond.
 
-use crate::{Cluster, ClusterNode};
+use crate::{Cluster, ClusterNode, Layout, clock_shift, directory::hosts::ConsoleInfo};
 use anyhow::Context as _;
 use serde_json::Value;
-use std::{cell::RefCell, thread};
+use std::{cell::RefCell, collections::BTreeMap, thread};
 use sundog_net::client::{CallError, Client, RequestError};
 use sundog_net::page::Remote;
 use sundog_queries::{Answer, Gathered, Reply, Silence, Source, Unanswered, Who};
@@ -56,6 +56,8 @@ pub struct Nodes {
     pub servers: Vec<Server>,
     pub members: Vec<Member>,
     silent: RefCell<Vec<Silence>>,
+    /// How far the clock of each server is ahead, by its name.
+    clock_offsets_ms: BTreeMap<String, i64>,
 }
 
 impl Nodes {
@@ -80,6 +82,22 @@ impl Nodes {
             }
         }
         Ok(nodes)
+    }
+
+    /// The nodes of the localnet or console in a directory.
+    ///
+    /// # Errors
+    /// If none runs there.
+    pub fn read(layout: &Layout) -> anyhow::Result<Self> {
+        Ok(Self::of(&Cluster::read(&layout.cluster())?)?.on_hosts(ConsoleInfo::read(layout).as_ref()))
+    }
+
+    /// Converts the times in all replies to the console's clock.
+    pub(crate) fn on_hosts(mut self, console: Option<&ConsoleInfo>) -> Self {
+        for (number, host) in console.iter().flat_map(|console| &console.hosts).enumerate() {
+            self.clock_offsets_ms.insert(Layout::node_name(number), host.clock_offset_ms);
+        }
+        self
     }
 
     /// The members' names.
@@ -141,7 +159,9 @@ impl Nodes {
 impl Source for Nodes {
     fn get(&self, path: &str, only: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
         let mut replies = Vec::new();
-        for (server, Gathered { answers, silent }) in self.each(only, |server| server.dashboard.gather(path))? {
+        for (server, Gathered { mut answers, silent }) in self.each(only, |server| server.dashboard.gather(path))? {
+            let offset_ms = self.clock_offsets_ms.get(&server.name).copied().unwrap_or_default();
+            answers.iter_mut().for_each(|answer| clock_shift::reply(&mut answer.facts, offset_ms));
             replies.extend(server.named(answers));
             silent.into_iter().for_each(|silence| self.miss(silence));
         }
@@ -161,6 +181,7 @@ pub fn none_awake(cluster: &Cluster) -> String {
     let silent = Unanswered(Nodes::of(cluster).unwrap_or_default().silent());
     let remedy = match cluster.network.paused.first() {
         Some(node) => format!("`sundog localnet resume {node}` resumes one"),
+        None if cluster.nodes.iter().all(ClusterNode::is_remote) => "check the engine that runs them".to_owned(),
         None => "`sundog localnet restart 0` starts one".to_owned(),
     };
     format!("no node is running ({silent}); {remedy}")

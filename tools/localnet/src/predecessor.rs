@@ -3,7 +3,7 @@
 //! A script signals the owner of the RPC port, and starts the next validator in its next line. Agave's one process is gone
 //! by then, but our nodes are still flushing their ledgers.
 
-use crate::{Cluster, Interrupt, Layout, StartArgs, spec, supervisor::control};
+use crate::{Cluster, Interrupt, Layout, StartArgs, console::control, spec};
 use std::time::{Duration, Instant};
 use sundog_net::client::Client;
 

@@ -1,14 +1,15 @@
-//! The transfer that `sundog trace` and the dashboard's button send, so that there is something to watch.
+//! Transfers from the faucet: airdrops, and the one that `sundog trace` sends so that there is something to watch.
 
 use crate::{Cluster, ClusterNode, Layout, directory::gateway::GatewayInfo};
 use anyhow::{Context as _, ensure};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{cmp::Reverse, time::Duration};
+use std::{cmp::Reverse, path::Path, time::Duration};
 use sundog_faults::Fault;
 use sundog_net::client::{Client, Commitment, Preflight, RequestError};
+use sundog_platform::clock::unix_ms;
 use sundog_storage::files;
-use sundog_types::{Signature, Slot, payments, transaction::encode_transaction};
+use sundog_types::{Pubkey, Signature, Slot, payments, transaction::encode_transaction};
 
 /// A node that leads within this many slots would keep the transfer, and there would be no forward to show.
 const LEADS_SOON_SLOTS: u64 = 4;
@@ -16,6 +17,8 @@ const LEADS_SOON_SLOTS: u64 = 4;
 const CURRENT_SLOTS: u64 = 4;
 /// A node that takes longer to name its slot counts as behind.
 const SLOT_TIMEOUT: Duration = Duration::from_secs(2);
+/// More compute units than a transfer needs.
+const TRANSFER_UNITS: u32 = 10_000;
 
 /// Pays a new address its minimum balance from the faucet. Returns the signature, and the node that got the transfer.
 ///
@@ -28,9 +31,14 @@ pub fn send(layout: &Layout, cluster: &Cluster, node: Option<&ClusterNode>) -> a
 
     let client = Client::new(&node.rpc);
     let lamports = client.rent_minimum(0)?;
+    let recipient = Keypair::new().pubkey();
+    if cluster.faucet.is_empty() {
+        return Ok((airdrop(cluster, &client, &recipient, lamports.max(1))?.parse()?, node.name.clone()));
+    }
+
     let blockhash = client.latest_blockhash()?.value.blockhash;
-    let faucet = files::read_keypair(&layout.faucet())?;
-    let transfer = payments::transfer(&faucet, &Keypair::new().pubkey(), lamports.max(1), blockhash);
+    let faucet = files::read_keypair(&layout.dir.join(&cluster.faucet))?;
+    let transfer = payments::transfer(&faucet, &recipient, lamports.max(1), blockhash);
 
     // Preflight would refuse it on a node that is behind, which is when a trace is most useful.
     match client.send_transaction(&encode_transaction(&transfer), Preflight::Skip, None) {
@@ -38,6 +46,28 @@ pub fn send(layout: &Layout, cluster: &Cluster, node: Option<&ClusterNode>) -> a
         Ok(_) | Err(RequestError::Unreachable(_)) => Ok((transfer.signatures[0], node.name.clone())),
         Err(error) => Err(error.into()),
     }
+}
+
+/// Sends an airdrop through one of a cluster's nodes, and returns its signature. A console that has a faucet signs it,
+/// because its nodes may have none.
+///
+/// # Errors
+/// If nobody has a faucet, or the node refuses.
+pub fn airdrop(cluster: &Cluster, client: &Client, recipient: &Pubkey, lamports: u64) -> anyhow::Result<String> {
+    if !cluster.nodes.iter().any(ClusterNode::is_remote) {
+        return Ok(client.request_airdrop(recipient, lamports)?);
+    }
+    if cluster.faucet.is_empty() {
+        let remedy = "the console has no --faucet, and a node signed no airdrop";
+        return client.request_airdrop(recipient, lamports).context(remedy);
+    }
+
+    // Two equal airdrops under one blockhash would be one transaction, so each asks for its own compute unit limit.
+    let faucet = files::read_keypair(Path::new(&cluster.faucet))?;
+    let mut instructions = payments::budget(TRANSFER_UNITS + (unix_ms() % 100_000) as u32, 0).to_vec();
+    instructions.push(solana_system_interface::instruction::transfer(&faucet.pubkey(), recipient, lamports));
+    let transfer = payments::signed(&faucet, &instructions, client.latest_blockhash()?.value.blockhash);
+    Ok(client.send_transaction(&encode_transaction(&transfer), Preflight::Confirmed, None)?)
 }
 
 /// A node that could take the transfer.

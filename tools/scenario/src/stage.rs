@@ -47,6 +47,11 @@ pub trait Stage {
     /// The time since the start.
     fn now(&self) -> Duration;
 
+    /// The slot that the chain had reached when the scenario began. The scenario's slots count from there.
+    fn first_slot(&self) -> u64 {
+        0
+    }
+
     /// Whether its time is the machine's. A busy machine can confirm blocks without ever finalizing one, so a run on such
     /// a stage ends only after its first root.
     fn runs_in_real_time(&self) -> bool {

@@ -95,6 +95,8 @@ pub struct Spy {
     identity: Pubkey,
     address: SocketAddr,
     echoed: bool,
+    /// Whether it passes values on, as any node does.
+    relays: bool,
     /// The entrypoints on other machines, and whether each advertises a loopback address.
     remote: BTreeMap<SocketAddr, bool>,
     trouble: Option<Trouble>,
@@ -143,11 +145,23 @@ impl Spy {
             identity,
             address,
             echoed: answer.is_some(),
+            relays: true,
             remote: remote.map(|entrypoint| (*entrypoint, false)).collect(),
             trouble: None,
             votes: BTreeMap::new(),
             effects: Vec::new(),
         })
+    }
+
+    /// The same spy, but it never pushes or answers a pull, so it connects no nodes that cannot reach each other.
+    #[must_use]
+    pub fn without_relaying(self) -> Self {
+        Self { relays: false, ..self }
+    }
+
+    /// Replaces the entrypoints, as when their names resolve to other addresses.
+    pub fn set_entrypoints(&mut self, entrypoints: &[SocketAddr]) {
+        self.gossip.set_entrypoints(self.clock.now(), entrypoints);
     }
 
     /// Takes part in gossip for this long.
@@ -199,6 +213,7 @@ impl Spy {
     fn carry_out(&mut self) {
         for effect in self.effects.drain(..) {
             match effect {
+                Effect::Send { bytes, .. } if !self.relays && carries_values(&bytes) => {}
                 // A full socket buffer drops it, as the network may.
                 Effect::Send { to, bytes } => drop(self.socket.send_to(&bytes, to)),
                 Effect::Vote { from, .. } if self.votes.len() < VOTERS_MAX || self.votes.contains_key(&from) => {
@@ -305,6 +320,11 @@ impl Spy {
     }
 }
 
+/// Whether a datagram is a pull response or a push, by the tag that it begins with (protocol/gossip.md#messages).
+fn carries_values(datagram: &[u8]) -> bool {
+    matches!(datagram, [1 | 2, 0, 0, 0, ..])
+}
+
 /// A socket that can reach `first`, and the address that others see it at, unless something on the way changes it.
 fn bind(first: SocketAddr) -> Result<(UdpSocket, SocketAddr), SpyError> {
     let unspecified: IpAddr = if first.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
@@ -379,5 +399,17 @@ mod tests {
         let local = |text: &str| is_local(text.parse().expect("an address"));
         assert!(["127.0.0.1", "10.1.2.3", "192.168.0.9", "172.16.0.1", "::1", "fd00::1"].into_iter().all(local));
         assert!(!["8.8.8.8", "2001:db8::1", "172.32.0.1"].into_iter().any(local));
+    }
+
+    #[test]
+    fn a_spy_that_does_not_relay_withholds_pushes_and_pull_responses_and_still_pings() {
+        use sundog_gossip::wire::{Protocol, ping::Ping};
+        let (signer, from) = (Identity::new(Keypair::new()), Pubkey::default());
+        let messages = [
+            Protocol::PushMessage(from, Vec::new()),
+            Protocol::PullResponse(from, Vec::new()),
+            Protocol::PingMessage(Ping::new([0; 32], &signer)),
+        ];
+        assert_eq!(messages.map(|message| carries_values(&message.encode())), [true, true, false]);
     }
 }

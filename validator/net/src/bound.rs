@@ -39,6 +39,25 @@ impl Bound {
         [self.gossip, self.tvu, self.tvu_quic, self.tpu, self.tpu_quic, self.tpu_vote, self.repair, self.serve_repair]
     }
 
+    /// The same ports at another IP address.
+    pub fn at(&self, ip: IpAddr) -> Self {
+        let at = |bound: SocketAddr| SocketAddr::new(ip, bound.port());
+        Self {
+            gossip: at(self.gossip),
+            tvu: at(self.tvu),
+            tvu_quic: at(self.tvu_quic),
+            tpu: at(self.tpu),
+            tpu_quic: at(self.tpu_quic),
+            tpu_vote: at(self.tpu_vote),
+            repair: at(self.repair),
+            serve_repair: at(self.serve_repair),
+            rpc: at(self.rpc),
+            websocket: at(self.websocket),
+            metrics: at(self.metrics),
+            grpc: self.grpc.map(at),
+        }
+    }
+
     /// What a validator advertises: everything that it binds, at the address where others reach it.
     #[must_use]
     pub fn advertised(&self, ip: IpAddr) -> Addresses {

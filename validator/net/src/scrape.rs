@@ -9,6 +9,12 @@ pub const PREFIX: &str = "sundog";
 /// a suffix to counters, and braces for the absent labels.
 #[must_use]
 pub fn value(page: &str, name: &str) -> Option<u64> {
+    number(page, name)
+}
+
+/// The same for a number of any type, such as a fraction.
+#[must_use]
+pub fn number<T: std::str::FromStr>(page: &str, name: &str) -> Option<T> {
     page.lines().find_map(|line| {
         let (written, value) = line.strip_prefix(PREFIX)?.strip_prefix('_')?.split_once(' ')?;
         let written = written.strip_suffix("{}").unwrap_or(written);

@@ -21,6 +21,17 @@ pub struct About {
     pub acts: bool,
 }
 
+impl About {
+    /// How a console's title begins. This struct is released, so it cannot gain a field for that.
+    pub const CONSOLE_TITLE: &str = "cluster";
+
+    /// Whether the notes are a console's, whose commands cannot start or stop a node.
+    #[must_use]
+    pub fn engine_owns_processes(&self) -> bool {
+        self.acts && self.title.starts_with(Self::CONSOLE_TITLE)
+    }
+}
+
 /// Some notes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Batch {

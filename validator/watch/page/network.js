@@ -7,15 +7,19 @@ const TREATMENTS = [
   ['Heal this link', {}],
 ];
 
-function nodeOrders({ moment, nodes }, order) {
+function nodeOrders(context, order) {
+  const { moment, nodes } = context;
   const row = (member) => {
     const [node, halted] = [member.place, moment.halted(member)];
     const give = (words, request) => order(words, request, `${words} ${member.name}`);
-    return [nodeName(member), h('span', { class: 'condition' }, nodeCondition(moment, member) ?? '–'), [
-      give('Partition', { verb: 'partition', groups: [[node]] }),
+    const processOrders = [
       halted === 'paused' ? give('Resume', { verb: 'resume', node }) : give('Pause', { verb: 'pause', node }),
       give('Kill', { verb: 'kill', node }),
       give('Restart', { verb: 'restart', node }),
+    ];
+    return [nodeName(member), h('span', { class: 'condition' }, nodeCondition(moment, member) ?? '–'), [
+      give('Partition', { verb: 'partition', groups: [[node]] }),
+      ...engineOwnsProcesses(context) ? [] : processOrders,
     ]];
   };
   return table('Nodes', ['node', 'state', 'actions'], nodes.map(row));

@@ -7,9 +7,10 @@ use serde_json::json;
 use solana_address::Address;
 use std::{path::PathBuf, time::Duration};
 use sundog_localnet::{
-    Layout,
+    Cluster, Layout,
     genesis::{LAMPORTS_PER_SOL, accounts},
     ports::RPC_PORT,
+    transfer,
 };
 use sundog_net::client::{Client, Commitment};
 use sundog_terminal::{progress, say, say_json};
@@ -90,7 +91,8 @@ impl AirdropArgs {
 
 /// Requests the airdrop, and returns once it is confirmed.
 pub fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
-    let address = args.recipient()?.to_string();
+    let recipient = args.recipient()?;
+    let address = recipient.to_string();
     let client = Client::patient(&args.rpc_url(layout)?, CONFIRM_TIMEOUT).as_app();
     let minimum = client.rent_minimum(0)?;
     ensure!(
@@ -99,7 +101,10 @@ pub fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
         sol(minimum)
     );
     let signature = progress::during("waiting for the airdrop to be confirmed", || {
-        let signature = client.request_airdrop(&address, args.lamports)?;
+        let signature = match args.url {
+            Some(_) => client.request_airdrop(&address, args.lamports)?,
+            None => transfer::airdrop(&Cluster::read(&layout.cluster())?, &client, &recipient, args.lamports)?,
+        };
         confirm(&client, &signature).map(|()| signature)
     })?;
     let balance = client.balance(&address, Commitment::Confirmed)?;

@@ -3,6 +3,7 @@
 mod airdrop;
 pub mod anchor;
 pub(crate) mod completions;
+pub(crate) mod console;
 pub mod explain;
 pub(crate) mod export;
 pub mod features;

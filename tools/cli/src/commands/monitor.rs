@@ -5,10 +5,7 @@ use anyhow::{Context as _, ensure};
 use clap::Args;
 use std::{cell::OnceCell, net::SocketAddr, path::PathBuf};
 use sundog_localnet::{
-    Layout,
-    ports::RPC_PORT,
-    recording::ASK_EVERY,
-    supervisor::{control, interrupt::Interrupt},
+    Layout, console::control, ports::RPC_PORT, recording::ASK_EVERY, supervisor::interrupt::Interrupt,
 };
 use sundog_net::{
     client::{Client, Commitment},

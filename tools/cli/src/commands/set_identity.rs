@@ -9,8 +9,8 @@ use std::{
 };
 use sundog_localnet::{
     Cluster, Layout,
+    console::control::{self, Request},
     events::node_down,
-    supervisor::control::{self, Request},
 };
 use sundog_net::admin::{AdminClient, Scope, SecretKey, SetIdentity};
 use sundog_storage::{files, keypair};

@@ -50,7 +50,7 @@ pub const SUNDOG: &[Group] = &[
         "More",
         &[
             ("Index and verify", "export light"),
-            ("Run validators", "validator genesis keygen stake ledger"),
+            ("Run validators", "validator console genesis keygen stake ledger"),
             ("Other", REST),
         ],
     ),

@@ -87,7 +87,10 @@ pub fn awake<'a>(cluster: &'a Cluster, dir: &Path, node: &str) -> anyhow::Result
         let names: Vec<_> = cluster.nodes.iter().map(|node| node.name.as_str()).collect();
         bail!("there is no node {node}; --node takes one of {}", names.join(", "));
     };
-    if found.pid.is_none() {
+    if let Some(why) = found.ended.as_ref().filter(|_| found.is_remote()) {
+        bail!("{} is down: {why}; choose another with --node", found.name);
+    }
+    if !found.is_running() {
         let ledger = dir.join(&found.ledger);
         bail!(
             "{} is not running; start it with `sundog localnet restart {at}{}`, or read its ledger with --ledger {}",

@@ -7,7 +7,7 @@ use crate::{
 use anyhow::bail;
 use clap::Args;
 use std::path::PathBuf;
-use sundog_localnet::{Cluster, Layout, nodes::Nodes};
+use sundog_localnet::{Layout, nodes::Nodes};
 use sundog_queries::{Silence, Unanswered};
 use sundog_terminal::tell;
 
@@ -40,7 +40,7 @@ impl Target {
     pub fn show(&self, view: impl FnOnce(&Nodes) -> anyhow::Result<()>) -> anyhow::Result<()> {
         let nodes = match &self.url {
             Some(url) => servers::behind(url)?,
-            None => Nodes::of(&Cluster::read(&self.layout().cluster())?)?,
+            None => Nodes::read(&self.layout())?,
         };
         let shown = if nodes.servers.is_empty() { Err(Unanswered(nodes.silent()).into()) } else { view(&nodes) };
 

@@ -1,7 +1,7 @@
 //! `cluster.json`: what other programs need to know about a localnet.
 
-use super::{gateway::GatewayInfo, overview::Overview};
-use crate::{Layout, supervisor::control};
+use super::{gateway::GatewayInfo, hosts::ConsoleInfo, overview::Overview};
+use crate::{Layout, console::control};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io::ErrorKind, path::Path};
@@ -22,6 +22,7 @@ pub struct ClusterNode {
     /// The client that it runs; absent for Sundog.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<String>,
+    /// Absent while it is not running, and for a node on another host.
     pub pid: Option<u32>,
     /// Why it is not running, if it ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -40,9 +41,9 @@ pub struct ClusterNode {
     /// URL of its Yellowstone gRPC; empty for another client.
     #[serde(default)]
     pub grpc: String,
-    /// Its log, relative to the localnet's directory.
+    /// Its log, relative to the localnet's directory; empty for a node on another host.
     pub log: String,
-    /// Its ledger, relative to the localnet's directory.
+    /// Its ledger, relative to the localnet's directory; empty for a node on another host.
     pub ledger: String,
 }
 
@@ -51,7 +52,7 @@ pub struct ClusterNode {
 pub struct Cluster {
     /// The genesis hash, base58.
     pub genesis_hash: String,
-    /// The faucet's keypair file, relative to the localnet's directory.
+    /// The faucet's keypair file, relative to the localnet's directory. A console's is absolute, or empty if it has none.
     pub faucet: String,
     pub nodes: Vec<ClusterNode>,
     /// URL of the page that shows the cluster.
@@ -73,6 +74,8 @@ pub(crate) struct ClusterFile<'a> {
     pub chain: &'a Overview,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub gateway: Option<&'a GatewayInfo>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console: Option<&'a ConsoleInfo>,
     /// The nodes that exited without being asked to.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub failed: &'a BTreeSet<usize>,
@@ -98,6 +101,10 @@ impl Cluster {
         let text = match std::fs::read(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
                 if control::answers(&layout) {
+                    ensure!(
+                        !control::is_console(&layout),
+                        "the console has not found its cluster yet; its output says why"
+                    );
                     bail!("the localnet in {} is starting; try again in a few seconds", layout.dir.display());
                 }
                 bail!(control::absent(&layout));
@@ -111,7 +118,7 @@ impl Cluster {
 
     /// The node with this number, if it runs and is not paused.
     pub fn awake(&self, node: usize) -> Option<&ClusterNode> {
-        self.nodes.get(node).filter(|listed| listed.pid.is_some() && !self.network.paused.contains(&node))
+        self.nodes.get(node).filter(|listed| listed.is_running() && !self.network.paused.contains(&node))
     }
 
     /// Those of these nodes that run Sundog.
@@ -131,6 +138,18 @@ impl Cluster {
 }
 
 impl ClusterNode {
+    /// Whether its process runs, or, on another host, whether it responds.
+    pub const fn is_running(&self) -> bool {
+        self.pid.is_some() || self.is_remote() && self.ended.is_none()
+    }
+
+    /// Whether a console has listed it. Its process and files are then out of reach.
+    pub const fn is_remote(&self) -> bool {
+        self.pid.is_none()
+            && self.ledger.is_empty()
+            && (!self.rpc.is_empty() || !self.metrics.is_empty() || self.ended.is_some())
+    }
+
     /// Where the supervisor calls it. Scripts end a validator by the process that has a socket on its RPC port, and fail if
     /// they find two.
     pub(crate) fn supervisor_rpc(&self) -> String {

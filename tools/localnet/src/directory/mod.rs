@@ -2,6 +2,7 @@
 
 pub(crate) mod cluster;
 pub mod gateway;
+pub mod hosts;
 pub(crate) mod layout;
 pub mod overview;
 pub mod roster;
@@ -11,6 +12,7 @@ pub mod urls;
 
 use crate::{
     Layout,
+    console::control,
     debugging::PROJECTS_FILE,
     events::{Code, Problem},
     flags::test_validator,
@@ -18,7 +20,7 @@ use crate::{
         accounts::Brought,
         plan::{Plan, make_genesis},
     },
-    supervisor::{control, interrupt::Interrupt},
+    supervisor::interrupt::Interrupt,
 };
 use anyhow::{Context as _, bail};
 use std::{
@@ -79,6 +81,10 @@ impl Drop for Claim<'_> {
 
 /// What to tell somebody who wants to start a localnet where one runs.
 pub fn taken(layout: &Layout) -> Problem {
+    if control::is_console(layout) {
+        let cause = format!("a console is already running in {}; stop it with Ctrl-C", layout.shown());
+        return or_another_directory(Problem::new(Code::AlreadyRunning).text(cause));
+    }
     let cause = format!("a localnet is already running in {}; stop it with ", layout.shown());
     or_another_directory(Problem::new(Code::AlreadyRunning).text(cause).stop_command().fixes_it())
 }

@@ -2,6 +2,7 @@
 
 use crate::{Layout, genesis::plan::Plan};
 use serde::{Deserialize, Serialize};
+use sundog_net::node_report::ChainReport;
 use sundog_watch::trace::grouped;
 
 /// A validator's default limits.
@@ -45,9 +46,29 @@ impl Overview {
         layout.read_cluster_field("chain")
     }
 
+    /// The overview of a chain that a console has found.
+    pub(crate) fn reported(chain: &ChainReport, has_faults: bool) -> Self {
+        let modes = [("instant", chain.is_instant), ("cheatcodes", chain.has_cheatcodes), ("faults", has_faults)];
+        Self {
+            resumed: true,
+            modes: modes.iter().filter(|(_, is_on)| *is_on).map(|(mode, _)| (*mode).to_owned()).collect(),
+            slot_ms: chain.slot_ms,
+            history: History { slots: chain.ledger_slots, shreds: chain.ledger_shreds, mib: chain.ledger_mib },
+        }
+    }
+
+    /// Whether a mode is on.
+    pub fn has(&self, mode: &str) -> bool {
+        self.modes.iter().any(|on| on == mode)
+    }
+
     /// A line about the chain, and one about its history.
     pub fn lines(&self) -> [String; 2] {
-        let origin = if self.resumed { "resumed" } else { "new" };
+        self.lines_from(if self.resumed { "resumed" } else { "new" })
+    }
+
+    /// The same with other words for where the chain comes from.
+    pub fn lines_from(&self, origin: &str) -> [String; 2] {
         let modes = if self.modes.is_empty() { "default".to_owned() } else { self.modes.join(", ") };
 
         let History { slots, shreds, mib } = self.history;
@@ -65,6 +86,6 @@ impl Overview {
         let time =
             if minutes < 120.0 { format!("{minutes:.1} minutes") } else { format!("{:.1} hours", minutes / 60.0) };
         // Instant slots end early while transactions arrive.
-        if self.modes.iter().any(|mode| mode == "instant") { time + " when idle" } else { time }
+        if self.has("instant") { time + " when idle" } else { time }
     }
 }

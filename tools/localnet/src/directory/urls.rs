@@ -1,7 +1,7 @@
 //! The URLs at which apps and people reach a localnet.
 
 use super::gateway::GatewayInfo;
-use crate::{Cluster, Layout, supervisor::control};
+use crate::{Cluster, Layout, console::control};
 use std::io::IsTerminal as _;
 
 /// Solana Explorer runs in the browser, so it can query a node on this machine. A query may contain `:` and `/`.
@@ -19,7 +19,9 @@ pub struct Urls {
 
 impl Urls {
     pub fn new(cluster: &Cluster, gateway: Option<&GatewayInfo>) -> Self {
-        let node = cluster.nodes.first().cloned().unwrap_or_default();
+        // An engine replaces nodes at other addresses.
+        let remote = cluster.nodes.iter().find(|node| node.is_remote() && node.is_running());
+        let node = remote.or(cluster.nodes.first()).cloned().unwrap_or_default();
         let Some(gateway) = gateway else {
             return Self { rpc: node.rpc, websocket: node.websocket, grpc: node.grpc, gossip: node.gossip };
         };

@@ -2,16 +2,12 @@
 
 use crate::{
     Cluster, Layout,
+    console::control::{self, Request},
     directory::gateway::{GatewayInfo, owns_node},
     flags::Flag,
     genesis::workspace::{self, Fixtures, Workspace},
     spec::RunSpec,
-    supervisor::{
-        control::{self, Request},
-        lagging::LaggingNode,
-        localnet::Localnet,
-        terminal::Terminal,
-    },
+    supervisor::{lagging::LaggingNode, localnet::Localnet, terminal::Terminal},
 };
 use anyhow::{Context as _, ensure};
 use std::{

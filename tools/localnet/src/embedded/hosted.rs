@@ -2,9 +2,10 @@
 
 use super::{stand_in::Spawn, temporary::await_ready};
 use crate::{
-    Cluster, FlagLine, Interrupt, Layout, directory,
+    Cluster, FlagLine, Interrupt, Layout,
+    console::control::{self, Request},
+    directory,
     flags::{conceal, persona::PROGRAM_VARIABLE, test_validator},
-    supervisor::control::{self, Request},
 };
 use anyhow::{Context as _, bail, ensure};
 use std::{

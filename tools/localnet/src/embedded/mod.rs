@@ -1,6 +1,7 @@
 //! Localnets that a benchmark, a scenario or `sundog test` runs for itself.
 
 pub(crate) mod conditions;
+mod history;
 pub mod hosted;
 pub(crate) mod stage;
 pub mod stand_in;

@@ -1,8 +1,10 @@
-//! A localnet as the stage of a scenario. It is used as any program could: by its verbs, its notes and RPC.
+//! A localnet, or a console's cluster, as the stage of a scenario. It is used as any program could: by its verbs, its notes and RPC.
 
 use crate::{
-    Cluster, Interrupt, OwnLocalnet, recording,
-    supervisor::control::{self, Request},
+    Cluster, Interrupt, Layout, OwnLocalnet,
+    console::control::{self, Request},
+    embedded::history::History,
+    recording,
 };
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
@@ -24,9 +26,17 @@ use sundog_watch::{Batch, Member, Recording};
 /// The most signatures in a call of `getSignatureStatuses`. Each call is timed on its own.
 const STATUSES_MAX: usize = 256;
 
+enum Owner {
+    /// It ends with the stage.
+    Localnet { _localnet: OwnLocalnet },
+    /// The cluster ran before the scenario, and outlives it.
+    Engine(History),
+}
+
 /// A localnet that plays a scenario.
 pub struct LocalStage {
-    localnet: OwnLocalnet,
+    layout: Layout,
+    owner: Owner,
     pub cluster: Cluster,
     /// The nodes that exited without being asked to.
     failed: BTreeSet<usize>,
@@ -59,9 +69,27 @@ impl LocalStage {
             scenario.is_instant().then_some("--instant"),
         ];
         let cluster = localnet.start(&flags.split(' ').chain(more.into_iter().flatten()).collect::<Vec<_>>())?;
-        let (faucet, (nodes, calls)) = (files::read_keypair(&localnet.layout.faucet())?, Default::default());
+        let (layout, faucet) = (localnet.layout.clone(), files::read_keypair(&localnet.layout.faucet())?);
+        Self::new(layout, Owner::Localnet { _localnet: localnet }, cluster, faucet, interrupt)
+    }
+
+    /// Plays on the cluster of the console in a directory, and heals it afterward. `payer` has the lamports.
+    pub fn attach(layout: &Layout, payer: Keypair, interrupt: &Interrupt) -> anyhow::Result<Self> {
+        let cluster = Cluster::read(&layout.cluster())?;
+        Self::new(layout.clone(), Owner::Engine(History::of(layout, &cluster)?), cluster, payer, interrupt)
+    }
+
+    fn new(
+        layout: Layout,
+        owner: Owner,
+        cluster: Cluster,
+        faucet: Keypair,
+        interrupt: &Interrupt,
+    ) -> anyhow::Result<Self> {
+        let (nodes, calls) = Default::default();
         let mut stage = Self {
-            localnet,
+            layout,
+            owner,
             cluster,
             failed: BTreeSet::new(),
             nodes,
@@ -81,19 +109,34 @@ impl LocalStage {
 
     /// The same, with what the nodes know about these transactions.
     pub fn recording_with(&self, broken: Option<String>, named: &[Signature]) -> anyhow::Result<Recording> {
-        recording::gather(control::page(&self.localnet.layout)?, Duration::ZERO, &self.interrupt, broken, named)
+        recording::gather(control::page(&self.layout)?, Duration::ZERO, &self.interrupt, broken, named)
     }
 
     fn read_cluster(&mut self) -> anyhow::Result<()> {
         anyhow::ensure!(!self.interrupt.is_asked(), "the run was interrupted");
-        (self.cluster, self.failed) = Cluster::read_with_failed(&self.localnet.layout.cluster())?;
-        let new = self.cluster.nodes.iter().skip(self.nodes.len());
-        self.nodes.extend(new.map(|node| (Client::new(&node.rpc), Remote::new(&node.metrics))));
+        let (cluster, failed) = Cluster::read_with_failed(&self.layout.cluster())?;
+        let is_same = |number: usize| {
+            cluster.nodes.get(number).is_some_and(|node| node.identity == self.cluster.nodes[number].identity)
+        };
+        anyhow::ensure!(
+            matches!(self.owner, Owner::Localnet { .. }) || (0..self.cluster.nodes.len()).all(is_same),
+            "the nodes have other numbers now, because some joined or left; run the scenario again"
+        );
+
+        for (number, node) in cluster.nodes.iter().enumerate() {
+            let clients = || (Client::new(&node.rpc), Remote::new(&node.metrics));
+            match self.nodes.get_mut(number) {
+                Some(known) if self.cluster.nodes[number].metrics != node.metrics => *known = clients(),
+                Some(_) => {}
+                None => self.nodes.push(clients()),
+            }
+        }
+        (self.cluster, self.failed) = (cluster, failed);
         Ok(())
     }
 
     fn ask(&mut self, verb: &Verb, request: &Request) -> Result<(), Refusal> {
-        let done = control::ask(&self.localnet.layout, request);
+        let done = control::ask(&self.layout, request);
         match self.read_cluster().and(done) {
             Err(_) if matches!(verb, Verb::Act(node, _) if verb.needs_down().is_none() && matches!(self.life(*node), Life::Failed(_))) => {
                 Ok(())
@@ -114,16 +157,49 @@ impl LocalStage {
     }
 }
 
+impl Drop for LocalStage {
+    fn drop(&mut self) {
+        let has_faults = || Cluster::read(&self.layout.cluster()).is_ok_and(|cluster| !cluster.network.is_whole());
+        if matches!(self.owner, Owner::Engine(_))
+            && has_faults()
+            && let Err(error) = control::ask(&self.layout, &Request::Heal)
+        {
+            sundog_terminal::tell(format_args!("warning: the scenario's faults may still be in place: {error:#}"));
+        }
+    }
+}
+
 impl Stage for LocalStage {
     fn wait(&mut self, time: Duration) -> Result<Batch, Broken> {
         std::thread::sleep(time);
         self.read_cluster().map_err(|error| Broken::new("the localnet runs", format!("{error:#}")))?;
         let mut all = Batch::default();
-        for (place, (node, (_, notes))) in self.cluster.nodes.iter().zip(&mut self.nodes).enumerate() {
+        for node in &self.cluster.nodes {
             all.about.members.push(Member::new(&node.identity.parse().unwrap_or_default(), node.stake));
-            all.notes.extend(self.cluster.awake(place).and_then(|_| notes.notes().ok()).unwrap_or_default().notes);
+        }
+
+        // In turn, distant nodes would take longer than a slot.
+        let cluster = &self.cluster;
+        let batches: Vec<Batch> = std::thread::scope(|scope| {
+            let nodes = self.nodes.iter_mut().enumerate();
+            let asking =
+                Vec::from_iter(nodes.map(|(place, (_, notes))| {
+                    scope.spawn(move || cluster.awake(place).and_then(|_| notes.notes().ok()))
+                }));
+            asking.into_iter().map(|thread| thread.join().expect("asking does not panic").unwrap_or_default()).collect()
+        });
+
+        for (place, Batch { mut notes, .. }) in batches.into_iter().enumerate() {
+            if let Owner::Engine(history) = &self.owner {
+                history.filter(place, &mut notes);
+            }
+            all.notes.append(&mut notes);
         }
         Ok(all)
+    }
+
+    fn first_slot(&self) -> u64 {
+        if let Owner::Engine(history) = &self.owner { history.slot } else { 0 }
     }
 
     fn now(&self) -> Duration {
@@ -153,7 +229,9 @@ impl Stage for LocalStage {
 
     fn count(&mut self, node: usize, metric: &str, label: Option<&str>) -> Option<u64> {
         let url = &self.cluster.awake(node)?.metrics;
-        self.nodes[node].0.get(url).map_or(Some(0), |page| scrape::count(&page, metric, label))
+        let count = self.nodes[node].0.get(url).map_or(Some(0), |page| scrape::count(&page, metric, label))?;
+        let earlier = if let Owner::Engine(history) = &self.owner { history.count(node, metric, label) } else { 0 };
+        Some(count.saturating_sub(earlier))
     }
 
     fn rpc_p99(&self) -> Option<Duration> {

@@ -30,7 +30,7 @@ impl OwnLocalnet {
         let temporary = directory.is_none().then(|| tempfile::TempDir::with_prefix("sundog-")).transpose()?;
         let layout =
             Layout::new(directory.or(temporary.as_ref().map(tempfile::TempDir::path)).expect("one of the two"));
-        if crate::supervisor::control::answers(&layout) {
+        if crate::console::control::answers(&layout) {
             bail!("a localnet is already running in {}; use another directory", layout.shown());
         }
         Ok(Self { layout, rpc_port: 0, child: None, watchdog: None, _temporary: temporary })
@@ -53,7 +53,7 @@ impl OwnLocalnet {
     pub fn stop(&mut self) {
         let Some(mut child) = self.child.take() else { return };
         // One that does not answer may be ending already, as after Ctrl-C.
-        if crate::supervisor::control::ask(&self.layout, &crate::supervisor::control::Request::Down).is_err() {
+        if crate::console::control::ask(&self.layout, &crate::console::control::Request::Down).is_err() {
             let _ = child.kill();
         }
         let _ = child.wait();

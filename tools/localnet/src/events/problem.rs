@@ -29,6 +29,7 @@ pub(crate) enum Code {
     LowDiskSpace,
     MissingSyscall,
     FeatureGatesDiffer,
+    EngineOwnsProcesses,
     /// Any other error, or a code from a newer localnet.
     #[serde(other)]
     Failed,

@@ -13,6 +13,7 @@ pub mod unmet;
 
 use crate::{
     Interrupt, Layout, StartArgs,
+    console::control,
     directory::{self, ChainSpec},
     events::{self, Problem},
     flags::{Flag, Persona, environment::Environment, line::Fingerprints, no_op, table::Resume},
@@ -21,7 +22,6 @@ use crate::{
         workspace::{self, Builds},
     },
     ports::PortSpec,
-    supervisor::control,
 };
 use anyhow::{Context as _, ensure};
 use chain::ChainResolver;

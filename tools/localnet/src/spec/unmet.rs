@@ -3,6 +3,7 @@
 use super::remembered::run_settings::RunSettings;
 use crate::{
     Cluster, FlagLine, Layout, StartArgs,
+    console::control,
     directory::urls::Urls,
     events::{self, Code, Problem},
     flags::{
@@ -14,7 +15,6 @@ use crate::{
         table::Resume,
     },
     genesis::plan::Plan,
-    supervisor::control,
 };
 use anyhow::Context as _;
 use solana_signer::Signer as _;

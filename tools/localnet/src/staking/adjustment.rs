@@ -53,6 +53,7 @@ struct Voter {
     vote_pubkey: String,
     activated_stake: u64,
     epoch_vote_account: bool,
+    last_vote: u64,
 }
 
 impl Adjustment {
@@ -102,7 +103,9 @@ impl Adjustment {
         // New stake comes first, so that the chain always has some.
         changes.sort_by_key(|(_, change)| !matches!(change, Change::Delegate { .. }));
         if let Some(&(validator, change)) = changes.first() {
-            self.check_supermajority(&delegations)?;
+            if changes.iter().any(|(_, change)| !matches!(change, Change::Delegate { .. })) {
+                self.check_supermajority(&delegations)?;
+            }
             return self.carry_out(validator, change, &delegations, tell).map(Some);
         }
 
@@ -128,8 +131,8 @@ impl Adjustment {
         Ok(changes)
     }
 
-    fn voters(&self) -> Result<Voters, RequestError> {
-        self.client.request("getVoteAccounts", &json!([{"commitment": "finalized", "keepUnstakedDelinquents": true}]))
+    fn voters(&self, commitment: &str) -> Result<Voters, RequestError> {
+        self.client.request("getVoteAccounts", &json!([{"commitment": commitment, "keepUnstakedDelinquents": true}]))
     }
 
     /// Refuses to leave a third of the stake with validators that do not vote. One that gets its first stake counts as
@@ -137,7 +140,7 @@ impl Adjustment {
     fn check_supermajority(&self, delegations: &Delegations) -> anyhow::Result<()> {
         let mut totals = delegations.totals();
         totals.extend(self.validators.iter().map(|validator| (validator.vote.pubkey(), validator.stake)));
-        let delinquent = self.voters()?.delinquent;
+        let delinquent = self.voters("confirmed")?.delinquent;
         let is_silent =
             |vote: &str| delinquent.iter().any(|voter| voter.vote_pubkey == vote && voter.epoch_vote_account);
 
@@ -219,7 +222,7 @@ impl Adjustment {
         }
 
         // An existing vote account shows what this chain's rules ask of one.
-        let voters = self.voters()?;
+        let voters = self.voters("confirmed")?;
         let model = voters.current.iter().chain(&voters.delinquent).max_by_key(|voter| voter.activated_stake);
         let model =
             self.client.account(&model.context("the chain has no vote account")?.vote_pubkey, Commitment::Confirmed)?;
@@ -242,7 +245,7 @@ impl Adjustment {
     }
 
     fn pending_effect(&self) -> anyhow::Result<Option<String>> {
-        let Voters { current, delinquent } = self.voters()?;
+        let Voters { current, delinquent } = self.voters("finalized")?;
         for validator in &self.validators {
             let (name, vote) = (validator.identity.pubkey(), validator.vote.pubkey().to_string());
             let Some(voter) = current.iter().chain(&delinquent).find(|voter| voter.vote_pubkey == vote) else {
@@ -253,7 +256,6 @@ impl Adjustment {
             };
 
             let active = voter.activated_stake.div_ceil(LAMPORTS_PER_SOL);
-            let is_voting = current.iter().any(|voter| voter.vote_pubkey == vote);
             let reason = match validator.stake {
                 0 if active > 0 => format!("still has {active} SOL active"),
                 0 if voter.epoch_vote_account || self.is_scheduled(validator)? => {
@@ -261,7 +263,7 @@ impl Adjustment {
                 }
                 0 => continue,
                 _ if !voter.epoch_vote_account => "is not in this epoch's stakes yet".to_owned(),
-                _ if !is_voting => "does not vote".to_owned(),
+                _ if voter.last_vote == 0 => "has not voted yet".to_owned(),
                 _ => continue,
             };
             return Ok(Some(format!("{name} {reason}")));

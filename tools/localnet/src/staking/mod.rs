@@ -17,9 +17,9 @@ pub(crate) use registration::Registration;
 
 use crate::{
     Cluster, ClusterNode, Layout,
+    console::control::{self, Request},
     genesis::{self, LAMPORTS_PER_SOL},
     nodes::none_awake,
-    supervisor::control::{self, Request},
 };
 use anyhow::{Context as _, ensure};
 use forecast::Forecast;

@@ -1,12 +1,11 @@
-//! The fault rules of a localnet's nodes, and the timers that end faults.
+//! The fault rules of a localnet's nodes, which they read from standard input.
 
 use super::{processes::Processes, registry::Registry};
 use crate::events::{Code, Problem};
 use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
-use sundog_faults::{Diversion, Endpoint, Fault, LinkOrder, Network, Timers, Verb};
+use sundog_faults::{Diversion, Endpoint, Fault, LinkOrder, Network};
 use sundog_net::{client::Client, scrape};
-use sundog_platform::clock::unix_ms;
 
 /// How long a node may take to apply new rules.
 const FOLLOW_WAIT: Duration = Duration::from_secs(10);
@@ -16,44 +15,19 @@ const ASK_EVERY: Duration = Duration::from_millis(10);
 pub struct Faults {
     /// Whether the nodes accept fault rules.
     is_enabled: bool,
-    /// When faults end, in milliseconds since the Unix epoch.
-    timers: Timers,
     /// The number of the latest rules. A node reports it once they apply.
     order: u64,
 }
 
 impl Faults {
     pub fn new(is_enabled: bool) -> Self {
-        Self { is_enabled, timers: Timers::default(), order: 0 }
+        Self { is_enabled, order: 0 }
     }
 
     pub fn check_enabled(&self) -> anyhow::Result<()> {
         let problem = Problem::new(Code::FaultsOff).text("fault injection is off on this localnet; start it with ");
         ensure!(self.is_enabled, problem.flag_as("--faults", "`sundog localnet --faults`").fixes_it());
         Ok(())
-    }
-
-    /// Fails if a command could not get this timer.
-    pub fn check_timer(&self, verb: &Verb, lasts_ms: Option<u64>) -> anyhow::Result<()> {
-        Ok(self.timers.clone().set(verb, lasts_ms)?)
-    }
-
-    /// Records when a command that was just carried out is undone, if ever.
-    pub fn set_timer(&mut self, registry: &mut Registry, verb: &Verb, lasts_ms: Option<u64>) -> anyhow::Result<()> {
-        self.timers.set(verb, lasts_ms.map(|time| unix_ms() + time))?;
-        self.list_timers(registry);
-        Ok(())
-    }
-
-    /// Removes and returns the commands whose time is over.
-    pub fn take_due(&mut self, registry: &mut Registry) -> Vec<Verb> {
-        let due = self.timers.due(unix_ms());
-        self.list_timers(registry);
-        due
-    }
-
-    fn list_timers(&self, registry: &mut Registry) {
-        registry.cluster.timers = self.timers.waiting().iter().map(|(end, verb)| (verb.to_string(), *end)).collect();
     }
 
     /// The rules that a node has to follow at this moment, as one line. `None` if it takes no rules.

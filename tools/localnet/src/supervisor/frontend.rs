@@ -1,12 +1,11 @@
 //! Where a localnet meets its user: the terminal, the dashboard and the control connection.
 
-use super::{
-    control::{self, PendingRequest},
-    disk_guard,
-    hub::Hub,
-    terminal::Terminal,
-};
+use super::{disk_guard, terminal::Terminal};
 use crate::{
+    console::{
+        control::{self, PendingRequest},
+        hub::Hub,
+    },
     directory,
     ports::reached,
     spec::{Output, RunSpec},
@@ -23,7 +22,7 @@ impl Frontend {
     /// Prints what there is to say about the options. Also returns the commands that arrive from other terminals.
     pub fn open(run: &RunSpec) -> anyhow::Result<(Self, Receiver<PendingRequest>)> {
         let token = control::token();
-        let hub = Hub::start(token.clone(), &run.layout, &run.called, run.has_faults)?;
+        let hub = Hub::for_localnet(token.clone(), &run.layout, &run.called, run.has_faults)?;
         let requests = control::listen(&run.layout, token, run.fingerprints.clone())?;
 
         run.warnings.iter().for_each(|line| tell(run.called.reworded(line)));

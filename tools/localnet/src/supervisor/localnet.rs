@@ -10,7 +10,9 @@ use super::{
     processes::Processes,
     registry::Registry,
 };
-use crate::{Ledgers, directory::saves, events::Problem, spec::RunSpec, staking::Registration};
+use crate::{
+    Ledgers, console::orders::OrderTimers, directory::saves, events::Problem, spec::RunSpec, staking::Registration,
+};
 use anyhow::{bail, ensure};
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
@@ -29,6 +31,7 @@ pub struct Localnet {
     pub launcher: Launcher,
     pub processes: Processes,
     pub faults: Faults,
+    pub(super) timers: OrderTimers,
     pub damage: Damage,
     pub interrupt: Interrupt,
 }
@@ -37,6 +40,7 @@ impl Localnet {
     /// No node is running yet.
     pub fn new(run: &RunSpec, registry: Registry, launcher: Launcher, interrupt: &Interrupt) -> Self {
         Self {
+            timers: OrderTimers::new(registry.plan.slot_ms),
             registry,
             launcher,
             processes: Processes::default(),

@@ -6,23 +6,19 @@
 //!        |- Registry    the plan and the list of nodes, as in plan.json and cluster.json
 //!        |- Launcher    each node's ports and command line
 //!        |- Processes   the nodes that run, and those that failed
-//!        |- Faults      fault rules and their timers
+//!        |- Faults      fault rules
 //!        `- Damage      files that were corrupted or lost on purpose
 //! ```
 
 mod advisories;
 pub mod agave;
 mod agave_node;
-mod airdrop_button;
 pub(crate) mod clock_wait;
-pub mod control;
 mod damage;
 pub mod disk_guard;
-mod faucet;
 mod faults;
 pub(crate) mod frontend;
 pub mod hard_fork;
-mod hub;
 mod identities;
 pub mod interrupt;
 pub(crate) mod lagging;
@@ -36,7 +32,6 @@ mod power_cut;
 mod processes;
 pub(crate) mod registry;
 mod rejoins;
-mod relay;
 mod reload;
 mod rollback;
 pub(crate) mod session;

@@ -3,19 +3,18 @@
 use super::{faults, hard_fork, launcher::Boot, localnet::Localnet};
 use crate::{
     Ledgers,
+    console::orders,
     events::{Code, Problem},
 };
 use anyhow::{bail, ensure};
-use std::time::Duration;
 use sundog_faults::{Act, Fault, File, Network, NodeFault, Order, Verb};
 
 impl Localnet {
     /// Carries out an order, and returns what was done.
-    pub fn obey(&mut self, Order { verb, span }: &Order, ledgers: &dyn Ledgers) -> anyhow::Result<String> {
+    pub fn obey(&mut self, order: &Order, ledgers: &dyn Ledgers) -> anyhow::Result<String> {
+        let verb = &order.verb;
         self.can_do(verb)?;
-        let time = span.map(|span| span.time(Duration::from_millis(self.registry.plan.slot_ms)).as_millis() as u64);
-        // Nothing is done that could not be ended.
-        self.faults.check_timer(verb, time)?;
+        self.timers.check(order)?;
 
         let done = match verb {
             Verb::Partition(_) | Verb::Fault(_) | Verb::Link(_) | Verb::Heal => self.set_fault(verb)?,
@@ -29,27 +28,16 @@ impl Localnet {
             }
             Verb::HardFork(slot) => hard_fork::restart(self, ledgers, *slot)?.to_string(),
         };
-        self.faults.set_timer(&mut self.registry, verb, time)?;
+        self.timers.set(&mut self.registry.cluster, order)?;
 
-        Ok(match (span, verb) {
-            (Some(span), _) => format!("{done}; it will be undone in {span}"),
-            (_, Verb::Partition(_) | Verb::Fault(_)) => format!("{done}; `sundog localnet heal` clears it"),
-            (_, Verb::Act(node, Act::Pause)) => format!("{done}; `sundog localnet resume {node}` resumes it"),
-            (_, Verb::Act(node, Act::Kill | Act::Stop)) => {
-                format!("{done}; `sundog localnet restart {node}` brings it back")
-            }
-            (_, Verb::Heal) if self.registry.gateway.is_some() => {
-                format!("{done}; the gateway's profile still applies")
-            }
-            _ => done,
-        })
+        if *verb == Verb::Heal && self.registry.gateway.is_some() {
+            return Ok(format!("{done}; the gateway's profile still applies"));
+        }
+        Ok(orders::with_ending(done, order))
     }
 
     fn can_do(&self, verb: &Verb) -> anyhow::Result<()> {
-        ensure!(
-            !verb.is_simulated(),
-            "only the simulator supports `{verb}`; put it in a file for `sundog scenario run`"
-        );
+        orders::check_is_real(verb)?;
         if let Verb::Fault(NodeFault { node, .. }) | Verb::Act(node, Act::Lose { .. }) = verb {
             self.faults.check_enabled().and(self.registry.check_exists(*node))?;
             ensure!(
@@ -103,22 +91,12 @@ impl Localnet {
     /// Carries out `heal`, or a verb that it ends. Returns what is wrong now.
     fn set_fault(&mut self, verb: &Verb) -> anyhow::Result<String> {
         self.faults.check_enabled()?;
-        let mut network = self.registry.cluster.network.clone();
-        network.apply(verb, self.registry.count())?;
-        let message = match verb {
-            Verb::Partition(_) => {
-                faults::check_partition(&self.registry, &network)?;
-                format!("partitioned: {}", network.partitioned(self.registry.count()).unwrap_or_default())
-            }
-            Verb::Link(order) => {
-                faults::check_link(&self.registry, order)?;
-                let links: Vec<String> = network.links.iter().map(|link| format!("link {link}")).collect();
-                if links.is_empty() { "no link has faults".into() } else { links.join("\n") }
-            }
-            Verb::Fault(fault) => fault.sentence(),
-            _ if self.registry.cluster.network.faults.is_empty() => "all nodes can reach each other again".into(),
-            _ => "all nodes can reach each other again, and all faults are cleared".into(),
-        };
+        let (network, message) = orders::changed_network(&self.registry.cluster, verb)?;
+        match verb {
+            Verb::Partition(_) => faults::check_partition(&self.registry, &network)?,
+            Verb::Link(order) => faults::check_link(&self.registry, order)?,
+            _ => {}
+        }
         self.set_network(network).map(|()| message)
     }
 
@@ -161,6 +139,6 @@ impl Localnet {
 
     /// Undoes the verbs whose time is over.
     pub fn end_what_is_due(&mut self) -> Vec<anyhow::Result<String>> {
-        self.faults.take_due(&mut self.registry).iter().map(|verb| self.undo(verb)).collect()
+        self.timers.take_due(&mut self.registry.cluster).iter().map(|verb| self.undo(verb)).collect()
     }
 }

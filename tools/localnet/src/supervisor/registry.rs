@@ -151,6 +151,7 @@ impl Registry {
             cluster: &self.cluster,
             chain: &self.overview,
             gateway: self.gateway.as_ref(),
+            console: None,
             failed: &self.failed,
         };
         Ok(unflushed::write_json(&self.layout.cluster(), &file)?)

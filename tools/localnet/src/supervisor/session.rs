@@ -1,28 +1,18 @@
 //! The supervisor's loop: it carries out commands, checks on the nodes, and reports.
 
 use super::{
-    advisories::Advisories,
-    agave_node,
-    control::{self, PendingRequest, Request},
-    disk_guard::DiskGuard,
-    faucet,
-    frontend::Frontend,
-    hard_fork,
-    hub::Hub,
-    interrupt::Interrupt,
-    launcher::Boot,
-    localnet::Localnet,
-    log_stream::LogStream,
-    rejoins::Rejoins,
-    reload::Reloads,
-    rollback,
-    terminal::Terminal,
-    ticker::Ticker,
-    watch::Watch,
+    advisories::Advisories, agave_node, disk_guard::DiskGuard, frontend::Frontend, hard_fork, interrupt::Interrupt,
+    launcher::Boot, localnet::Localnet, log_stream::LogStream, rejoins::Rejoins, reload::Reloads, rollback,
+    terminal::Terminal, ticker::Ticker, watch::Watch,
 };
 use crate::{
     Cluster, Ledgers,
     collecting::{self, Collecting},
+    console::{
+        control::{self, PendingRequest, Request},
+        faucet,
+        hub::Hub,
+    },
     directory::{self, urls::Urls},
     embedded::conditions::Conditions,
     events::{self, Event},

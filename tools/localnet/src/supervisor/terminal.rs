@@ -1,7 +1,7 @@
 //! What a localnet prints while it runs. Printing has its own thread, so that a reader that is slow, halted or gone
 //! does not hold up the localnet.
 
-use super::hub::Hub;
+use crate::console::hub::Hub;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{
     fmt::Display,

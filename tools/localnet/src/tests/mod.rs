@@ -9,11 +9,11 @@ mod options;
 
 use crate::{
     Cluster, ClusterNode, Interrupt, StartArgs,
+    console::control,
     directory::{self, Claim},
     flags::{Persona, environment::Environment},
     genesis::plan::{Plan, tests::parsed},
     spec::{LocalnetSpec, RunSpec},
-    supervisor::control,
 };
 use serde_json::{Value, json};
 use solana_account::Account;

@@ -100,13 +100,14 @@ fn play_for(
     period_min_ms: Option<u64>,
 ) -> (Report, Measures) {
     let client = Client::new(stage.faucet());
+    let clock = Clock { slot: 0, mark: (stage.first_slot(), Duration::ZERO, 0) };
     let facts = Facts { picture: Picture::new(scenario.nodes()), client, stage, lagging: BTreeSet::new() };
     let mut run = Run {
         scenario,
         facts,
         tell,
         report: Report::default(),
-        clock: Clock::default(),
+        clock,
         faults: Network::default(),
         timers: Timers::default(),
         always: Vec::new(),

@@ -12,6 +12,10 @@ impl Glance {
         if self.about.members.first().is_none_or(|first| first.name != "node-0") {
             return Vec::new();
         }
+        if self.about.engine_owns_processes() {
+            return Vec::from_iter(self.has_faults().then(|| "sundog localnet heal".to_owned()));
+        }
+
         let is_halted = diagnosis.state == Condition::Halted;
         let mut commands = self.undo_faults();
         for (node, cause) in diagnosis.causes.iter().filter_map(|finding| Some((finding.node?, finding.cause))) {

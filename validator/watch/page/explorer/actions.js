@@ -6,13 +6,15 @@ import { SOL_DECIMALS } from './values.js';
 import { card, chosenNode } from './viewpoint.js';
 /** @import { Answer, Content, Context, Result } from './types.js' */
 
+/** @typedef {{ faults: boolean, engine_owns_processes?: boolean, command: string }} Abilities */
+
 const FIX_PREFIX = 'sundog localnet ';
 /** @type {Result} */
 const IN_PROGRESS = { ok: true, message: 'In progress…' };
 
-/** @param {Context} context @returns {{ faults: boolean, command: string } | undefined} */
+/** @param {Context} context @returns {Abilities | undefined} */
 function abilitiesOf({ past, source }) {
-  /** @type {Answer<{ faults: boolean, command: string }>[] | undefined} */
+  /** @type {Answer<Abilities>[] | undefined} */
   const answers = source.isLive && past.about.acts ? source.ask('explore/abilities') : undefined;
   return answers?.[0]?.facts;
 }
@@ -28,7 +30,13 @@ export function hindrance({ past, source }) {
 /** @param {Context} context @returns {string | undefined} Why the network cannot be partitioned or slowed. */
 export function faultHindrance(context) {
   const isOff = abilitiesOf(context)?.faults === false;
-  return hindrance(context) ?? (isOff ? 'Partitions and link faults need a localnet that was started with `--faults`.' : undefined);
+  const needs = engineOwnsProcesses(context) ? 'nodes with `--faults true` that accept this console’s key' : 'a localnet that was started with `--faults`';
+  return hindrance(context) ?? (isOff ? `Partitions and link faults need ${needs}.` : undefined);
+}
+
+/** @param {Context} context @returns {boolean} Whether nodes cannot be killed, paused or restarted from here. */
+export function engineOwnsProcesses(context) {
+  return abilitiesOf(context)?.engine_owns_processes === true;
 }
 
 /** @param {string} text An amount of SOL. @returns {bigint | undefined} */

@@ -24,7 +24,7 @@ use std::{
 };
 use sundog_bootstrap::spy::Spy;
 use sundog_localnet::nodes::Nodes;
-use sundog_localnet::{Cluster, Layout, supervisor::control};
+use sundog_localnet::{Cluster, Layout, console::control};
 use sundog_terminal::{json, say, screen::Screen};
 use sundog_types::Pubkey;
 use table::Seen;
@@ -171,7 +171,7 @@ fn entrypoints_in(args: &GossipArgs, dir: &Path) -> anyhow::Result<Vec<SocketAdd
 
 /// The gossip addresses of the nodes that can answer; if none is known to run, those of all.
 fn members(localnet: &Cluster, dir: &Path) -> anyhow::Result<Vec<String>> {
-    let running: Vec<_> = localnet.nodes.iter().enumerate().filter(|(_, node)| node.pid.is_some()).collect();
+    let running: Vec<_> = localnet.nodes.iter().enumerate().filter(|(_, node)| node.is_running()).collect();
     let awake = running.iter().filter(|(at, _)| !localnet.network.paused.contains(at));
     let awake: Vec<_> = awake.map(|(_, node)| node.gossip.clone()).collect();
     match running.first() {
@@ -179,7 +179,9 @@ fn members(localnet: &Cluster, dir: &Path) -> anyhow::Result<Vec<String>> {
             bail!("every running node is paused; resume node-{at} with `sundog localnet resume {at}{}`", dir_flag(dir))
         }
         Some(_) => Ok(awake),
-        None => Ok(localnet.nodes.iter().map(|node| node.gossip.clone()).collect()),
+        None => {
+            Ok(localnet.nodes.iter().map(|node| node.gossip.clone()).filter(|address| !address.is_empty()).collect())
+        }
     }
 }
 

@@ -5,8 +5,8 @@ use clap::Args;
 use std::{path::PathBuf, time::Duration};
 use sundog_localnet::{
     Interrupt, Layout,
+    console::control,
     recording::{gather, unwritable, write_replay},
-    supervisor::control,
 };
 use sundog_terminal::{invocation::meant, live, say, tell};
 

@@ -2,7 +2,7 @@
 
 use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
-use sundog_localnet::{Cluster, Layout, directory::gateway, supervisor::control};
+use sundog_localnet::{Cluster, Layout, console::control, directory::gateway};
 use sundog_net::client::{Client, Commitment};
 use sundog_terminal::{invocation::Invocation, progress, say};
 use sundog_types::Slot;

@@ -22,6 +22,10 @@ use stop::OrderOrStop;
 use sundog_faults::Order;
 use sundog_localnet::{
     Layout, Ledgers, StartArgs,
+    console::{
+        control::{self, Request},
+        orders,
+    },
     directory::{
         self, saves,
         search::{self, USUAL_DIR},
@@ -30,7 +34,6 @@ use sundog_localnet::{
     events::{self, Problem},
     flags::{Persona, environment::Environment, no_op, test_validator},
     staking,
-    supervisor::control::{self, Request},
 };
 use sundog_storage::log_file::LogFile;
 use sundog_terminal::{
@@ -181,12 +184,28 @@ fn control(verb: &Verb, dir: Option<&Path>, nearest: impl FnOnce() -> PathBuf) -
 }
 
 impl Verb {
+    /// The command's name, if it reads a node's files or would warn before a console can refuse it.
+    fn needs_processes(&self) -> Option<String> {
+        match self {
+            Self::Logs { .. } => Some("logs".to_owned()),
+            Self::SetIdentity { .. } => Some("set-identity".to_owned()),
+            Self::Order(OrderOrStop::Order(Order { verb, .. })) => {
+                orders::needs_processes(verb).then(|| verb.to_string())
+            }
+            _ => None,
+        }
+    }
+
     fn run(&self, layout: &Layout, called: &Invocation) -> anyhow::Result<()> {
         let ask = |step: String, request: Request| {
             let response = progress::during(step, || control::ask(layout, &request))?;
             say(called.reworded(&response));
             Ok(())
         };
+        if let Some(command) = self.needs_processes().filter(|_| control::is_console(layout)) {
+            anyhow::bail!(orders::engine_owns_processes(command));
+        }
+
         match self {
             Self::Start => unreachable!("`start` needs no running localnet"),
             Self::Status(args) => status::run(layout, called, args),

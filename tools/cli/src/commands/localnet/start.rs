@@ -10,12 +10,14 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_localnet::{
-    Cluster, Layout, StartArgs, directory,
+    Cluster, Layout, StartArgs,
+    console::control,
+    directory,
     events::Event,
     flags::{conceal, environment::Environment},
     predecessor,
     spec::unmet,
-    supervisor::{control, interrupt::Interrupt, node_process::signal, terminal::Terminal, watch::Watch},
+    supervisor::{interrupt::Interrupt, node_process::signal, terminal::Terminal, watch::Watch},
 };
 use sundog_platform::kernel::process::Signal;
 use sundog_storage::{disk, files};

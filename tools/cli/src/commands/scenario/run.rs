@@ -1,19 +1,20 @@
 //! `sundog scenario run`.
 
 use super::{
+    cluster::RunningCluster,
     compare,
     library::{Found, find},
     story,
 };
-use crate::commands::sim::page;
-use anyhow::{bail, ensure};
+use crate::{commands::sim::page, query::member};
+use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use rayon::prelude::*;
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
 };
-use sundog_localnet::{Interrupt, LocalStage, OwnLocalnet, recording::write_replay};
+use sundog_localnet::{Interrupt, Layout, LocalStage, OwnLocalnet, recording::write_replay};
 use sundog_scenario::{
     Broken, Measures, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Protocol, RECOVERS, Report, Scenario, Verdict, junit,
 };
@@ -28,6 +29,8 @@ enum On {
     Sim,
     /// On a localnet started for the run, with RPC for your app.
     Localnet,
+    /// On the running cluster of `sundog console`, with its own stakes and slot time.
+    Cluster,
 }
 
 /// Arguments of `sundog scenario run`.
@@ -39,6 +42,9 @@ pub struct RunArgs {
     /// Where to run the scenarios.
     #[arg(long, default_value = "sim")]
     on: On,
+    /// The console's directory. Default: the nearest one, here or above.
+    #[arg(long, value_name = "DIR")]
+    dir: Option<PathBuf>,
     /// The simulator's seed. Overrides the file.
     #[arg(long)]
     seed: Option<u64>,
@@ -75,6 +81,7 @@ pub struct RunArgs {
 struct Player<'a> {
     args: &'a RunArgs,
     interrupt: Interrupt,
+    cluster: Option<RunningCluster>,
     /// Whether steps are printed as they are taken.
     tells: bool,
     /// Whether each verdict has the title of its scenario.
@@ -83,12 +90,14 @@ struct Player<'a> {
 
 pub fn run(args: &RunArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off");
-    let found = args.find()?;
+    let mut found = args.find()?;
+    let cluster = args.fit_to_cluster(&mut found)?;
     let dir = args.report.as_deref().map(meant);
     dir.as_deref().map(files::make_directory).transpose()?;
-    let interrupt = if args.on == On::Localnet { Interrupt::listen(|| {})? } else { Interrupt::default() };
+    let interrupt = if args.on == On::Sim { Interrupt::default() } else { Interrupt::listen(|| {})? };
     let is_one_scenario = found.iter().all(|one| one.name == found[0].name);
-    let player = Player { args, interrupt, tells: found.len() == 1 && !args.json, names_titles: !is_one_scenario };
+    let player =
+        Player { args, interrupt, cluster, tells: found.len() == 1 && !args.json, names_titles: !is_one_scenario };
     if is_one_scenario && !args.json {
         story::introduce(&found[0].scenario);
     }
@@ -101,9 +110,8 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
     let placed: Vec<_> = placed.collect();
     let groups: Vec<_> = placed.chunk_by(|(one, _), (other, _)| args.compare && one.name == other.name).collect();
     let runs = groups.into_par_iter().with_max_len(1).map(|group| player.play_group(group));
-    let pool = rayon::ThreadPoolBuilder::new()
-        .num_threads(args.jobs.unwrap_or((args.on == On::Localnet).into()).into())
-        .build()?;
+    let pool =
+        rayon::ThreadPoolBuilder::new().num_threads(args.jobs.unwrap_or((args.on != On::Sim).into()).into()).build()?;
     let played: Vec<_> = pool.install(|| runs.collect::<anyhow::Result<_>>())?;
     let (reports, measures): (Vec<Report>, Vec<Measures>) = played.into_iter().flatten().unzip();
     let compared = args.compare.then(|| compare::rows(&found, &reports, measures));
@@ -156,13 +164,40 @@ impl RunArgs {
                 scenario.set_instant(true);
             }
             scenario.check().or_else(|(_, why)| bail!("--slot-ms: {why}"))?;
-            if let Some(what) = scenario.simulated().filter(|_| self.on == On::Localnet) {
+            if let Some(what) = scenario.simulated().filter(|_| self.on != On::Sim) {
                 bail!("{name}: only the simulator supports `{what}`; pass --on sim");
             }
         }
         let runs: Vec<Found> = found.into_iter().flat_map(|one| self.under_protocols(one)).collect();
         ensure!(!runs.is_empty(), "no scenario applies to Alpenglow; omit --alpenglow");
         Ok(runs)
+    }
+
+    /// Finds the cluster of `--on cluster`, and refuses before any scenario starts if one cannot run there.
+    fn fit_to_cluster(&self, found: &mut [Found]) -> anyhow::Result<Option<RunningCluster>> {
+        if self.on != On::Cluster {
+            ensure!(self.dir.is_none(), "--dir only applies to a console's cluster; add --on cluster");
+            return Ok(None);
+        }
+        let given = [
+            ("--seed", self.seed.is_some()),
+            ("--slot-ms", self.slot_ms.is_some()),
+            ("--jobs", self.jobs.is_some()),
+            ("--alpenglow", self.alpenglow),
+            ("--instant", self.instant),
+            ("--compare", self.compare),
+        ];
+        if let Some((flag, _)) = given.iter().find(|(_, is_given)| *is_given) {
+            bail!("{flag} cannot change a cluster that is already running; omit it, or use --on localnet");
+        }
+
+        let cluster = RunningCluster::find(Layout::new(&member::directory(self.dir.as_deref())))?;
+        for Found { name, scenario, .. } in found {
+            if let Some(warning) = cluster.fit(scenario).with_context(|| name.clone())? {
+                tell(format_args!("warning: {name}: {warning}"));
+            }
+        }
+        Ok(Some(cluster))
     }
 
     /// The runs of a scenario that the flags ask for.
@@ -221,12 +256,8 @@ impl Player<'_> {
         });
         let mut report;
         let mut measures = Measures::default();
-        if self.args.on == On::Localnet {
-            let mut localnet = OwnLocalnet::new(
-                place.filter(|_| self.args.record).map(|place| place.with_extension("localnet")).as_deref(),
-            )?;
-            localnet.rpc_port = self.args.rpc_port.unwrap_or_default();
-            let mut stage = LocalStage::start(localnet, scenario, self.args.record, &self.interrupt)?;
+        if self.args.on != On::Sim {
+            let mut stage = self.open_stage(scenario, place)?;
             tell(
                 0,
                 &format!(
@@ -239,7 +270,7 @@ impl Player<'_> {
             } else {
                 sundog_scenario::play_measured(scenario, &mut stage, &tell)
             };
-            report.on = "localnet";
+            report.on = if self.cluster.is_some() { "cluster" } else { "localnet" };
             ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
             // A localnet that has ended has no page, and the report says why.
             html.and_then(|html| {
@@ -273,6 +304,17 @@ impl Player<'_> {
             self.conclude(scenario, &report);
         }
         Ok((report, measures))
+    }
+
+    /// Attaches to the running cluster, or else starts a localnet.
+    fn open_stage(&self, scenario: &Scenario, place: Option<&Path>) -> anyhow::Result<LocalStage> {
+        if let Some(cluster) = &self.cluster {
+            return cluster.attach(scenario, &self.interrupt);
+        }
+        let kept = place.filter(|_| self.args.record).map(|place| place.with_extension("localnet"));
+        let mut localnet = OwnLocalnet::new(kept.as_deref())?;
+        localnet.rpc_port = self.args.rpc_port.unwrap_or_default();
+        LocalStage::start(localnet, scenario, self.args.record, &self.interrupt)
     }
 
     /// Prints how a run ended. A single run's failure is left to the error message.

@@ -104,7 +104,7 @@ pub fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
         None => {}
     }
     if args.chaos.is_asked_for() {
-        return shards::run(args);
+        return search_chaos(args);
     }
     sundog_shell::log_to_stderr("warn");
     let (nodes, slots) = (args.nodes.unwrap_or(3).into(), args.slots.unwrap_or(40));
@@ -165,6 +165,13 @@ fn run_to_root(world: &mut World, target: Slot, limit: Duration, heartbeat: &Hea
         }
         root >= target
     })
+}
+
+/// Runs this machine's part of a chaos search.
+fn search_chaos(args: &SimArgs) -> anyhow::Result<()> {
+    let (Some(all), Some(own)) = (&args.chaos.seeds, args.chaos.own_seeds()) else { return chaos::run(args) };
+    let command = format!("sundog sim --scenario chaos {}--seeds {}..{}", args.chaos.flags(args), all.start, all.end);
+    shards::search(args.chaos.report.as_deref(), (command, args.chaos.shard), &own, || chaos::run(args))
 }
 
 #[cfg(test)]

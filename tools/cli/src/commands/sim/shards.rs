@@ -1,18 +1,24 @@
-//! `--shard` and `--report`: one machine's part of a chaos search.
+//! `--shard` and `--report`: one machine's part of a search over seeds.
 
-use super::{SimArgs, chaos};
+use std::{ops::Range, path::Path};
+use sundog_runner::Shard;
 use sundog_terminal::{invocation::meant, tell};
 
-pub(super) fn run(args: &SimArgs) -> anyhow::Result<()> {
-    let (Some(all), Some(own)) = (&args.chaos.seeds, args.chaos.own_seeds()) else { return chaos::run(args) };
+/// Runs a shard's `own` seeds, and writes its report if one is asked for. `whole` is the command of the whole search, by
+/// which `sundog merge` matches the reports, and this part of it.
+pub(super) fn search(
+    report: Option<&Path>,
+    whole: (String, Option<Shard>),
+    own: &Range<u64>,
+    run: impl FnOnce() -> anyhow::Result<()>,
+) -> anyhow::Result<()> {
     let search = || {
         if own.is_empty() {
             tell("this shard has no seeds, because there are more shards than seeds");
             return Ok(());
         }
-        chaos::run(args)
+        run()
     };
-    let Some(directory) = &args.chaos.report else { return search() };
-    let command = format!("sundog sim --scenario chaos {}--seeds {}..{}", args.chaos.flags(args), all.start, all.end);
-    sundog_runner::write_search_report(&meant(directory), (command, args.chaos.shard), &own, search)
+    let Some(directory) = report else { return search() };
+    sundog_runner::write_search_report(&meant(directory), whole, own, search)
 }

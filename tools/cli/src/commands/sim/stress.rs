@@ -1,11 +1,11 @@
 //! `sundog sim stress`.
 
-use super::{chaos::range, monitor::Monitor, search::INTERRUPTED};
+use super::{chaos::range, monitor::Monitor, search::INTERRUPTED, shards};
 use anyhow::{bail, ensure};
 use clap::Args;
 use rayon::prelude::*;
 use serde::Serialize;
-use std::{collections::BTreeMap, ops::Range};
+use std::{collections::BTreeMap, ops::Range, path::PathBuf};
 use sundog_faults::notation::listed;
 use sundog_sim::stress::{self, Plan, StressOutcome, Trouble};
 use sundog_terminal::{say, say_json, tell, text::counted};
@@ -24,6 +24,12 @@ pub struct StressArgs {
     /// Range of seeds to run on all CPUs, as FROM..TO with TO excluded.
     #[arg(long, value_parser = range)]
     seeds: Option<Range<u64>>,
+    /// Run one part of --seeds, such as 2/8.
+    #[arg(long, requires = "seeds", value_name = "I/N")]
+    shard: Option<sundog_runner::Shard>,
+    /// Write the result to this directory, for `sundog merge`.
+    #[arg(long, requires = "seeds", value_name = "DIR")]
+    report: Option<PathBuf>,
     /// Continue after a violation, and list every failing seed.
     #[arg(long, requires = "seeds")]
     keep_going: bool,
@@ -56,12 +62,12 @@ impl StressArgs {
         plan
     }
 
-    /// The command that runs one seed with these options.
-    fn command(&self, seed: u64) -> String {
+    /// The command that runs some seeds with these options.
+    fn command(&self, seeds: &str) -> String {
         let flags =
             [(self.all_faults, " --all-faults"), (self.alpenglow, " --alpenglow"), (self.instant, " --instant")];
         let flags = String::from_iter(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, flag)| flag));
-        format!("sundog sim stress --seed {seed}{flags}")
+        format!("sundog sim stress {seeds}{flags}")
     }
 }
 
@@ -142,7 +148,11 @@ fn print_counts<'a>(title: &str, counts: impl Iterator<Item = (&'a str, u64)>) {
 pub fn run(args: &StressArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off");
     match &args.seeds {
-        Some(seeds) => search(args, seeds),
+        Some(all) => {
+            let own = args.shard.map_or(all.clone(), |shard| shard.of(all));
+            let command = args.command(&format!("--seeds {}..{}", all.start, all.end));
+            shards::search(args.report.as_deref(), (command, args.shard), &own, || search(args, &own))
+        }
         None => run_one(args),
     }
 }
@@ -207,7 +217,7 @@ fn search(args: &StressArgs, seeds: &Range<u64>) -> anyhow::Result<()> {
         }
     }
     if let Some(first) = totals.failures.first() {
-        let mut command = args.command(first.seed);
+        let mut command = args.command(&format!("--seed {}", first.seed));
         if let Some(episodes) = &totals.shrunk_episodes {
             command = format!("{command} --episodes {}", listed(episodes)).trim_end().to_owned();
         }

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 use sundog_faults::{Fault, NodeFault, Verb, Withheld};
-use sundog_localnet::{Cluster, Layout, genesis::plan::Plan, recording::ASK_EVERY, supervisor::control};
+use sundog_localnet::{
+    Cluster, Layout, console::control, directory::hosts::ConsoleInfo, genesis::plan::Plan, recording::ASK_EVERY,
+};
 use sundog_runtime::genesis::leaders_ahead;
 use sundog_watch::Diagnosis;
 
@@ -24,7 +26,9 @@ pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
     let nodes = cluster.nodes.iter().enumerate();
     let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();
     let plan: Option<Plan> = std::fs::read(layout.plan()).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-    if plan.as_ref().is_some_and(|plan| !plan.features.consensus().has_lockouts()) {
+    let consensus =
+        plan.as_ref().map(|plan| plan.features.consensus()).or_else(|| Some(ConsoleInfo::read(layout)?.consensus));
+    if consensus.is_some_and(|consensus| !consensus.has_lockouts()) {
         let stakes: Vec<u64> = stakes.iter().map(|(stake, _)| *stake).collect();
         return cluster.network.byzantine_risk(verb, &stakes).map(|risk| format!("warning: {risk}."));
     }

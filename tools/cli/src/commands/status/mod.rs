@@ -3,21 +3,19 @@
 pub(crate) mod diagnosis;
 pub(crate) mod divergence;
 mod health;
+mod usage;
 
-use self::{divergence::Hashes, health::NodeHealth};
+use self::{divergence::Hashes, health::NodeHealth, usage::Usage};
 use crate::query::nodes::warn_of;
 use clap::Args;
 use serde::Serialize;
-use std::{
-    collections::BTreeMap,
-    fmt::Display,
-    time::{Duration, Instant},
-};
+use std::{collections::BTreeMap, fmt::Display, time::Duration};
 use sundog_faults::{Network, NodeFault};
 use sundog_localnet::{
-    Cluster, ClusterNode, Layout,
+    Cluster, Layout,
     directory::{
         gateway::GatewayInfo,
+        hosts::{ConsoleInfo, Host},
         overview::Overview,
         roster::Roster,
         urls::{self, Urls},
@@ -30,7 +28,6 @@ use sundog_net::{
     client::{Client, Commitment, RpcContactInfo},
     scrape::value,
 };
-use sundog_platform::usage::{cpu_seconds, disk_bytes, memory_bytes};
 use sundog_queries::Silence;
 use sundog_terminal::{
     invocation::Invocation,
@@ -45,6 +42,8 @@ use sundog_watch::{Cause, Condition, Diagnosis};
 
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(10);
+/// A host's clock is mentioned if it differs this much from the console's.
+const CLOCK_OFFSET_SHOWN_MS: u64 = 250;
 
 /// A node's figures.
 #[derive(Serialize)]
@@ -56,6 +55,9 @@ struct NodeStatus {
     identity: String,
     stake: u64,
     pid: Option<u32>,
+    /// Where it runs, if a console has found it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    host: Option<Host>,
     /// Why it is not running, if it ended.
     ended: Option<String>,
     rpc: String,
@@ -106,21 +108,6 @@ struct NodeStatus {
     disk_mib_per_minute: f64,
 }
 
-/// Processor time and disk space that a node has used by some time.
-#[derive(Clone, Copy)]
-struct Usage {
-    at: Instant,
-    cpu_seconds: Option<f64>,
-    disk: u64,
-}
-
-impl Usage {
-    fn of(layout: &Layout, node: &ClusterNode) -> Self {
-        let disk = disk_bytes(&layout.dir.join(&node.ledger));
-        Self { at: Instant::now(), cpu_seconds: node.pid.and_then(cpu_seconds), disk }
-    }
-}
-
 /// Arguments of `sundog localnet status`.
 #[derive(Args)]
 pub struct StatusArgs {
@@ -142,27 +129,27 @@ fn stake_notices(layout: &Layout, cluster: &Cluster) -> Vec<String> {
 pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::Result<()> {
     let cluster = Cluster::read(&layout.cluster())?;
     let spinner = Spinner::start("measuring the nodes");
-    let before: Vec<Usage> = cluster.nodes.iter().map(|node| Usage::of(layout, node)).collect();
+    let before = Usage::of_all(layout, &cluster);
     std::thread::sleep(Duration::from_secs(args.measure.clamp(1, 600)));
     let mut diagnosis = diagnosis::fetch(layout);
     // Faults may have ended meanwhile.
-    let cluster =
-        Cluster::read(&layout.cluster()).ok().filter(|new| new.nodes.len() == before.len()).unwrap_or(cluster);
+    let has_same_nodes =
+        |new: &Cluster| new.nodes.iter().map(|node| &node.identity).eq(cluster.nodes.iter().map(|node| &node.identity));
+    let cluster = Cluster::read(&layout.cluster()).ok().filter(has_same_nodes).unwrap_or(cluster);
+    let usages = before.into_iter().zip(Usage::of_all(layout, &cluster));
     // All are asked at once, since a silent one takes until its timeout.
     let mut nodes: Vec<NodeStatus> = std::thread::scope(|scope| {
         let cluster = &cluster;
-        let ask = |(at, before)| {
-            let after = Usage::of(layout, &cluster.nodes[at]);
-            scope.spawn(move || NodeStatus::ask((layout, cluster), at, before, after))
-        };
-        let asked: Vec<_> = before.into_iter().enumerate().map(ask).collect();
+        let ask = |(at, (before, after))| scope.spawn(move || NodeStatus::ask((layout, cluster), at, before, after));
+        let asked: Vec<_> = usages.enumerate().map(ask).collect();
         asked.into_iter().map(|node| node.join().expect("asking does not panic")).collect()
     });
     compare(&mut nodes);
 
     let gateway = GatewayInfo::read(layout);
     let chain = Overview::read(layout);
-    let low_disk_space_mib = disk_guard::low_space_mib(layout);
+    let console = ConsoleInfo::read(layout);
+    let low_disk_space_mib = disk_guard::low_space_mib(layout).filter(|_| console.is_none());
     let low_disk = low_disk_space_mib
         .map(|mib| format!("{mib} MiB free; free some, or the localnet stops before the disk is full"));
     if let Some((diagnosis, text)) = diagnosis.as_mut().zip(low_disk.clone()) {
@@ -172,6 +159,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
         node.cluster.clone_from(&diagnosis);
         node.gateway.clone_from(&gateway);
         node.chain.clone_from(&chain);
+        node.host = console.as_ref().and_then(|console| console.hosts.get(number).cloned());
         node.low_disk_space_mib = low_disk_space_mib;
         node.lags_on_purpose = gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&number));
         node.catching_up.take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
@@ -182,33 +170,45 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     if args.json {
         say_json(&nodes);
     } else {
-        say(called.reworded(&Screen::now().once(|room| page(&nodes, &cluster.network, room.columns))));
-        for (verb, end) in &cluster.timers {
-            say(format_args!(
-                "`{verb}` ends in {} s",
-                end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
-            ));
-        }
-        stake_notices(layout, &cluster).iter().for_each(|line| say(called.reworded(line)));
-        let (rpc, dashboard) = (Urls::new(&cluster, gateway.as_ref()).rpc, urls::dashboard(layout, &cluster));
-        say(called.reworded(&format!("RPC: {rpc}   dashboard: {dashboard}")));
-        if let Some(gateway) = &gateway {
-            say(gateway.summary());
-        }
-        if let Some(protocol) = diagnosis.as_ref().and_then(|diagnosis| diagnosis.protocol) {
-            say(format_args!("consensus: {protocol}"));
-        }
-        chain.iter().flat_map(Overview::lines).for_each(say);
-        clock_ahead(&cluster).into_iter().for_each(say);
-        if let Some(text) = low_disk.filter(|_| diagnosis.is_none()) {
-            say(format_args!("{}: {text}", Cause::LowDiskSpace));
-        }
-        match diagnosis {
-            Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),
-            None => say("the cluster's state is unknown: the localnet process returned no diagnosis"),
-        }
+        print(layout, called, &cluster, &nodes, low_disk);
     }
     Ok(())
+}
+
+/// Prints the table and what follows it. Each node has the same facts about the whole cluster.
+fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeStatus], low_disk: Option<String>) {
+    let Some(NodeStatus { cluster: diagnosis, gateway, chain, host, .. }) = nodes.first() else {
+        return say("the cluster has no nodes");
+    };
+    say(called.reworded(&Screen::now().once(|room| page(nodes, &cluster.network, room.columns))));
+    for (verb, end) in &cluster.timers {
+        say(format_args!(
+            "`{verb}` ends in {} s",
+            end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
+        ));
+    }
+    stake_notices(layout, cluster).iter().for_each(|line| say(called.reworded(line)));
+    let (rpc, dashboard) = (Urls::new(cluster, gateway.as_ref()).rpc, urls::dashboard(layout, cluster));
+    say(called.reworded(&format!("RPC: {rpc}   dashboard: {dashboard}")));
+    if let Some(gateway) = gateway {
+        say(gateway.summary());
+    }
+    if let Some(protocol) = diagnosis.as_ref().and_then(|diagnosis| diagnosis.protocol) {
+        say(format_args!("consensus: {protocol}"));
+    }
+    if host.is_some() {
+        chain.iter().flat_map(|chain| chain.lines_from(&cluster.genesis_hash)).for_each(say);
+    } else {
+        chain.iter().flat_map(Overview::lines).for_each(say);
+        clock_ahead(cluster).into_iter().for_each(say);
+    }
+    if let Some(text) = low_disk.filter(|_| diagnosis.is_none()) {
+        say(format_args!("{}: {text}", Cause::LowDiskSpace));
+    }
+    match diagnosis {
+        Some(diagnosis) => say(called.reworded(&format!("{diagnosis:#}"))),
+        None => say("the cluster's state is unknown: the localnet process returned no diagnosis"),
+    }
 }
 
 /// Fills in the slots that relate a node to the others, as RPC numbers them.
@@ -234,11 +234,11 @@ impl NodeStatus {
         // A halted process accepts connections but never answers.
         let paused = cluster.network.paused.contains(&at);
         let client = Client::patient(&node.rpc, PATIENCE);
-        let health = match node.pid {
+        let health = match node.is_running() {
             _ if paused => NodeHealth::Paused,
             // Under WSL's mirrored networking, a connection to a closed port hangs instead of being refused.
-            None => NodeHealth::Down,
-            Some(_) => NodeHealth::ask(&client),
+            false => NodeHealth::Down,
+            true => NodeHealth::ask(&client),
         };
         let client = Some(&client).filter(|_| !paused && health != NodeHealth::Down);
         let numbering = client.and_then(|client| client.numbering().ok());
@@ -260,6 +260,7 @@ impl NodeStatus {
             identity: node.identity.clone(),
             stake: node.stake,
             pid: node.pid,
+            host: None,
             ended: node.ended.clone(),
             rpc: node.rpc.clone(),
             processed: slot(Commitment::Processed),
@@ -283,12 +284,25 @@ impl NodeStatus {
             },
             client_name: node.client.clone(),
             disk_slowest_ms: disk_slowest_ms(&metrics),
-            memory_mib: node.pid.and_then(memory_bytes).map(mib),
-            cpu_percent: before.cpu_seconds.zip(after.cpu_seconds).map(|(b, a)| (a - b) / seconds * 100.0),
-            disk_mib: mib(after.disk),
-            disk_mib_per_minute: mib(after.disk.saturating_sub(before.disk)) / seconds * 60.0,
+            memory_mib: after.memory.map(mib),
+            cpu_percent: before.cpu_seconds.zip(after.cpu_seconds).map(|(b, a)| (a - b).max(0.0) / seconds * 100.0),
+            disk_mib: mib(after.disk.unwrap_or_default()),
+            disk_mib_per_minute: mib(after
+                .disk
+                .zip(before.disk)
+                .map_or(0, |(after, before)| after.saturating_sub(before)))
+                / seconds
+                * 60.0,
             numbering: numbering.unwrap_or_default(),
             missing,
+        }
+    }
+
+    /// Its name in the table, with its host's if that is known.
+    fn label(&self) -> String {
+        match self.host.as_ref().filter(|host| !host.name.is_empty()) {
+            Some(host) => format!("{} ({})", self.name, host.name),
+            None => self.name.clone(),
         }
     }
 
@@ -323,7 +337,7 @@ impl NodeStatus {
     fn restart_hint(&self) -> String {
         let command = format!("restart {}", self.name.trim_start_matches("node-"));
         let mut fixes = self.cluster.iter().flat_map(|diagnosis| &diagnosis.fix);
-        if fixes.any(|fix| format!("{fix} ").contains(&format!("{command} "))) {
+        if self.host.is_some() || fixes.any(|fix| format!("{fix} ").contains(&format!("{command} "))) {
             return String::new();
         }
         format!("; `sundog localnet {command}` brings it back")
@@ -346,8 +360,13 @@ impl NodeStatus {
         let disk = self
             .disk_slowest_ms
             .map(|ms| format!("{name} has a slow disk: a write took {:.1} s in the last minute", ms as f64 / 1_000.0));
+        let offset_ms =
+            self.host.as_ref().map(|host| host.clock_offset_ms).filter(|ms| ms.unsigned_abs() >= CLOCK_OFFSET_SHOWN_MS);
+        let clock = offset_ms.map(|ms| {
+            format!("{name} has a clock that is off by {ms:+} ms from the console's; timelines allow for that")
+        });
         let ended = self.ended.as_ref().map(|why| format!("{name} is down: {why}{}", self.restart_hint()));
-        [condition, parted, disk, ended].into_iter().flatten().collect()
+        [condition, parted, disk, ended, clock].into_iter().flatten().collect()
     }
 }
 
@@ -381,7 +400,7 @@ fn page(nodes: &[NodeStatus], network: &Network, columns: usize) -> String {
         let number = |value: Option<u64>| value.map_or_else(|| "-".to_owned(), |v| v.to_string());
         let float = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |v| format!("{v:.1}"));
         [
-            node.name.clone(),
+            node.label(),
             node.stake.to_string(),
             node.condition().to_owned(),
             number(node.processed.map(RpcSlot::get)),

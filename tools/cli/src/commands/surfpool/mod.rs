@@ -14,7 +14,7 @@ use clap::{Args, Subcommand};
 use start::Start;
 use std::path::{Path, PathBuf};
 use sundog_localnet::{
-    Cluster, Layout, Ledgers, embedded::stand_in, flags::Persona, genesis::workspace, supervisor::control,
+    Cluster, Layout, Ledgers, console::control, embedded::stand_in, flags::Persona, genesis::workspace,
 };
 use sundog_terminal::{
     invocation::{self, Invocation},

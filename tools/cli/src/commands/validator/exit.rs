@@ -9,7 +9,7 @@ use std::{
 };
 use sundog_localnet::{
     Layout,
-    supervisor::control::{self, Request},
+    console::control::{self, Request},
 };
 use sundog_net::admin::{AdminClient, RpcService};
 use sundog_platform::kernel::process::{self, Signal};

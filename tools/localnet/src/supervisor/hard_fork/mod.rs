@@ -2,9 +2,10 @@
 
 mod losses;
 
-pub use super::control::compat::WAITING;
+pub use crate::console::control::compat::WAITING;
 
-use super::{control::Restart, launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
+use super::{launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
+use crate::console::control::Restart;
 use anyhow::Context as _;
 use losses::Losses;
 use std::{collections::BTreeMap, time::Duration};

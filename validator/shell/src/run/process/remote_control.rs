@@ -31,10 +31,10 @@ impl RemoteControl {
         let operators = options.extra.operators.iter().flatten().map(|operator| operator.0);
         let operators = Vec::from_iter(operators);
         if operators.is_empty() {
-            ensure!(
-                options.extra.operator_port.is_none(),
-                "--operator-port has no effect without --operator; pass both"
-            );
+            // Scripts set every port to 0, to run several nodes on one machine.
+            if options.extra.operator_port.is_some_and(|port| port != 0) {
+                tracing::warn!("--operator-port has no effect without --operator");
+            }
             return Ok(Self { report, port: None });
         }
         ensure!(

@@ -17,9 +17,9 @@ pub use {source::Source, survey::SourceFacts};
 use super::remote::{Connection, Progress, is_unreachable};
 use crate::{
     Layout,
+    console::control,
     events::{Code, Problem},
     flags::cluster_url::resolved,
-    supervisor::control,
 };
 use anyhow::{Context as _, anyhow, ensure};
 use cache::Cache;

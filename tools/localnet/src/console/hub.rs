@@ -1,9 +1,11 @@
-//! Gathers the notes of all nodes of a localnet, and serves the page that shows them and gives orders.
+//! Gathers the notes of all nodes of a cluster, and serves the page that shows them and gives orders.
 
-use super::{airdrop_button::Airdrop, control, lagging, relay::Relay};
+use super::{airdrop_button::Airdrop, control, relay::Relay};
 use crate::{
-    Cluster, Layout,
-    directory::{gateway::GatewayInfo, roster::Roster, urls::Urls},
+    Cluster, Layout, clock_shift,
+    directory::{gateway::GatewayInfo, hosts::ConsoleInfo, roster::Roster, urls::Urls},
+    nodes::Nodes,
+    supervisor::lagging,
     transfer,
 };
 use serde::Deserialize as _;
@@ -36,13 +38,11 @@ const UNWATCHED_EVERY: Duration = Duration::from_secs(3);
 /// How often the load average is read. The kernel updates it no faster.
 const LOAD_EVERY: Duration = Duration::from_secs(5);
 
-/// The notes of a localnet.
+/// The notes of a cluster.
 pub struct Hub {
     layout: Layout,
     called: Invocation,
     token: String,
-    /// Whether the nodes accept injected faults.
-    has_faults: bool,
     gathered: Mutex<Gathered>,
     relay: Relay,
 }
@@ -51,12 +51,48 @@ struct Gathered {
     journal: Journal,
     cluster: Cluster,
     gateway: Option<GatewayInfo>,
+    /// `None` for a localnet.
+    console: Option<ConsoleInfo>,
+    /// Whether the nodes accept injected faults.
+    has_faults: bool,
     /// The validators that a failover has left without a node.
     vacant: Vec<(usize, Pubkey)>,
     /// For each node, its confirmed slot and how it numbers slots.
     numberings: BTreeMap<usize, (u64, Numbering)>,
     /// When a reader last asked.
     read: Option<Instant>,
+}
+
+impl Gathered {
+    fn new(title: &str, began: u64, console: Option<ConsoleInfo>, has_faults: bool) -> Self {
+        let about = About { title: title.to_owned(), began, members: Vec::new(), acts: true };
+        Self {
+            journal: Journal::new(about, NOTES_MAX),
+            cluster: Cluster::default(),
+            gateway: None,
+            console,
+            has_faults,
+            vacant: Vec::new(),
+            numberings: BTreeMap::new(),
+            read: None,
+        }
+    }
+
+    /// Adds what the node at this place has noted.
+    fn merge(&mut self, place: usize, notes: Vec<Note>) {
+        let is_first = (0..place).all(|other| self.cluster.awake(other).is_none());
+        let vacant = if is_first { &self.vacant[..] } else { &[] };
+        let lags_on_purpose = self.gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&place));
+        for mut note in notes {
+            if let What::State(state) = &mut note.what {
+                amend_holds(state, self.cluster.nodes[place].stake, vacant);
+                if lags_on_purpose {
+                    lagging::excuse(state);
+                }
+            }
+            self.journal.merge(note);
+        }
+    }
 }
 
 /// Adds what only the supervisor knows about stake to a node's report.
@@ -76,25 +112,29 @@ fn amend_holds(state: &mut State, stake: u64, vacant: &[(usize, Pubkey)]) {
 }
 
 impl Hub {
-    /// Gathers notes until the process ends.
-    pub fn start(token: String, layout: &Layout, called: &Invocation, has_faults: bool) -> std::io::Result<Arc<Self>> {
-        let about = About { title: "localnet".to_owned(), began: unix_ms(), members: Vec::new(), acts: true };
-        let gathered = Mutex::new(Gathered {
-            journal: Journal::new(about, NOTES_MAX),
-            cluster: Cluster::default(),
-            gateway: None,
-            vacant: Vec::new(),
-            numberings: BTreeMap::new(),
-            read: None,
-        });
-        let hub = Arc::new(Self {
-            layout: layout.clone(),
-            called: called.clone(),
+    fn new(token: String, layout: &Layout, called: &Invocation, gathered: Gathered) -> Arc<Self> {
+        let (layout, called) = (layout.clone(), called.clone());
+        Arc::new(Self { layout, called, token, gathered: Mutex::new(gathered), relay: Relay::default() })
+    }
+
+    /// A hub for nodes on other hosts. It gathers notes until the process ends.
+    pub fn for_console(token: String, layout: &Layout, called: &Invocation) -> Arc<Self> {
+        Self::new(
             token,
-            has_faults,
-            gathered,
-            relay: Relay::default(),
-        });
+            layout,
+            called,
+            Gathered::new(About::CONSOLE_TITLE, unix_ms(), Some(ConsoleInfo::default()), false),
+        )
+    }
+
+    /// A hub for nodes on this machine, whose load it notes too.
+    pub fn for_localnet(
+        token: String,
+        layout: &Layout,
+        called: &Invocation,
+        has_faults: bool,
+    ) -> std::io::Result<Arc<Self>> {
+        let hub = Self::new(token, layout, called, Gathered::new("localnet", unix_ms(), None, has_faults));
         let watcher = Arc::clone(&hub);
         thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
         Ok(hub)
@@ -116,17 +156,33 @@ impl Hub {
         lock(&self.gathered).journal.event(unix_ms(), words);
     }
 
-    /// Takes the localnet as it is now. Each node is followed by a thread of its own, so a silent one holds up no other.
+    /// Forgets all nodes and notes, because the nodes have other numbers now. Readers notice that the journal is new.
+    pub fn start_over(&self) {
+        let gathered = &mut *lock(&self.gathered);
+        let About { title, began, .. } = &gathered.journal.about;
+        *gathered = Gathered::new(title, unix_ms().max(began + 1), gathered.console.take(), gathered.has_faults);
+    }
+
+    /// [`Self::show`] for nodes on other hosts.
+    pub fn show_remote(self: &Arc<Self>, cluster: &Cluster, console: &ConsoleInfo) -> anyhow::Result<()> {
+        let mut gathered = lock(&self.gathered);
+        gathered.has_faults = console.hosts.iter().any(|host| host.refuses_faults.is_none());
+        gathered.console = Some(console.clone());
+        drop(gathered);
+        self.show(cluster, None)
+    }
+
+    /// Takes the cluster as it is now. Each node is followed by a thread of its own, so a silent one holds up no other.
     pub fn show(self: &Arc<Self>, cluster: &Cluster, gateway: Option<&GatewayInfo>) -> anyhow::Result<()> {
         lock(&self.gathered).gateway = gateway.cloned();
-        let Gathered { journal, cluster: known, vacant, .. } = &mut *lock(&self.gathered);
+        let Gathered { journal, cluster: known, vacant, console, .. } = &mut *lock(&self.gathered);
         if known == cluster {
             return Ok(());
         }
         for (place, node) in cluster.nodes.iter().enumerate().skip(known.nodes.len()) {
             journal.about.members.push(Member::new(&node.identity.parse()?, node.stake).numbered(place));
-            let hub = Arc::clone(self);
-            thread::Builder::new().name("notes".into()).spawn(move || hub.follow(place))?;
+            let (hub, began) = (Arc::clone(self), journal.about.began);
+            thread::Builder::new().name("notes".into()).spawn(move || hub.follow(place, began))?;
         }
         for (place, (before, node)) in known.nodes.iter().zip(&cluster.nodes).enumerate() {
             journal.about.members[place] = Member::new(&node.identity.parse()?, node.stake).numbered(place);
@@ -138,8 +194,9 @@ impl Hub {
             }
         }
         *vacant = Roster::read(&self.layout, cluster.nodes.len()).map(|roster| roster.vacant()).unwrap_or_default();
-        journal.about.title = format!("localnet at {}", Urls::new(cluster, gateway).rpc);
-        let down = (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].pid.is_none()).collect();
+        let kind = if console.is_some() { About::CONSOLE_TITLE } else { "localnet" };
+        journal.about.title = format!("{kind} at {}", Urls::new(cluster, gateway).rpc);
+        let down = (0..cluster.nodes.len()).filter(|node| !cluster.nodes[*node].is_running()).collect();
         journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
         known.clone_from(cluster);
         Ok(())
@@ -161,7 +218,8 @@ impl Hub {
         control::ask(&self.layout, &serde_json::from_value(order).map_err(invalid)?)
     }
 
-    fn follow(&self, place: usize) {
+    /// Follows a node for as long as the journal is the one that `began` then.
+    fn follow(&self, place: usize, began: u64) {
         let (mut source, mut gauge, mut asked) = (None, Gauge::default(), Instant::now());
         let mut last = None;
         let mut urls = String::new();
@@ -170,11 +228,15 @@ impl Hub {
             let every = WATCHED_EVERY.as_millis() as u64;
             thread::sleep(Duration::from_millis(every - unix_ms() % every));
             let gathered = lock(&self.gathered);
+            if gathered.journal.about.began != began {
+                return;
+            }
             let is_due =
                 gathered.read.is_some_and(|at| at.elapsed() < UNWATCHED_EVERY) || asked.elapsed() >= UNWATCHED_EVERY;
             let Some(node) = gathered.cluster.awake(place).filter(|_| is_due).cloned() else { continue };
             let id = gathered.journal.about.members[place].id;
             let is_heard = gathered.cluster.own_awake().next().is_some();
+            let offset_ms = gathered.console.as_ref().map_or(0, |console| console.clock_offset_ms(place));
             drop(gathered);
             asked = Instant::now();
             // A restarted node has moved if another program took its port.
@@ -187,16 +249,18 @@ impl Hub {
             });
             let note = |what| Note { at: unix_ms(), node: id, what };
             let silence = |state| note(What::State(State { trouble: Some("silent".to_owned()), ..state }));
-            let mut notes =
-                source.notes().map_or_else(|_| last.take().map(silence).into_iter().collect(), |batch| batch.notes);
+            let on_our_clock = |note: Note| Note { at: clock_shift::time(note.at, offset_ms), ..note };
+            let mut notes = match source.notes() {
+                Ok(batch) => Vec::from_iter(batch.notes.into_iter().map(on_our_clock)),
+                Err(_) => Vec::from_iter(last.take().map(silence)),
+            };
             last = notes
                 .iter()
                 .rev()
                 .find_map(|note| if let What::State(state) = &note.what { Some(state.clone()) } else { None })
                 .or(last);
             let confirmed = last.as_ref().map_or(0, |state| state.confirmed);
-            lock(&self.gathered).numberings.insert(place, (confirmed, source.numbering()));
-            if let (Source::Rpc(_), Some(pid)) = (source, node.pid) {
+            if let Source::Rpc(_) = source {
                 // Sundog's nodes hear votes sooner, and with their towers.
                 notes.retain_mut(|note| match note.what {
                     What::Vote(_) => {
@@ -206,23 +270,21 @@ impl Hub {
                     What::Event(_) => false,
                     _ => true,
                 });
-                let usage = gauge.read(pid, &self.layout.dir.join(&node.ledger));
+                let usage = node.pid.and_then(|pid| gauge.read(pid, &self.layout.dir.join(&node.ledger)));
                 notes.extend(usage.map(What::Usage).map(note));
             }
-            let Gathered { journal, gateway, cluster, vacant, .. } = &mut *lock(&self.gathered);
-            let is_first = (0..place).all(|other| cluster.awake(other).is_none());
-            let vacant = if is_first { &vacant[..] } else { &[] };
-            let lags_on_purpose = gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&place));
-            for mut note in notes {
-                if let What::State(state) = &mut note.what {
-                    amend_holds(state, node.stake, vacant);
-                }
-                if lags_on_purpose && let What::State(state) = &mut note.what {
-                    lagging::excuse(state);
-                }
-                journal.merge(note);
+
+            let mut gathered = lock(&self.gathered);
+            if gathered.journal.about.began == began {
+                gathered.numberings.insert(place, (confirmed, source.numbering()));
+                gathered.merge(place, notes);
             }
         }
+    }
+
+    fn nodes(&self) -> Nodes {
+        let Gathered { cluster, console, .. } = &*lock(&self.gathered);
+        Nodes::of(cluster).expect("the hub has parsed these identities").on_hosts(console.as_ref())
     }
 }
 
@@ -246,18 +308,17 @@ impl Site for Hub {
     }
 
     fn try_ask(&self, question: Question) -> Result<sundog_queries::Gathered, Unanswered> {
-        let cluster = lock(&self.gathered).cluster.clone();
-        self.relay.ask(&cluster, question)
+        self.relay.ask(&self.nodes(), question)
     }
 
     fn try_explore(&self, lookup: &Lookup) -> Result<sundog_queries::Gathered, Unanswered> {
         if lookup.subject == Subject::Abilities {
             let command = self.called.reworded("`sundog localnet VERB`").trim_matches('`').to_owned();
-            let facts = Abilities { faults: self.has_faults, command }.to_json();
+            let Gathered { has_faults, console, .. } = &*lock(&self.gathered);
+            let facts = Abilities { faults: *has_faults, engine_owns_processes: console.is_some(), command }.to_json();
             return Ok([Answer { node: Who::ALL, facts }].into_iter().collect());
         }
-        let cluster = lock(&self.gathered).cluster.clone();
-        self.relay.explore(&self.layout, &cluster, lookup)
+        self.relay.explore(&self.layout, &self.nodes(), lookup)
     }
 
     fn control(&self) -> Option<&dyn Control> {

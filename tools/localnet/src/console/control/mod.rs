@@ -1,6 +1,6 @@
 //! How the other verbs reach the process that runs the cluster: one line of JSON in each direction, on loopback.
 
-pub(super) mod compat;
+pub(crate) mod compat;
 
 use crate::{
     Layout,
@@ -120,6 +120,9 @@ struct ControlFile {
     /// The flags that last until the localnet stops.
     #[serde(default)]
     run_flags: Fingerprints,
+    /// Whether the process is `sundog console`, which owns no nodes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_console: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -176,7 +179,7 @@ impl PendingRequest {
         self.answer_with(result, None);
     }
 
-    pub(super) fn answer_with(self, result: Result<&str, &anyhow::Error>, restart: Option<Restart>) {
+    pub(crate) fn answer_with(self, result: Result<&str, &anyhow::Error>, restart: Option<Restart>) {
         let outcome = match result {
             Ok(message) => Outcome { ok: true, message: message.to_owned() },
             Err(error) => Outcome { ok: false, message: format!("{error:#}") },
@@ -194,7 +197,7 @@ pub fn token() -> String {
 pub fn listen(layout: &Layout, token: String, run_flags: Fingerprints) -> anyhow::Result<Receiver<PendingRequest>> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).context("no free port for the control connection")?;
     let (port, pid) = (listener.local_addr()?.port(), std::process::id());
-    let file = ControlFile { port, token: token.clone(), pid, page: None, run_flags };
+    let file = ControlFile { port, token: token.clone(), pid, page: None, run_flags, is_console: false };
     sundog_storage::unflushed::write_secret(&layout.control(), &file)?;
     let (pending, requests) = sync_channel(REQUESTS_MAX);
     std::thread::Builder::new().name("control".into()).spawn(move || {
@@ -252,7 +255,7 @@ pub fn has_ended(layout: &Layout) -> bool {
 /// The error of a command that finds no localnet.
 pub fn absent(layout: &Layout) -> Problem {
     let mut cause = format!("no localnet is running in {}; ", layout.shown());
-    if let Some(notice) = super::disk_guard::stop_notice(layout) {
+    if let Some(notice) = crate::supervisor::disk_guard::stop_notice(layout) {
         cause += &format!("{notice}; once there is room, ");
     }
     Problem::new(Code::NotRunning).text(cause).text("start one with `sundog localnet`, or pass its ").flag("--dir")
@@ -272,6 +275,17 @@ fn read(layout: &Layout) -> anyhow::Result<ControlFile> {
 pub(crate) fn record_page(layout: &Layout, url: &str) -> anyhow::Result<()> {
     let file = ControlFile { page: Some(url.to_owned()), ..read(layout)? };
     Ok(sundog_storage::unflushed::write_secret(&layout.control(), &file)?)
+}
+
+/// Records that this process is a console, and its dashboard's URL.
+pub(super) fn record_console(layout: &Layout, url: &str) -> anyhow::Result<()> {
+    let file = ControlFile { page: Some(url.to_owned()), is_console: true, ..read(layout)? };
+    Ok(sundog_storage::unflushed::write_secret(&layout.control(), &file)?)
+}
+
+/// Whether a console runs in this directory, even if it has not found its cluster yet.
+pub fn is_console(layout: &Layout) -> bool {
+    read(layout).is_ok_and(|file| file.is_console)
 }
 
 /// The flags that the running localnet recorded.

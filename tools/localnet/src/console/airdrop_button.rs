@@ -1,6 +1,6 @@
 //! The dashboard's airdrop button.
 
-use crate::Cluster;
+use crate::{Cluster, transfer};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Deserialize;
 use std::time::Duration;
@@ -31,7 +31,7 @@ impl Airdrop {
             None => cluster.own_awake().next().context("no node is running; restart one")?,
         };
         let client = Client::new(&node.rpc).as_app();
-        let signature = client.request_airdrop(&address, lamports)?;
+        let signature = transfer::airdrop(cluster, &client, &address, lamports)?;
 
         let Some(status) = client.confirm(&signature, CONFIRMATION_TIMEOUT)? else {
             bail!("{} has not confirmed the airdrop yet, but it may still land: {signature}", node.name);

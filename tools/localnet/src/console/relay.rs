@@ -1,6 +1,6 @@
 //! Passes the dashboard's queries on to the nodes, and adds what only the workspace knows: IDLs and symbols.
 
-use crate::{Cluster, Layout, debugging, genesis::workspace, nodes::Nodes};
+use crate::{Layout, debugging, genesis::workspace, nodes::Nodes};
 use serde_json::json;
 use std::{
     sync::Mutex,
@@ -24,23 +24,22 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub(super) fn ask(&self, cluster: &Cluster, question: Question) -> Result<Gathered, Unanswered> {
-        let mut gathered = gather(&nodes(cluster), &question.to_string(), None)?;
+    pub(super) fn ask(&self, nodes: &Nodes, question: Question) -> Result<Gathered, Unanswered> {
+        let mut gathered = gather(nodes, &question.to_string(), None)?;
         if matches!(question, Question::Transaction(_)) {
             amend(&mut gathered.answers, |report| decodable::visit_transaction(report, &mut |part| self.decode(part)));
         }
         Ok(gathered)
     }
 
-    pub(super) fn explore(&self, layout: &Layout, cluster: &Cluster, lookup: &Lookup) -> Result<Gathered, Unanswered> {
-        let nodes = nodes(cluster);
+    pub(super) fn explore(&self, layout: &Layout, nodes: &Nodes, lookup: &Lookup) -> Result<Gathered, Unanswered> {
         if let Subject::Debug { signature, slot } = &lookup.subject {
             let _turn = lock(&self.tracing);
-            let facts = json!(debugging::trace_on(Some(layout), &nodes, signature, slot.map(RpcSlot::new)));
+            let facts = json!(debugging::trace_on(Some(layout), nodes, signature, slot.map(RpcSlot::new)));
             return Ok(Gathered { answers: vec![Answer { node: Who::ALL, facts }], silent: nodes.silent() });
         }
 
-        let mut gathered = gather(&nodes, &format!("explore/{lookup}"), lookup.node)?;
+        let mut gathered = gather(nodes, &format!("explore/{lookup}"), lookup.node)?;
         decodable::visit_pages(&lookup.subject, &mut gathered.answers, &mut |part| self.decode(part));
         Ok(gathered)
     }
@@ -51,10 +50,6 @@ impl Relay {
         let read = || (Instant::now(), WorkspaceIdls::new(workspace::idls(&workspace::root())));
         idls.get_or_insert_with(read).1.decode(part);
     }
-}
-
-fn nodes(cluster: &Cluster) -> Nodes {
-    Nodes::of(cluster).expect("the hub has parsed these identities")
 }
 
 fn gather(nodes: &Nodes, path: &str, only: Option<Who>) -> Result<Gathered, Unanswered> {

@@ -1,0 +1,52 @@
+//! What a cluster had done before a scenario began on it. None of that may satisfy a rule.
+
+use crate::{Cluster, Layout, clock_shift, directory::hosts::ConsoleInfo, nodes::none_awake};
+use anyhow::Context as _;
+use sundog_net::{
+    client::{Client, Commitment},
+    scrape,
+};
+use sundog_platform::clock::unix_ms;
+use sundog_watch::{Note, What};
+
+pub(super) struct History {
+    /// The newest slot that a node had processed.
+    pub slot: u64,
+    ended_ms: u64,
+    console: ConsoleInfo,
+    /// Each node's metrics page.
+    metrics: Vec<String>,
+}
+
+impl History {
+    pub(super) fn of(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Self> {
+        let mut metrics = Vec::new();
+        for node in &cluster.nodes {
+            let page = (node.is_running() && node.client.is_none()).then(|| Client::new(&node.rpc).get(&node.metrics));
+            metrics.push(
+                page.transpose()
+                    .with_context(|| format!("cannot read the metrics of {}", node.name))?
+                    .unwrap_or_default(),
+            );
+        }
+
+        let slots =
+            cluster.own_awake().filter_map(|node| Client::new(&node.rpc).ledger_slot(Commitment::Processed).ok());
+        let slot = slots.max().with_context(|| none_awake(cluster))?.get();
+        Ok(Self { slot, ended_ms: unix_ms(), console: ConsoleInfo::read(layout).unwrap_or_default(), metrics })
+    }
+
+    /// Puts a node's notes on the console's clock, and drops its earlier events. Earlier blocks and votes stay, because
+    /// later ones are judged against them.
+    pub(super) fn filter(&self, node: usize, notes: &mut Vec<Note>) {
+        notes.retain_mut(|note| {
+            note.at = clock_shift::time(note.at, self.console.clock_offset_ms(node));
+            note.at >= self.ended_ms || !matches!(note.what, What::Event(_) | What::Broken(_))
+        });
+    }
+
+    /// What a node had counted.
+    pub(super) fn count(&self, node: usize, metric: &str, label: Option<&str>) -> u64 {
+        self.metrics.get(node).and_then(|page| scrape::count(page, metric, label)).unwrap_or_default()
+    }
+}

@@ -1,4 +1,4 @@
-//! Starts a localnet as processes, and injects faults on request.
+//! Starts a localnet as processes, and has the console that watches and commands any cluster.
 //!
 //! This crate is internal, and offers no API of its own.
 //!

@@ -403,7 +403,7 @@ mod tests {
 
     #[test]
     fn a_spy_that_does_not_relay_withholds_pushes_and_pull_responses_and_still_pings() {
-        use sundog_gossip::wire::{Protocol, ping::Ping};
+        use sundog_gossip::wire::{Ping, Protocol};
         let (signer, from) = (Identity::new(Keypair::new()), Pubkey::default());
         let messages = [
             Protocol::PushMessage(from, Vec::new()),

@@ -274,11 +274,12 @@ impl Adjustment {
     /// Whether it leads in an epoch whose leaders are already fixed.
     fn is_scheduled(&self, validator: &Founder) -> Result<bool, RequestError> {
         let epoch = self.client.epoch_info(Commitment::Finalized)?;
-        let config = json!({"identity": validator.identity.pubkey().to_string(), "commitment": "finalized"});
+        // With the `identity` filter, a validator that does not lead is an error like any other.
+        let config = json!({"commitment": "finalized"});
         for ahead in 0..=EPOCHS_AHEAD_MAX {
             let slot = epoch.absolute_slot.saturating_add(ahead.saturating_mul(epoch.slots_in_epoch));
             let schedule: Value = self.client.request("getLeaderSchedule", &json!([slot, config]))?;
-            if schedule.as_object().is_some_and(|leaders| !leaders.is_empty()) {
+            if schedule.get(validator.identity.pubkey().to_string()).is_some() {
                 return Ok(true);
             }
         }

@@ -449,6 +449,7 @@ mod tests {
             identity: String::new(),
             stake: 1_000,
             pid: Some(7),
+            host: None,
             ended: None,
             rpc: String::new(),
             health: match health {

@@ -12,5 +12,5 @@ RUN install -d -o 10000 -g 10000 /cluster /data
 COPY --from=build /source/target/release/sundog /usr/local/bin/sundog
 COPY deploy/new-cluster /usr/local/bin/new-cluster
 USER 10000:10000
-EXPOSE 8000-8007/udp 8000 8004 8899 8900 8902
+EXPOSE 8000-8007/udp 8000 8004 8899-8903
 ENTRYPOINT ["sundog"]

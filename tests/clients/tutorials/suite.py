@@ -213,7 +213,9 @@ class Tutorial(unittest.TestCase):
 def main() -> None:
     # A suite that is told to end still stops its localnet.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    pages = [Path(name) for name in sys.argv[1:]] or sorted((ROOT / "docs/tutorials").glob("*.md"))
+    # That page needs a Kubernetes, so tests/kubernetes/run follows it.
+    local = [page for page in sorted((ROOT / "docs/tutorials").glob("*.md")) if page.name != "kubernetes.md"]
+    pages = [Path(name) for name in sys.argv[1:]] or local
     assert pages, "docs/tutorials has no pages"
     suite = unittest.defaultTestLoader.loadTestsFromTestCase(Checker)
     suite.addTests(Tutorial(page) for page in pages)

@@ -24,6 +24,17 @@ node_is_new_enough() {
         process.exit(major > 20 || (major === 20 && minor >= 19) ? 0 : 1)'
 }
 
+install_helm() {
+    local tools=$PWD/target/helm-tools
+    export PATH=$PATH:$tools/bin
+    command -v helm >/dev/null && return
+    if ! command -v micromamba >/dev/null; then
+        echo "the chart's checks need helm; install it, or micromamba, which can fetch it" >&2
+        return 1
+    fi
+    micromamba create --quiet --yes --prefix "$tools" -c conda-forge kubernetes-helm
+}
+
 tools() {
     command -v cc >/dev/null || apt build-essential
     python3 -c 'import ensurepip, venv' 2>/dev/null || apt python3-venv

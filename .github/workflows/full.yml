@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [slow, combinations, clients, surfpool, searches, mutants, api, deny, macos, arm, stranger]
+        part: [slow, combinations, clients, surfpool, searches, mutants, api, deny, macos, arm, kubernetes, stranger]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:
@@ -25,6 +25,10 @@ jobs:
       # This part runs its localnet in a user namespace, which Ubuntu restricts by default.
       - if: matrix.part == 'arm'
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      # The runner has Docker, kubectl and Helm. The part creates its own cluster.
+      - if: matrix.part == 'kubernetes'
+        uses: helm/kind-action@v1
+        with: { install_only: true }
       - run: .ci/full ${{ matrix.part }}
       - if: failure()
         uses: actions/upload-artifact@v7

@@ -1,4 +1,5 @@
-# Four validators, so that any one may fail. See docs/guides/many-hosts.md.
+# Four validators, so that any one may fail, and a console. See docs/guides/many-hosts.md.
+# The nodes accept the console's faults only if they were started with SUNDOG_FAULTS=true.
 name: sundog
 
 x-container: &container
@@ -13,6 +14,8 @@ x-node: &node
   # The addresses are fixed, because each node binds to its own and advertises it.
   command:
     - validator
+    - --config=/cluster/operator.toml
+    - --faults=${SUNDOG_FAULTS:-false}
     - --genesis=/cluster/genesis.bin
     - --faucet=/cluster/faucet.json
     - --ledger=/data/ledger
@@ -34,12 +37,40 @@ x-node: &node
 services:
   genesis:
     <<: *container
-    entrypoint: [new-cluster, /cluster, "4"]
+    entrypoint: [new-cluster, --operator-key, /data/operator.json, /cluster, "4"]
     network_mode: none
-    volumes: ["cluster:/cluster"]
+    volumes: ["cluster:/cluster", "console:/data"]
 
+  console:
+    <<: *container
+    hostname: console
+    command:
+      - console
+      # With every node as an entrypoint, it finds all sides of a partition.
+      - --entrypoint=10.188.0.10:8000,10.188.0.11:8000,10.188.0.12:8000,10.188.0.13:8000
+      - --operator-key=/data/operator.json
+      - --faucet=/cluster/faucet.json
+      - --bind-address=0.0.0.0
+      - --dashboard-port=8901
+    # `docker compose exec console sundog status` starts here, and finds the console.
+    working_dir: /data
+    # The console writes this file once it has found the cluster.
+    healthcheck:
+      test: [CMD, test, -e, localnet/cluster.json]
+      interval: 5s
+      start_period: 2m
+    depends_on:
+      genesis: {condition: service_completed_successfully}
+    restart: unless-stopped
+    logging: {driver: local}
+    # No node mounts the volume with the operator's key.
+    volumes: ["cluster:/cluster:ro", "console:/data"]
+    ports: ["127.0.0.1:8901:8901"]
+
+  # The console numbers nodes in the order of their host names.
   node-0:
     <<: *node
+    hostname: node-0
     environment:
       SUNDOG_IDENTITY: /cluster/identity-0.json
       SUNDOG_VOTE_ACCOUNT: /cluster/vote-0.json
@@ -51,6 +82,7 @@ services:
 
   node-1:
     <<: *node
+    hostname: node-1
     environment:
       SUNDOG_IDENTITY: /cluster/identity-1.json
       SUNDOG_VOTE_ACCOUNT: /cluster/vote-1.json
@@ -62,6 +94,7 @@ services:
 
   node-2:
     <<: *node
+    hostname: node-2
     environment:
       SUNDOG_IDENTITY: /cluster/identity-2.json
       SUNDOG_VOTE_ACCOUNT: /cluster/vote-2.json
@@ -73,6 +106,7 @@ services:
 
   node-3:
     <<: *node
+    hostname: node-3
     environment:
       SUNDOG_IDENTITY: /cluster/identity-3.json
       SUNDOG_VOTE_ACCOUNT: /cluster/vote-3.json
@@ -89,6 +123,7 @@ networks:
 
 volumes:
   cluster:
+  console:
   ledger-0:
   ledger-1:
   ledger-2:

@@ -36,7 +36,8 @@ impl Cluster {
     }
 
     fn start_node(&self, host: usize, flags: &str) -> Node {
-        let entrypoint = self.nodes.first().map(|node| format!("--entrypoint {}", node.bound().gossip)).unwrap_or_default();
+        let entrypoint =
+            self.nodes.first().map(|node| format!("--entrypoint {}", node.bound().gossip)).unwrap_or_default();
         let flags = format!("{flags} {entrypoint} --operator {} --faults true --shared-machine true", self.operator);
         self.hosts.start(host, &mut validator(&[]), &flags)
     }
@@ -67,18 +68,21 @@ impl Cluster {
 
     /// Starts a console in `dir`, and waits until it lists every node with its stake.
     fn console(&self, dir: &str, flags: &str) -> Console {
-        let line = format!("console --dir {dir} --dashboard-port 0 --entrypoint {} {flags}", self.nodes[0].bound().gossip);
+        let line =
+            format!("console --dir {dir} --dashboard-port 0 --entrypoint {} {flags}", self.nodes[0].bound().gossip);
         let log = File::create(self.hosts.file(&format!("{dir}.log"))).unwrap();
         let console = Console(self.command(&line).stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
         until("the console lists every node", || {
             let nodes = self.listed(dir)["nodes"].as_array().cloned().unwrap_or_default();
-            nodes.len() == self.nodes.len() && nodes.iter().all(|node| node["ended"].is_null() && node["stake"] == 1_000)
+            nodes.len() == self.nodes.len()
+                && nodes.iter().all(|node| node["ended"].is_null() && node["stake"] == 1_000)
         });
         console
     }
 
     fn listed(&self, dir: &str) -> Value {
-        serde_json::from_slice(&fs::read(self.hosts.file(dir).join("cluster.json")).unwrap_or_default()).unwrap_or_default()
+        serde_json::from_slice(&fs::read(self.hosts.file(dir).join("cluster.json")).unwrap_or_default())
+            .unwrap_or_default()
     }
 
     /// One of the URLs of the node with this number.
@@ -122,8 +126,14 @@ fn a_console_finds_the_nodes_sets_faults_and_leaves_their_processes_to_the_engin
         let refusal = cluster.refusal(&format!("localnet {command}"));
         assert!(refusal.contains("engine owns") && !refusal.contains("warning"), "{command}: {refusal}");
     }
-    assert!(cluster.refusal("scenario run rpc-node-behind --on cluster").contains("its step `add` needs the nodes' processes"));
-    assert!(cluster.refusal("localnet --rpc-port 0").contains("a console is already running"));
+    assert!(
+        cluster
+            .refusal("scenario run rpc-node-behind --on cluster")
+            .contains("its step `add` needs the nodes' processes")
+    );
+    for command in ["localnet --rpc-port 0", "localnet start"] {
+        assert!(cluster.refusal(command).contains("a console is already running"));
+    }
 
     assert!(cluster.ask("localnet partition 0 1").starts_with("partitioned: 0 | 1"));
     until("both nodes block packets", || cluster.blocked(0) > 0 && cluster.blocked(1) > 0);
@@ -157,7 +167,8 @@ fn the_localnets_tools_work_through_a_console_which_follows_a_node_to_new_ports(
     until("status says why it has halted", || {
         let status: Value = serde_json::from_str(&cluster.ask("status --json --measure 1")).unwrap();
         assert!(status[3]["memory_mib"].as_f64() > Some(1.0), "{status}");
-        status[0]["cluster"]["state"] == "halted" && status[0]["cluster"]["fix"] == serde_json::json!(["sundog localnet heal"])
+        status[0]["cluster"]["state"] == "halted"
+            && status[0]["cluster"]["fix"] == serde_json::json!(["sundog localnet heal"])
     });
     cluster.ask("localnet heal");
     cluster.wait_for_new_block(3);
@@ -172,7 +183,9 @@ fn the_localnets_tools_work_through_a_console_which_follows_a_node_to_new_ports(
 
     fs::remove_file(cluster.hosts.file("3/addresses.json")).unwrap();
     cluster.nodes[3] = cluster.start_node(3, "");
-    until("it is listed at its new ports", || cluster.url(number, "gossip") == cluster.nodes[3].bound().gossip.to_string());
+    until("it is listed at its new ports", || {
+        cluster.url(number, "gossip") == cluster.nodes[3].bound().gossip.to_string()
+    });
     until("it is partitioned again", || cluster.blocked(number) > 0);
     cluster.ask("localnet heal");
     cluster.wait_for_new_block(number);
@@ -199,7 +212,10 @@ fn only_the_operators_console_is_obeyed_and_its_faults_expire_when_it_is_killed(
     cluster.ask("localnet partition 0 1");
     assert!(cluster.refusal("localnet heal --dir second").contains("has faults from another console"));
 
+    assert!(cluster.ask("status --measure 2 --dir watcher").contains("node-0 has faults from another console"));
+
     drop(console);
+    assert!(cluster.refusal("status").contains("has ended, so its faults expire"));
     until("the faults expire", || cluster.nodes.iter().all(|node| node.read("stderr").contains("faults have expired")));
     let newest = rpc.ledger_slot(Commitment::Processed).unwrap();
     until("the cluster confirms again", || rpc.ledger_slot(Commitment::Confirmed).unwrap() > newest);
@@ -216,7 +232,8 @@ fn a_validator_gets_stake_and_a_founder_leaves_without_halting_the_chain() {
     }
     let url = format!("http://{}", cluster.nodes[0].bound().rpc);
     let stake = |flags: &str, stakes: &[(usize, u64)]| {
-        let validators = stakes.iter().map(|(host, sol)| format!(" --validator {host}/identity.json,{host}/vote.json,{sol}"));
+        let validators =
+            stakes.iter().map(|(host, sol)| format!(" --validator {host}/identity.json,{host}/vote.json,{sol}"));
         format!("stake --url {url} --faucet faucet.json {flags}{}", String::from_iter(validators))
     };
 
@@ -224,8 +241,8 @@ fn a_validator_gets_stake_and_a_founder_leaves_without_halting_the_chain() {
     assert!(cluster.refusal(&stake("", &[(0, 0), (1, 0)])).contains("would remove all stake"));
 
     let joined = cluster.start_node(2, &format!("--faucet-address localhost:{faucet_port}"));
-    cluster.ask(&stake("", &[(1, 100), (2, 3_000)]));
-    assert!(!cluster.ask(&stake("", &[(1, 100), (2, 3_000)])).contains("delegated 3000"), "a second run changes nothing");
+    assert!(cluster.ask(&stake("", &[(1, 100), (2, 3_000)])).contains("delegated 500 SOL"), "a fifth comes first");
+    assert!(!cluster.ask(&stake("", &[(1, 100), (2, 3_000)])).contains("SOL to"), "a second run changes nothing");
     cluster.ask(&stake("", &[(1, 0)]));
     cluster.nodes[1].end(Signal::TERM);
 

@@ -58,7 +58,7 @@ pub fn airdrop(cluster: &Cluster, client: &Client, recipient: &Pubkey, lamports:
         return Ok(client.request_airdrop(recipient, lamports)?);
     }
     if cluster.faucet.is_empty() {
-        let remedy = "the console has no --faucet, and a node signed no airdrop";
+        let remedy = "a node signed no airdrop; give `sundog console` a --faucet";
         return client.request_airdrop(recipient, lamports).context(remedy);
     }
 

@@ -26,6 +26,8 @@ pub struct NodeReport {
     pub operator_port: Option<u16>,
     /// The number of its fault rules. `None` if fault injection is off.
     pub fault_order: Option<u64>,
+    /// Whether any of those rules is a fault.
+    pub has_faults: bool,
     pub chain: ChainReport,
 }
 
@@ -43,6 +45,7 @@ impl NodeReport {
             bound,
             operator_port: None,
             fault_order: None,
+            has_faults: false,
             chain,
         }
     }
@@ -56,6 +59,7 @@ pub struct ChainReport {
     pub genesis_hash: String,
     pub consensus: ConsensusKind,
     pub slot_ms: u64,
+    pub slots_per_epoch: u64,
     pub is_instant: bool,
     pub has_cheatcodes: bool,
     pub ledger_slots: Option<u64>,
@@ -71,6 +75,7 @@ impl ChainReport {
             genesis_hash: genesis_hash.to_string(),
             consensus: genesis.consensus(),
             slot_ms: genesis.slot_duration().as_millis() as u64,
+            slots_per_epoch: genesis.epoch_schedule.slots_per_epoch,
             is_instant: sundog_runtime::genesis::ChainSettings::of(genesis).is_ok_and(|settings| settings.instant),
             has_cheatcodes: genesis.accounts.contains_key(&sundog_cheats::PROGRAM),
             ledger_slots: None,

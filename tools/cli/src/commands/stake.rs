@@ -13,8 +13,9 @@ use sundog_terminal::say;
 /// Arguments of `sundog stake`.
 #[derive(Args)]
 #[command(after_help = "\
-A new validator gets its vote account and stake once it has caught up. The command returns when it votes, or, for 0 SOL,
-when it can be stopped. That takes several epochs. Running it again is safe.
+A new validator gets its vote account and stake once it has caught up. Until it votes, it gets at most a fifth of all stake.
+The command returns when it votes, or, for 0 SOL, when it can be stopped. That takes several epochs, and other stake may
+still be warming up or cooling down then. Running it again is safe.
 
 Examples:
   sundog stake --url http://node:8899 --faucet faucet.json --validator id.json,vote.json,1000
@@ -33,7 +34,7 @@ pub struct StakeArgs {
     /// Fail after this many seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 900)]
     timeout: u32,
-    /// Return once the transactions are finalized, before the stake has warmed up or cooled down.
+    /// Return once the transactions are finalized.
     #[arg(long)]
     no_wait: bool,
 }

@@ -4,7 +4,7 @@ use crate::query::member::{awake, directory};
 use anyhow::ensure;
 use clap::Args;
 use std::path::PathBuf;
-use sundog_localnet::{Cluster, ClusterNode, Layout};
+use sundog_localnet::{Cluster, ClusterNode, Layout, console::control};
 use sundog_terminal::tell;
 
 /// A localnet node, or any node by URL.
@@ -22,9 +22,12 @@ pub struct Asked {
 }
 
 impl Asked {
-    /// The localnet, unless a URL is given.
+    /// The localnet, unless a URL is given. A console's directory has no genesis or checkpoints, so it does not count.
     pub fn localnet(&self) -> Option<Layout> {
-        self.url.is_none().then(|| Layout::new(&directory(self.dir.as_deref())))
+        self.url
+            .is_none()
+            .then(|| Layout::new(&directory(self.dir.as_deref())))
+            .filter(|layout| !control::is_console(layout))
     }
 
     /// The URL at which the node serves something.
@@ -39,6 +42,12 @@ impl Asked {
         let cluster = Cluster::read(&Layout::new(&dir).cluster())?;
         let node = awake(&cluster, &dir, &self.node)?;
         ensure!(node.client.is_none(), "{} does not run Sundog; choose another --node", node.name);
+        // Of a Sundog node's services, only gRPC is optional.
+        ensure!(
+            !service(node).is_empty(),
+            "{} serves no gRPC; start it with `sundog validator --grpc-port`",
+            node.name
+        );
         Ok(service(node).clone())
     }
 }

@@ -167,7 +167,13 @@ impl Hub {
     pub fn show_remote(self: &Arc<Self>, cluster: &Cluster, console: &ConsoleInfo) -> anyhow::Result<()> {
         let mut gathered = lock(&self.gathered);
         gathered.has_faults = console.hosts.iter().any(|host| host.refuses_faults.is_none());
-        gathered.console = Some(console.clone());
+        let earlier = gathered.console.replace(console.clone()).unwrap_or_default().hosts;
+        for (place, (before, host)) in earlier.iter().zip(&console.hosts).enumerate().take(gathered.cluster.nodes.len())
+        {
+            if before.started_unix_ms.zip(host.started_unix_ms).is_some_and(|(old, new)| old != new) {
+                gathered.journal.event(unix_ms(), format!("node-{place} was restarted"));
+            }
+        }
         drop(gathered);
         self.show(cluster, None)
     }

@@ -1,7 +1,8 @@
 //! `console` in `cluster.json`: what is known about nodes that run on other hosts.
 
-use crate::Layout;
+use crate::{Cluster, Layout};
 use serde::{Deserialize, Serialize};
+use sundog_faults::Verb;
 use sundog_types::ConsensusKind;
 
 /// Only `sundog console` writes this, so it also tells that an engine owns the processes.
@@ -9,6 +10,7 @@ use sundog_types::ConsensusKind;
 #[non_exhaustive]
 pub struct ConsoleInfo {
     pub consensus: ConsensusKind,
+    pub slots_per_epoch: u64,
     /// By node number.
     pub hosts: Vec<Host>,
 }
@@ -19,6 +21,10 @@ pub struct ConsoleInfo {
 pub struct Host {
     /// The name of its machine, container or pod. Empty if the node has not reported it.
     pub name: String,
+    /// When its process started, by its own clock. It changes at each restart. `None` if it has made no report.
+    pub started_unix_ms: Option<u64>,
+    /// Whether it has faults that this console did not set.
+    pub has_foreign_faults: bool,
     /// How far its clock is ahead of the console's.
     pub clock_offset_ms: i64,
     /// Why the console cannot give it faults, in words that follow its name.
@@ -31,8 +37,67 @@ impl ConsoleInfo {
         layout.read_cluster_field("console")
     }
 
+    /// Why a fault would not take full effect, if a node that it involves takes no orders or has not reported its ports.
+    pub fn obstacle(&self, verb: &Verb, cluster: &Cluster) -> Option<String> {
+        let count = self.hosts.len();
+        let (enforcers, peers) = match verb {
+            Verb::Link(order) => order.links(count).map(|link| (link.from, link.to)).unzip(),
+            Verb::Fault(fault) => (vec![fault.node], Vec::new()),
+            // The nodes in the groups also shut out those that are in none.
+            Verb::Partition(_) => (verb.nodes(), Vec::from_iter(0..count)),
+            // Healing needs only some node that takes orders.
+            _ if self.hosts.iter().any(|host| host.refuses_faults.is_none()) => return None,
+            _ => (Vec::from_iter(0..count), Vec::new()),
+        };
+
+        let has_unknown_ports = |node: &usize| {
+            cluster.awake(*node).is_some() && self.hosts.get(*node).is_some_and(|host| host.started_unix_ms.is_none())
+        };
+        let mut involved = enforcers.into_iter().chain(peers.into_iter().filter(has_unknown_ports));
+        involved.find_map(|node| Some(format!("node-{node} {}", self.hosts.get(node)?.refuses_faults.as_ref()?)))
+    }
+
     /// How far a node's clock is ahead of the console's.
     pub fn clock_offset_ms(&self, node: usize) -> i64 {
         self.hosts.get(node).map_or(0, |host| host.clock_offset_ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ClusterNode;
+    use sundog_faults::Order;
+
+    #[test]
+    fn a_fault_is_refused_if_a_node_that_it_involves_could_not_be_affected() {
+        let host = |refusal: Option<&str>, started_unix_ms| Host {
+            refuses_faults: refusal.map(str::to_owned),
+            started_unix_ms,
+            ..Host::default()
+        };
+        let hosts = vec![
+            host(None, Some(1)),
+            host(None, Some(1)),
+            host(Some("has another operator"), Some(1)),
+            host(Some("runs Agave"), None),
+        ];
+        let console = ConsoleInfo { hosts, ..ConsoleInfo::default() };
+        let node = ClusterNode { rpc: "http://10.0.0.1:8899".into(), ..ClusterNode::default() };
+        let mut cluster = Cluster { nodes: vec![node; 4], ..Cluster::default() };
+        let obstacle = |line: &str, cluster: &Cluster| console.obstacle(&line.parse::<Order>().unwrap().verb, cluster);
+
+        for line in ["link 0 2 --one-way --loss 5", "skip 1", "heal"] {
+            assert_eq!(obstacle(line, &cluster), None, "{line}");
+        }
+        for line in ["partition 0 2", "link 0 2 --loss 5", "skip 2"] {
+            assert_eq!(obstacle(line, &cluster).unwrap(), "node-2 has another operator", "{line}");
+        }
+        for line in ["partition 0", "link 0 3 --one-way --loss 5"] {
+            assert_eq!(obstacle(line, &cluster).unwrap(), "node-3 runs Agave", "{line}");
+        }
+
+        cluster.nodes[3].ended = Some("it does not respond".into());
+        assert_eq!(obstacle("partition 0", &cluster), None);
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::{Cluster, Layout, clock_shift, directory::hosts::ConsoleInfo, nodes::none_awake};
 use anyhow::Context as _;
+use std::collections::BTreeMap;
 use sundog_net::{
     client::{Client, Commitment},
     scrape,
@@ -14,6 +15,7 @@ pub(super) struct History {
     pub slot: u64,
     ended_ms: u64,
     console: ConsoleInfo,
+    running: Vec<usize>,
     /// Each node's metrics page.
     metrics: Vec<String>,
 }
@@ -33,7 +35,8 @@ impl History {
         let slots =
             cluster.own_awake().filter_map(|node| Client::new(&node.rpc).ledger_slot(Commitment::Processed).ok());
         let slot = slots.max().with_context(|| none_awake(cluster))?.get();
-        Ok(Self { slot, ended_ms: unix_ms(), console: ConsoleInfo::read(layout).unwrap_or_default(), metrics })
+        let running = (0..cluster.nodes.len()).filter(|node| cluster.awake(*node).is_some()).collect();
+        Ok(Self { slot, ended_ms: unix_ms(), running, console: ConsoleInfo::read(layout).unwrap_or_default(), metrics })
     }
 
     /// Puts a node's notes on the console's clock, and drops its earlier events. Earlier blocks and votes stay, because
@@ -43,6 +46,17 @@ impl History {
             note.at = clock_shift::time(note.at, self.console.clock_offset_ms(node));
             note.at >= self.ended_ms || !matches!(note.what, What::Event(_) | What::Broken(_))
         });
+    }
+
+    /// Why each node that was up at the start has failed since. Its engine may have restarted it before it was missed.
+    pub(super) fn failures(&self, cluster: &Cluster, console: &ConsoleInfo) -> BTreeMap<usize, String> {
+        let mut failures = BTreeMap::new();
+        for &node in &self.running {
+            let started = |console: &ConsoleInfo| console.hosts.get(node).and_then(|host| host.started_unix_ms);
+            let restart = (started(console) != started(&self.console)).then(|| "its engine restarted it".to_owned());
+            failures.extend(restart.or_else(|| cluster.nodes.get(node)?.ended.clone()).map(|why| (node, why)));
+        }
+        failures
     }
 
     /// What a node had counted.

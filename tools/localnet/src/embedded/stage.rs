@@ -3,6 +3,7 @@
 use crate::{
     Cluster, Interrupt, Layout, OwnLocalnet,
     console::control::{self, Request},
+    directory::hosts::ConsoleInfo,
     embedded::history::History,
     recording,
 };
@@ -132,6 +133,13 @@ impl LocalStage {
             }
         }
         (self.cluster, self.failed) = (cluster, failed);
+
+        if let (Owner::Engine(history), Some(console)) = (&self.owner, ConsoleInfo::read(&self.layout)) {
+            for (node, why) in history.failures(&self.cluster, &console) {
+                self.cluster.nodes[node].ended = Some(why);
+                self.failed.insert(node);
+            }
+        }
         Ok(())
     }
 

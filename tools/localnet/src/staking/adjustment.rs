@@ -1,17 +1,19 @@
 //! `sundog stake`: brings validators' stake to given amounts, on any running cluster.
 //!
-//! Each round reads the chain and sends what it lacks. Nothing is remembered, so an interrupted run can be repeated.
+//! Each round reads the chain and sends what it lacks. Nothing is stored, so an interrupted run can be repeated.
 
 use super::{
     RPC_TIMEOUT,
     delegations::{Change, Delegations, STEP_MIN},
     vote_account,
+    voters::{Totals, Voters},
 };
-use crate::genesis::{Founder, IDENTITY_SOL, LAMPORTS_PER_SOL, outside_stake::has_supermajority};
-use anyhow::{Context as _, bail, ensure};
-use serde::Deserialize;
+use crate::genesis::{Founder, IDENTITY_SOL, LAMPORTS_PER_SOL};
+use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
+use solana_address::Address;
 use solana_keypair::Keypair;
+use solana_sdk_ids::stake;
 use solana_signer::Signer as _;
 use solana_stake_interface::state::StakeStateV2;
 use solana_system_interface::instruction::transfer;
@@ -22,6 +24,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::client::{Client, Commitment, Preflight, RequestError};
+use sundog_types::Slot;
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(20);
@@ -29,6 +32,8 @@ const CONFIRM_TIMEOUT: Duration = Duration::from_secs(20);
 const CAUGHT_UP_SLOTS: u64 = 32;
 /// How many epochs ahead a chain can fix its leaders.
 const EPOCHS_AHEAD_MAX: u64 = 4;
+/// Paying an epoch's rewards takes a few slots. A refusal that lasts this many rounds is final.
+const REFUSALS_MAX: u32 = 30;
 const NOT_FINALIZED: &str = "the transactions are not finalized";
 
 /// The stake that some validators are to have.
@@ -36,24 +41,23 @@ pub struct Adjustment {
     pub client: Client,
     pub faucet: Keypair,
     pub validators: Vec<Founder>,
-    /// Whether to wait for the stake to warm up or cool down, and not only for the transactions.
+    /// Whether to wait until new validators are in an epoch's stakes and removed ones in none, and not only for the
+    /// transactions.
     pub waits_for_effect: bool,
 }
 
-/// The part of `getVoteAccounts` that says whether stake counts.
-#[derive(Deserialize)]
-struct Voters {
-    current: Vec<Voter>,
-    delinquent: Vec<Voter>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Voter {
-    vote_pubkey: String,
-    activated_stake: u64,
-    epoch_vote_account: bool,
-    last_vote: u64,
+/// What one run has done so far.
+#[derive(Default)]
+struct Progress {
+    /// The vote accounts that have had their stake. Rewards may add to it afterward.
+    reached: BTreeSet<Address>,
+    /// Those that this run has delegated to.
+    raised: BTreeSet<Address>,
+    has_sent: bool,
+    /// The confirmed slot at which all had their stake.
+    complete_at: Option<Slot>,
+    /// How many rounds in a row ended with a node's refusal.
+    refusals: u32,
 }
 
 impl Adjustment {
@@ -64,17 +68,24 @@ impl Adjustment {
     pub fn run(&self, timeout: Duration, tell: &dyn Fn(&str)) -> anyhow::Result<()> {
         self.check_arguments()?;
         let started = Instant::now();
-        let mut last_reason = String::new();
+        let (mut progress, mut last_reason) = (Progress::default(), String::new());
         loop {
-            let reason = match self.round(tell) {
+            let outcome = self.round(&mut progress, tell);
+            let failure = outcome.as_ref().err().and_then(anyhow::Error::downcast_ref::<RequestError>);
+            progress.refusals =
+                if failure.is_some_and(|error| error.code().is_some()) { progress.refusals + 1 } else { 0 };
+            // Nodes restart, and the stake program rejects everything while an epoch's rewards are paid.
+            let is_unreachable = matches!(failure, Some(RequestError::Unreachable(_)));
+            let may_pass = is_unreachable || (1..=REFUSALS_MAX).contains(&progress.refusals);
+            let reason = match outcome {
                 Ok(None) => return Ok(()),
                 Ok(Some(reason)) => reason,
-                // Nodes restart, and the stake program rejects everything while an epoch's rewards are paid.
-                Err(error) if error.is::<RequestError>() => format!("{error:#}"),
+                Err(error) if may_pass => format!("{error:#}"),
                 Err(error) => return Err(error),
             };
-            let seconds = timeout.as_secs();
-            ensure!(started.elapsed() < timeout, "after {seconds} s, {reason}; run the command again to keep waiting");
+
+            let remedy = if is_unreachable { "check --url" } else { "run the command again to keep waiting" };
+            ensure!(started.elapsed() < timeout, "after {} s, {reason}; {remedy}", timeout.as_secs());
             if reason != last_reason {
                 tell(&format!("waiting: {reason}"));
                 last_reason = reason;
@@ -97,99 +108,79 @@ impl Adjustment {
     }
 
     /// Sends the next transaction if one is needed. Returns what is still awaited.
-    fn round(&self, tell: &dyn Fn(&str)) -> anyhow::Result<Option<String>> {
-        let delegations = self.delegations(Commitment::Confirmed)?;
-        let mut changes = self.changes(&delegations)?;
-        // New stake comes first, so that the chain always has some.
-        changes.sort_by_key(|(_, change)| !matches!(change, Change::Delegate { .. }));
-        if let Some(&(validator, change)) = changes.first() {
-            if changes.iter().any(|(_, change)| !matches!(change, Change::Delegate { .. })) {
-                self.check_supermajority(&delegations)?;
-            }
-            return self.carry_out(validator, change, &delegations, tell).map(Some);
+    fn round(&self, progress: &mut Progress, tell: &dyn Fn(&str)) -> anyhow::Result<Option<String>> {
+        let voters = Voters::fetch(&self.client)?;
+        self.validators.iter().try_for_each(|validator| voters.check_keys(validator))?;
+        if progress.complete_at.is_none()
+            && let Some(reason) = self.change_stake(&voters, progress, tell)?
+        {
+            return Ok(Some(reason));
         }
 
-        if !self.changes(&self.delegations(Commitment::Finalized)?)?.is_empty() {
+        let confirmed = self.client.ledger_slot(Commitment::Confirmed)?;
+        let complete_at = *progress.complete_at.get_or_insert(confirmed);
+        if progress.has_sent && self.client.ledger_slot(Commitment::Finalized)? < complete_at {
             return Ok(Some(NOT_FINALIZED.to_owned()));
         }
-        if self.waits_for_effect { self.pending_effect() } else { Ok(None) }
+        if self.waits_for_effect { self.pending_effect(&voters, progress) } else { Ok(None) }
     }
 
-    fn delegations(&self, commitment: Commitment) -> Result<Delegations, RequestError> {
-        let accounts =
-            self.client.program_accounts(&solana_sdk_ids::stake::ID, commitment, Some(StakeStateV2::size_of()))?;
-        Ok(Delegations::of(&accounts))
-    }
-
-    fn changes(&self, delegations: &Delegations) -> anyhow::Result<Vec<(&Founder, Change)>> {
-        let mut changes = Vec::new();
-        for validator in &self.validators {
-            let change = delegations.next_change(&validator.vote.pubkey(), validator.stake, &self.faucet.pubkey());
-            let change = change.with_context(|| format!("cannot remove stake from {}", validator.identity.pubkey()))?;
-            changes.extend(change.map(|change| (validator, change)));
-        }
-        Ok(changes)
-    }
-
-    fn voters(&self, commitment: &str) -> Result<Voters, RequestError> {
-        self.client.request("getVoteAccounts", &json!([{"commitment": commitment, "keepUnstakedDelinquents": true}]))
-    }
-
-    /// Refuses to leave a third of the stake with validators that do not vote. One that gets its first stake counts as
-    /// voting, because it must have caught up by then.
-    fn check_supermajority(&self, delegations: &Delegations) -> anyhow::Result<()> {
-        let mut totals = delegations.totals();
-        totals.extend(self.validators.iter().map(|validator| (validator.vote.pubkey(), validator.stake)));
-        let delinquent = self.voters("confirmed")?.delinquent;
-        let is_silent =
-            |vote: &str| delinquent.iter().any(|voter| voter.vote_pubkey == vote && voter.epoch_vote_account);
-
-        let (mut voting, mut silent) = (0_u64, 0_u64);
-        for (vote, lamports) in totals {
-            let sum = if is_silent(&vote.to_string()) { &mut silent } else { &mut voting };
-            *sum = sum.saturating_add(lamports);
-        }
-        ensure!(
-            voting > 0 || silent > 0,
-            "this would remove all stake and halt the chain; keep at least one validator"
-        );
-        ensure!(
-            has_supermajority(voting, silent),
-            "this would halt the chain, because {} of the remaining {} SOL is with validators that do not vote; bring \
-             them back first, or remove their stake too",
-            silent / LAMPORTS_PER_SOL,
-            voting.saturating_add(silent) / LAMPORTS_PER_SOL
-        );
-        Ok(())
-    }
-
-    /// Returns what is awaited next.
-    fn carry_out(
+    /// Returns `None` once every validator has had its stake.
+    fn change_stake(
         &self,
-        validator: &Founder,
-        change: Change,
-        delegations: &Delegations,
+        voters: &Voters,
+        progress: &mut Progress,
         tell: &dyn Fn(&str),
-    ) -> anyhow::Result<String> {
-        let (faucet, name, vote) = (self.faucet.pubkey(), validator.identity.pubkey(), validator.vote.pubkey());
-        let done = match change {
-            Change::Delegate { lamports } => {
-                if let Some(reason) = self.why_not_ready(validator)? {
-                    return Ok(format!("{name} {reason}"));
-                }
-                self.register(validator, lamports)?;
-                format!("delegated {} SOL to {name}", lamports / LAMPORTS_PER_SOL)
-            }
-            Change::Deactivate { lamports, .. } | Change::SplitAndDeactivate { lamports, .. } => {
-                format!("deactivated {} SOL of {name}", lamports / LAMPORTS_PER_SOL)
-            }
-        };
+    ) -> anyhow::Result<Option<String>> {
+        let size = Some(StakeStateV2::size_of());
+        let delegations = Delegations::of(&self.client.program_accounts(&stake::ID, Commitment::Confirmed, size)?);
+        let wanted =
+            Totals::from_iter(self.validators.iter().map(|validator| (validator.vote.pubkey(), validator.stake)));
+        let allowed = voters.allowed(&wanted, &delegations.totals());
 
-        let rent = self.client.rent_minimum(StakeStateV2::size_of())?;
-        if self.send(&delegations.instructions(change, &vote, &faucet, rent), &[&self.faucet])? {
-            tell(&done);
+        let (mut additions, mut removals, mut unproven) = (Vec::new(), Vec::new(), None);
+        for validator in &self.validators {
+            let (name, vote) = (validator.identity.pubkey(), validator.vote.pubkey());
+            if progress.reached.contains(&vote) {
+                continue;
+            }
+            let change = delegations.next_change(&vote, allowed[&vote], &self.faucet.pubkey());
+            match change.with_context(|| format!("cannot remove stake from {name}"))? {
+                Some(change @ Change::Delegate { .. }) => additions.push((validator, change)),
+                Some(change) => removals.push((validator, change)),
+                None if wanted[&vote] - allowed[&vote] >= STEP_MIN => unproven = unproven.or(Some(name)),
+                None => drop(progress.reached.insert(vote)),
+            }
         }
-        Ok(NOT_FINALIZED.to_owned())
+
+        // Stake leaves only once those that replace it vote.
+        let next = match (additions.first(), unproven, removals.first()) {
+            (Some(addition), ..) => addition,
+            (None, Some(name), _) => return Ok(Some(format!("{name} must vote before it gets the rest of its stake"))),
+            (None, None, Some(removal)) => {
+                voters.check_supermajority(&delegations.totals().into_iter().chain(wanted).collect())?;
+                removal
+            }
+            (None, None, None) => return Ok(None),
+        };
+        let (validator, change) = *next;
+        if let Change::Delegate { lamports } = change {
+            if let Some(reason) = self.why_not_ready(validator)? {
+                return Ok(Some(format!("{} {reason}", validator.identity.pubkey())));
+            }
+            self.register(validator, lamports, voters)?;
+            progress.raised.insert(validator.vote.pubkey());
+        }
+
+        progress.has_sent = true;
+        let rent = self.client.rent_minimum(StakeStateV2::size_of())?;
+        if self.send(
+            &delegations.instructions(change, &validator.vote.pubkey(), &self.faucet.pubkey(), rent),
+            &[&self.faucet],
+        )? {
+            tell(&format!("{change} {}", validator.identity.pubkey()));
+        }
+        Ok(Some(NOT_FINALIZED.to_owned()))
     }
 
     /// Stake on a node that cannot vote would count against every threshold.
@@ -209,7 +200,7 @@ impl Adjustment {
     }
 
     /// Creates the vote account and funds the identity, unless that is done. The faucet must afford `stake` afterward.
-    fn register(&self, validator: &Founder, stake: u64) -> anyhow::Result<()> {
+    fn register(&self, validator: &Founder, stake: u64, voters: &Voters) -> anyhow::Result<()> {
         let (faucet, identity) = (self.faucet.pubkey(), validator.identity.pubkey());
         let available = self.client.balance(&faucet, Commitment::Confirmed)?;
         let affordable = (available / LAMPORTS_PER_SOL).saturating_sub(IDENTITY_SOL + 1);
@@ -217,13 +208,15 @@ impl Adjustment {
             stake / LAMPORTS_PER_SOL <= affordable,
             "the faucet can delegate at most {affordable} SOL; ask for less, or fund it"
         );
-        if self.client.account(&validator.vote.pubkey(), Commitment::Confirmed)?.is_some() {
+        let vote = validator.vote.pubkey();
+        if let Some(account) = self.client.account(&vote, Commitment::Confirmed)? {
+            let is_vote_account = solana_sdk_ids::vote::check_id(&account.owner);
+            ensure!(is_vote_account, "{vote} exists and is no vote account; give the validator a new vote keypair");
             return Ok(());
         }
 
         // An existing vote account shows what this chain's rules ask of one.
-        let voters = self.voters("confirmed")?;
-        let model = voters.current.iter().chain(&voters.delinquent).max_by_key(|voter| voter.activated_stake);
+        let model = voters.all().max_by_key(|voter| voter.activated_stake);
         let model =
             self.client.account(&model.context("the chain has no vote account")?.vote_pubkey, Commitment::Confirmed)?;
         let model = model.unwrap_or_default();
@@ -244,17 +237,13 @@ impl Adjustment {
         Ok(self.client.confirm(&signature, CONFIRM_TIMEOUT)?.is_some_and(|status| status.err.is_none()))
     }
 
-    fn pending_effect(&self) -> anyhow::Result<Option<String>> {
-        let Voters { current, delinquent } = self.voters("finalized")?;
+    fn pending_effect(&self, voters: &Voters, progress: &Progress) -> anyhow::Result<Option<String>> {
         for validator in &self.validators {
-            let (name, vote) = (validator.identity.pubkey(), validator.vote.pubkey().to_string());
-            let Some(voter) = current.iter().chain(&delinquent).find(|voter| voter.vote_pubkey == vote) else {
-                if validator.stake == 0 {
-                    continue;
-                }
-                bail!("{name} has stake but no vote account; check the order of its two keys");
-            };
+            let (name, vote) = (validator.identity.pubkey(), validator.vote.pubkey());
+            let Some(voter) = voters.find(&vote) else { continue };
 
+            // A validator that has long had its stake may be down for an update, which is not this command's concern.
+            let is_new = voter.last_vote == 0 || progress.raised.contains(&vote);
             let active = voter.activated_stake.div_ceil(LAMPORTS_PER_SOL);
             let reason = match validator.stake {
                 0 if active > 0 => format!("still has {active} SOL active"),
@@ -263,7 +252,7 @@ impl Adjustment {
                 }
                 0 => continue,
                 _ if !voter.epoch_vote_account => "is not in this epoch's stakes yet".to_owned(),
-                _ if voter.last_vote == 0 => "has not voted yet".to_owned(),
+                _ if is_new && !voters.votes(&vote) => "has not voted yet".to_owned(),
                 _ => continue,
             };
             return Ok(Some(format!("{name} {reason}")));

@@ -10,7 +10,10 @@ use solana_stake_interface::{
     state::{Authorized, Lockup, StakeStateV2},
 };
 use solana_transaction::Instruction;
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 /// The stake program's minimum delegation. A smaller difference, such as a staking reward, is left alone.
 pub(super) const STEP_MIN: u64 = LAMPORTS_PER_SOL;
@@ -29,6 +32,18 @@ pub(super) enum Change {
     Delegate { lamports: u64 },
     Deactivate { account: Address, lamports: u64 },
     SplitAndDeactivate { account: Address, lamports: u64 },
+}
+
+/// What was done, in words that the validator's name follows.
+impl fmt::Display for Change {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Delegate { lamports } => write!(f, "delegated {} SOL to", lamports / LAMPORTS_PER_SOL),
+            Self::Deactivate { lamports, .. } | Self::SplitAndDeactivate { lamports, .. } => {
+                write!(f, "deactivated {} SOL of", lamports / LAMPORTS_PER_SOL)
+            }
+        }
+    }
 }
 
 /// All stake accounts in one bank.
@@ -78,8 +93,8 @@ impl Delegations {
         let (excess, own_total) = (total - wanted, own.iter().map(|one| one.lamports).sum::<u64>());
         ensure!(
             own_total >= excess,
-            "{} SOL of its stake has another authority than the faucet; deactivate that with its own key, or create the \
-             next genesis with --stake-authority",
+            "{} SOL of its stake has another authority than the faucet; deactivate that with its own key, or give the \
+             next `sundog genesis` a --stake-authority",
             (total - own_total).div_ceil(LAMPORTS_PER_SOL)
         );
 
@@ -101,11 +116,11 @@ impl Delegations {
         faucet: &Address,
         rent: u64,
     ) -> Vec<Instruction> {
-        let candidates = (0..).map(|number: u32| {
+        let mut candidates = (0..).map(|number: u32| {
             let seed = format!("{:.20}-{number}", voter.to_string());
             (Address::create_with_seed(faucet, &seed, &STAKE_PROGRAM).expect("the seed has at most 31 bytes"), seed)
         });
-        let (new, seed) = { candidates }.find(|(address, _)| !self.addresses.contains(address)).expect("one is unused");
+        let (new, seed) = candidates.find(|(address, _)| !self.addresses.contains(address)).expect("one is unused");
 
         match change {
             Change::Delegate { lamports } => stake::create_account_with_seed_and_delegate_stake(

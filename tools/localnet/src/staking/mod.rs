@@ -10,6 +10,7 @@ mod forecast;
 mod registrar;
 mod registration;
 mod vote_account;
+mod voters;
 
 pub use adjustment::Adjustment;
 pub(crate) use registrar::Registrar;

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use std::{fmt::Display, time::Duration};
 use sundog_types::compact::CompactSort;
-use ureq::unversioned::transport::DefaultConnector;
+use ureq::{config::ConfigBuilder, typestate::AgentScope, unversioned::transport::DefaultConnector};
 
 /// The longest answer, in bytes: a hundred accounts can have several megabytes each.
 const ANSWER_BYTES_MAX: u64 = 256 << 20;
@@ -49,6 +49,7 @@ pub struct Client {
     agent: ureq::Agent,
     url: String,
     wants_ledger_view: bool,
+    answer_bytes_max: u64,
 }
 
 impl Client {
@@ -61,9 +62,19 @@ impl Client {
     /// A client that waits at most `patience` for an answer.
     #[must_use]
     pub fn patient(url: &str, patience: Duration) -> Self {
-        let config = proxy::agent_config(url).timeout_global(Some(patience)).http_status_as_error(false).build();
+        Self::with(url, proxy::agent_config(url).timeout_global(Some(patience)), ANSWER_BYTES_MAX)
+    }
+
+    /// A client of a server that a stranger may have advertised. It follows no redirect, and reads only short answers.
+    #[must_use]
+    pub fn wary(url: &str, patience: Duration, answer_bytes_max: u64) -> Self {
+        Self::with(url, proxy::agent_config(url).timeout_global(Some(patience)).max_redirects(0), answer_bytes_max)
+    }
+
+    fn with(url: &str, config: ConfigBuilder<AgentScope>, answer_bytes_max: u64) -> Self {
+        let config = config.http_status_as_error(false).build();
         let agent = ureq::Agent::with_parts(config, DefaultConnector::new(), DirectResolver::default());
-        Self { agent, url: url.to_owned(), wants_ledger_view: true }
+        Self { agent, url: url.to_owned(), wants_ledger_view: true, answer_bytes_max }
     }
 
     /// The same client, with the responses that an app gets. Otherwise it sees ledger slots and strict commitments even
@@ -108,7 +119,7 @@ impl Client {
         if self.wants_ledger_view {
             post = post.header(LEDGER_VIEW, "1");
         }
-        post.send(body)?.body_mut().with_config().limit(ANSWER_BYTES_MAX).read_to_vec()
+        post.send(body)?.body_mut().with_config().limit(self.answer_bytes_max).read_to_vec()
     }
 
     fn invalid(&self, method: &str, cause: &dyn Display) -> RequestError {
@@ -136,6 +147,6 @@ impl Client {
 
     pub(crate) fn fetch(&self, url: &str) -> Result<(ureq::http::response::Parts, String), ureq::Error> {
         let (head, body) = proxy::get(&self.agent, url).call()?.into_parts();
-        Ok((head, body.into_with_config().limit(ANSWER_BYTES_MAX).lossy_utf8(true).read_to_string()?))
+        Ok((head, body.into_with_config().limit(self.answer_bytes_max).lossy_utf8(true).read_to_string()?))
     }
 }

@@ -141,6 +141,12 @@ impl Faults {
         self.0.as_ref().map(|point| point.table.load().order())
     }
 
+    /// Whether the rules in force do anything.
+    #[must_use]
+    pub fn are_active(&self) -> bool {
+        self.0.as_ref().is_some_and(|point| point.table.load().has_peers() || !point.conduct.load().faults.is_empty())
+    }
+
     /// What the node itself does wrong; `None` if faults are off.
     #[must_use]
     pub fn conduct(&self) -> Option<Arc<Conduct>> {

@@ -79,6 +79,10 @@ impl Table {
         self.order
     }
 
+    pub fn has_peers(&self) -> bool {
+        !self.peers.is_empty()
+    }
+
     fn at(&self, address: SocketAddr) -> Option<&Peer> {
         self.peers.get(*self.by_address.get(&canonical(address))?)
     }

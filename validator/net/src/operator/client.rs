@@ -5,15 +5,15 @@ use crate::tls::{Credentials, TlsError, tcp_identity};
 use rustls::{ClientConfig, ClientConnection, StreamOwned, pki_types::ServerName};
 use solana_keypair::Keypair;
 use std::{
-    io::{self, BufRead as _, BufReader, Read as _, Write as _},
+    io::{self, BufRead as _, BufReader, Read, Write},
     net::{SocketAddr, TcpStream},
     sync::Arc,
-    time::Duration,
+    time::{Duration, Instant},
 };
 use sundog_types::Pubkey;
 
-/// How long each step may take: several round trips between continents.
-const STEP_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long an order may take from connecting to its response: three round trips between continents, and a lost packet.
+const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(3);
 const RESPONSE_BYTES_MAX: u64 = 4_096;
 
 /// Why an order had no effect. The text follows the node's name.
@@ -71,11 +71,10 @@ impl Operator {
         outcome(exchange(stream, line).map_err(unreachable)?)
     }
 
-    fn connect(&self, address: SocketAddr) -> io::Result<StreamOwned<ClientConnection, TcpStream>> {
-        let mut socket = TcpStream::connect_timeout(&address, STEP_TIMEOUT)?;
-        socket.set_nodelay(true)?;
-        socket.set_read_timeout(Some(STEP_TIMEOUT))?;
-        socket.set_write_timeout(Some(STEP_TIMEOUT))?;
+    fn connect(&self, address: SocketAddr) -> io::Result<StreamOwned<ClientConnection, TimedSocket>> {
+        let deadline = Instant::now() + EXCHANGE_TIMEOUT;
+        let mut socket = TimedSocket { stream: TcpStream::connect_timeout(&address, EXCHANGE_TIMEOUT)?, deadline };
+        socket.stream.set_nodelay(true)?;
 
         let name = ServerName::from(address.ip());
         let mut connection = ClientConnection::new(Arc::clone(&self.0), name).map_err(io::Error::other)?;
@@ -86,7 +85,43 @@ impl Operator {
     }
 }
 
-fn exchange(mut stream: StreamOwned<ClientConnection, TcpStream>, request: &[u8]) -> io::Result<Response> {
+/// A socket with one deadline. A timeout for each read would let a peer that trickles its bytes hold the console.
+struct TimedSocket {
+    stream: TcpStream,
+    deadline: Instant,
+}
+
+impl TimedSocket {
+    fn time_left(&self) -> io::Result<Duration> {
+        let left = self.deadline.saturating_duration_since(Instant::now());
+        if left.is_zero() { Err(io::ErrorKind::TimedOut.into()) } else { Ok(left) }
+    }
+}
+
+impl Read for TimedSocket {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.stream.set_read_timeout(Some(self.time_left()?))?;
+        self.stream.read(buffer).map_err(as_timeout)
+    }
+}
+
+impl Write for TimedSocket {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.stream.set_write_timeout(Some(self.time_left()?))?;
+        self.stream.write(bytes).map_err(as_timeout)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.stream.flush()
+    }
+}
+
+/// Unix reports a socket's timeout as `WouldBlock`.
+fn as_timeout(error: io::Error) -> io::Error {
+    if error.kind() == io::ErrorKind::WouldBlock { io::ErrorKind::TimedOut.into() } else { error }
+}
+
+fn exchange(mut stream: StreamOwned<ClientConnection, TimedSocket>, request: &[u8]) -> io::Result<Response> {
     stream.write_all(request)?;
     stream.flush()?;
 

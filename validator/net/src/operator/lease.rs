@@ -58,8 +58,7 @@ impl Lease {
 
         self.faults.set(rules).map_err(|_| Refusal::Invalid)?;
         tracing::info!(order = rules.order, "fault rules replaced by an operator");
-        let has_faults = !rules.peers.is_empty() || !rules.conduct.faults.is_empty();
-        self.holder = has_faults.then_some(holder);
+        self.holder = self.faults.are_active().then_some(holder);
         Ok(())
     }
 

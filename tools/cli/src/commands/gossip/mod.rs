@@ -119,7 +119,8 @@ pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
     }
     let wanted = args.pubkey.as_deref().map(identity).transpose()?;
     let entrypoints = entrypoints(args)?;
-    let spy = Spy::join(&entrypoints)?;
+    // Relaying would carry votes across a partition.
+    let spy = Spy::join(&entrypoints)?.without_relaying();
     let patience = match args.timeout {
         Some(seconds) => Some(Duration::from_secs(seconds)),
         None if args.watch => None,

@@ -27,7 +27,9 @@ use sundog_localnet::{
         orders,
     },
     directory::{
-        self, saves,
+        self,
+        overview::Overview,
+        saves,
         search::{self, USUAL_DIR},
     },
     embedded::stand_in,
@@ -204,6 +206,11 @@ impl Verb {
         };
         if let Some(command) = self.needs_processes().filter(|_| control::is_console(layout)) {
             anyhow::bail!(orders::engine_owns_processes(command));
+        }
+
+        if matches!(self, Self::Cheat(_) | Self::ExportSnapshot(_)) && control::is_console(layout) {
+            let has_cheatcodes = Overview::read(layout).is_none_or(|chain| chain.has("cheatcodes"));
+            anyhow::ensure!(has_cheatcodes, "cheatcodes need a chain from `sundog genesis --cheatcodes`");
         }
 
         match self {

@@ -43,7 +43,7 @@ pub fn run(args: &StartArgs, environment: &Environment, is_start_command: bool, 
         predecessor::await_if_ending(args, &interrupt);
     }
     let runs = control::answers(layout);
-    if runs && args.reset {
+    if runs && (args.reset || control::is_console(layout)) {
         bail!(directory::taken(layout));
     }
     // `--wait` only warns about this, as it always has.

@@ -43,7 +43,7 @@ impl RunningCluster {
         Ok(Self { layout, cluster, console, chain })
     }
 
-    /// Gives a scenario this cluster's nodes, slot time and protocol. Returns a warning if its stakes differ.
+    /// Gives a scenario this cluster's nodes, slots and protocol. Returns a warning if its stakes differ.
     ///
     /// # Errors
     /// If any step could not be carried out here.
@@ -65,7 +65,7 @@ impl RunningCluster {
         );
         ensure!(
             !scenario.cheats() || self.chain.has("cheatcodes") && !self.cluster.faucet.is_empty(),
-            "it needs a genesis with --cheatcodes, and a console with its --faucet; use --on localnet"
+            "it needs a chain from `sundog genesis --cheatcodes`, and its faucet's key on the console; use --on localnet"
         );
 
         let stakes = Vec::from_iter(self.cluster.nodes.iter().map(|node| node.stake));
@@ -74,7 +74,8 @@ impl RunningCluster {
             format!("it was written for the stakes {written}, and the cluster has {actual}, so a rule may not hold")
         });
         (scenario.cluster.stakes, scenario.cluster.nodes) = (stakes, None);
-        scenario.cluster.slot_ms = self.chain.slot_ms;
+        (scenario.cluster.slot_ms, scenario.cluster.slots_per_epoch) =
+            (self.chain.slot_ms, self.console.slots_per_epoch);
         scenario.rules.set_protocol(protocol);
         Ok(warning)
     }
@@ -84,13 +85,9 @@ impl RunningCluster {
             bail!("its step `{verb}` needs the nodes' processes, which this cluster's engine owns; use --on localnet");
         }
 
-        let hosts = &self.console.hosts;
         for verb in scenario.verbs() {
-            let named = verb.nodes();
-            for node in if named.is_empty() { (0..hosts.len().min(scenario.nodes())).collect() } else { named } {
-                if let Some(why) = hosts.get(node).and_then(|host| host.refuses_faults.as_ref()) {
-                    bail!("its step `{verb}` needs node-{node}, which {why}");
-                }
+            if let Some(obstacle) = self.console.obstacle(verb, &self.cluster) {
+                bail!("its step `{verb}` cannot be carried out: {obstacle}");
             }
         }
         Ok(())

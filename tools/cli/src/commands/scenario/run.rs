@@ -29,7 +29,7 @@ enum On {
     Sim,
     /// On a localnet started for the run, with RPC for your app.
     Localnet,
-    /// On the running cluster of `sundog console`, with its own stakes and slot time.
+    /// On the running cluster of `sundog console`, with its own stakes, slot time and epochs.
     Cluster,
 }
 

@@ -60,7 +60,7 @@ pub fn verdict(report: &Report, title: &str) -> String {
 
 /// The result of a run, in one line.
 pub fn summary(report: &Report) -> String {
-    let on = report.seed.map_or_else(|| "on a localnet".to_owned(), |seed| format!("with seed {seed}"));
+    let on = report.seed.map_or_else(|| format!("on a {}", report.on), |seed| format!("with seed {seed}"));
     let held = format!("{} held in {}", counted(report.count(Verdict::Held), "rule"), counted(report.slot, "slot"));
     let unchecked = report.rules.iter().find(|check| check.verdict == Verdict::Unchecked);
     let result = match (&report.broken, unchecked) {

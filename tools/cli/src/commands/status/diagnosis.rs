@@ -3,9 +3,14 @@
 use std::time::Duration;
 use sundog_faults::{Fault, NodeFault, Verb, Withheld};
 use sundog_localnet::{
-    Cluster, Layout, console::control, directory::hosts::ConsoleInfo, genesis::plan::Plan, recording::ASK_EVERY,
+    Cluster, Layout,
+    console::control,
+    directory::{hosts::ConsoleInfo, overview::Overview},
+    genesis::plan::Plan,
+    recording::ASK_EVERY,
 };
 use sundog_runtime::genesis::leaders_ahead;
+use sundog_types::ConsensusKind;
 use sundog_watch::Diagnosis;
 
 /// A leader schedule shorter than this can run out during an ordinary rehearsal.
@@ -20,15 +25,36 @@ pub fn fetch(layout: &Layout) -> Option<Diagnosis> {
     remote.diagnosis().ok()
 }
 
+/// What decides whether a fault can halt a chain.
+#[derive(Clone, Copy)]
+struct Chain {
+    consensus: ConsensusKind,
+    slot_ms: u64,
+    slots_per_epoch: u64,
+}
+
+impl Chain {
+    /// From a console's `cluster.json`, or a localnet's plan.
+    fn read(layout: &Layout) -> Option<Self> {
+        if let Some(ConsoleInfo { consensus, slots_per_epoch, .. }) = ConsoleInfo::read(layout) {
+            return Some(Self { consensus, slot_ms: Overview::read(layout)?.slot_ms, slots_per_epoch });
+        }
+        let plan: Plan = serde_json::from_slice(&std::fs::read(layout.plan()).ok()?).ok()?;
+        Some(Self {
+            consensus: plan.features.consensus(),
+            slot_ms: plan.slot_ms,
+            slots_per_epoch: plan.slots_per_epoch,
+        })
+    }
+}
+
 /// The warning to print before `verb` is carried out.
 pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
     let cluster = Cluster::read(&layout.cluster()).ok()?;
     let nodes = cluster.nodes.iter().enumerate();
     let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();
-    let plan: Option<Plan> = std::fs::read(layout.plan()).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-    let consensus =
-        plan.as_ref().map(|plan| plan.features.consensus()).or_else(|| Some(ConsoleInfo::read(layout)?.consensus));
-    if consensus.is_some_and(|consensus| !consensus.has_lockouts()) {
+    let chain = Chain::read(layout);
+    if chain.is_some_and(|chain| !chain.consensus.has_lockouts()) {
         let stakes: Vec<u64> = stakes.iter().map(|(stake, _)| *stake).collect();
         return cluster.network.byzantine_risk(verb, &stakes).map(|risk| format!("warning: {risk}."));
     }
@@ -37,13 +63,18 @@ pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
         let is_silent = |one: &NodeFault| one.fault == Fault::Withhold { what: Withheld::Votes };
         let has_silent_voter =
             matches!(verb, Verb::Fault(new) if is_silent(new)) || cluster.network.faults.iter().any(is_silent);
-        let plan = plan.filter(|_| has_silent_voter)?;
-        let slots = leaders_ahead(plan.slots_per_epoch, Duration::from_millis(plan.slot_ms));
-        let is_short = Duration::from_millis(plan.slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;
+        let Chain { slots_per_epoch, slot_ms, .. } = chain.filter(|_| has_silent_voter)?;
+        let slots = leaders_ahead(slots_per_epoch, Duration::from_millis(slot_ms));
+        let is_short = Duration::from_millis(slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;
         let why = format!("it stops rooting, and the leader schedule ends about {slots} slots after the root");
         (is_short && cluster.network.stops_rooting(verb, &stakes))
             .then(|| format!("`{verb}` can halt the cluster permanently: {why}"))
     };
     let risk = cluster.network.halt_risk(verb, &stakes).or_else(runs_out_of_leaders)?;
-    Some(format!("warning: {risk}. If it does, `sundog localnet status` shows the fix."))
+    let sequel = if control::is_console(layout) {
+        "the nodes need a hard fork (docs/guides/restart.md)"
+    } else {
+        "`sundog localnet status` shows the fix"
+    };
+    Some(format!("warning: {risk}. If it does, {sequel}."))
 }

@@ -300,7 +300,7 @@ impl NodeStatus {
 
     /// Its name in the table, with its host's if that is known.
     fn label(&self) -> String {
-        match self.host.as_ref().filter(|host| !host.name.is_empty()) {
+        match self.host.as_ref().filter(|host| !host.name.is_empty() && host.name != self.name) {
             Some(host) => format!("{} ({})", self.name, host.name),
             None => self.name.clone(),
         }
@@ -337,7 +337,10 @@ impl NodeStatus {
     fn restart_hint(&self) -> String {
         let command = format!("restart {}", self.name.trim_start_matches("node-"));
         let mut fixes = self.cluster.iter().flat_map(|diagnosis| &diagnosis.fix);
-        if self.host.is_some() || fixes.any(|fix| format!("{fix} ").contains(&format!("{command} "))) {
+        if self.host.is_some() {
+            return "; its engine must start it".to_owned();
+        }
+        if fixes.any(|fix| format!("{fix} ").contains(&format!("{command} "))) {
             return String::new();
         }
         format!("; `sundog localnet {command}` brings it back")
@@ -365,8 +368,11 @@ impl NodeStatus {
         let clock = offset_ms.map(|ms| {
             format!("{name} has a clock that is off by {ms:+} ms from the console's; timelines allow for that")
         });
+        let foreign = self.host.as_ref().filter(|host| host.has_foreign_faults);
+        let foreign =
+            foreign.map(|_| format!("{name} has faults from another console; they expire once that has stopped"));
         let ended = self.ended.as_ref().map(|why| format!("{name} is down: {why}{}", self.restart_hint()));
-        [condition, parted, disk, ended, clock].into_iter().flatten().collect()
+        [condition, parted, disk, ended, clock, foreign].into_iter().flatten().collect()
     }
 }
 

@@ -254,6 +254,14 @@ pub fn has_ended(layout: &Layout) -> bool {
 
 /// The error of a command that finds no localnet.
 pub fn absent(layout: &Layout) -> Problem {
+    let left =
+        std::fs::read(layout.control()).ok().and_then(|bytes| serde_json::from_slice::<ControlFile>(&bytes).ok());
+    if left.is_some_and(|file| file.is_console) {
+        let text =
+            format!("the console in {} has ended, so its faults expire; start `sundog console` again", layout.shown());
+        return Problem::new(Code::NotRunning).text(text);
+    }
+
     let mut cause = format!("no localnet is running in {}; ", layout.shown());
     if let Some(notice) = crate::supervisor::disk_guard::stop_notice(layout) {
         cause += &format!("{notice}; once there is room, ");

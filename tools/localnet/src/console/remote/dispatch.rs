@@ -1,8 +1,6 @@
 //! Keeps each node's fault rules as the cluster's faults ask, over the nodes' operator ports.
 
 use super::members::Member;
-use crate::events::{Code, Problem};
-use anyhow::bail;
 use solana_keypair::Keypair;
 use std::{
     collections::BTreeMap,
@@ -10,7 +8,7 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
-use sundog_faults::{Endpoint, Network, Rules, Target, Verb};
+use sundog_faults::{Endpoint, Network, Rules, Target};
 use sundog_net::operator::{Accepted, Operator, OrderError, Request};
 use sundog_types::Pubkey;
 
@@ -26,6 +24,15 @@ struct Applied {
     renewed: Instant,
 }
 
+/// Which nodes are sent their rules.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Audience {
+    /// Those that have faults from this console, or are to get some.
+    Affected,
+    /// All, because a node may have another console's faults.
+    All,
+}
+
 /// One request of a round.
 struct Delivery {
     node: usize,
@@ -38,8 +45,8 @@ pub(super) struct Dispatch {
     operator: Option<Operator>,
     /// Tells this console from another with the same key.
     console: u64,
-    /// The number of the latest rules.
-    order: u64,
+    /// The number of the latest rules that each member was sent.
+    orders: BTreeMap<Pubkey, u64>,
     /// For the members that have faults.
     applied: BTreeMap<Pubkey, Applied>,
 }
@@ -47,18 +54,18 @@ pub(super) struct Dispatch {
 impl Dispatch {
     pub(super) fn new(operator: Option<Operator>) -> Self {
         let random = Keypair::new().to_bytes()[..8].try_into().expect("8 of 64 bytes");
-        Self { operator, console: u64::from_le_bytes(random), order: 0, applied: BTreeMap::new() }
+        Self { operator, console: u64::from_le_bytes(random), orders: BTreeMap::new(), applied: BTreeMap::new() }
     }
 
-    /// Gives new rules to the nodes that lack them, and renews the others' leases. With `to_all`, even a node that should
-    /// have no faults is told so. Returns a line for each node that failed; it is tried again at the next call.
-    pub(super) fn sync(&mut self, network: &Network, members: &[Member], to_all: bool) -> Vec<String> {
-        if network.is_whole() && self.applied.is_empty() && !to_all {
+    /// Gives new rules to the nodes that lack them, and renews the others' leases. Returns a line for each node that
+    /// is up and failed; it is tried again at the next call.
+    pub(super) fn sync(&mut self, network: &Network, members: &[Member], audience: Audience) -> Vec<String> {
+        if network.is_whole() && self.applied.is_empty() && audience == Audience::Affected {
             return Vec::new();
         }
         let Some(operator) = self.operator.clone() else { return Vec::new() };
 
-        let deliveries = self.plan(network, members, to_all);
+        let deliveries = self.plan(network, members, audience);
         let outcomes: Vec<_> = thread::scope(|scope| {
             let send =
                 |Delivery { identity, address, request, .. }: &Delivery| operator.send(*address, identity, request);
@@ -68,7 +75,7 @@ impl Dispatch {
 
         let mut failures = Vec::new();
         for (delivery, outcome) in deliveries.into_iter().zip(outcomes) {
-            if let Err(error) = &outcome {
+            if let Some(error) = outcome.as_ref().err().filter(|_| members[delivery.node].is_up()) {
                 failures.push(format!("node-{} {error}", delivery.node));
             }
             self.record(delivery, &outcome);
@@ -76,30 +83,40 @@ impl Dispatch {
         failures
     }
 
-    fn plan(&mut self, network: &Network, members: &[Member], to_all: bool) -> Vec<Delivery> {
-        // A node that is down comes back without rules, or lets its lease expire.
-        self.applied.retain(|identity, _| members.iter().any(|member| member.identity == *identity && member.is_up()));
-        // An expiry raises a node's number by one, perhaps since its last report.
-        let highest = members
-            .iter()
-            .filter(|member| member.operator().is_ok())
-            .filter_map(|member| member.report()?.fault_order)
-            .max();
-        self.order = self.order.max(highest.unwrap_or_default()).saturating_add(2);
+    /// Whether this console has given a node faults since the rules that its report has.
+    pub(super) fn has_given_faults(&self, member: &Member) -> bool {
+        let reported = member.report().and_then(|report| report.fault_order);
+        self.applied.contains_key(&member.identity) || self.orders.get(&member.identity).copied() > reported
+    }
+
+    fn plan(&mut self, network: &Network, members: &[Member], audience: Audience) -> Vec<Delivery> {
+        let is_member = |identity: &Pubkey| members.iter().any(|member| member.identity == *identity);
+        self.orders.retain(|identity, _| is_member(identity));
+        self.applied.retain(|identity, applied| is_member(identity) && applied.renewed.elapsed() < LEASE);
 
         let (console, lease_ms) = (self.console, LEASE.as_millis() as u32);
         let mut deliveries = Vec::new();
         for ((node, member), rules) in members.iter().enumerate().zip(rules_of(network, members)) {
-            let (true, Ok(address)) = (member.is_up(), member.operator()) else { continue };
+            let Ok(address) = member.operator() else { continue };
             let request = match self.applied.get(&member.identity) {
-                None if rules == Rules::default() && !to_all => continue,
+                // A node that counts as down may only be slow, so it is tried for as long as its lease lasts.
+                None if !member.is_up() => continue,
+                None if rules == Rules::default() && audience == Audience::Affected => continue,
                 Some(applied) if applied.rules == rules && applied.renewed.elapsed() < RENEW_EVERY => continue,
                 Some(applied) if applied.rules == rules => Request::Renew { console, lease_ms },
-                _ => Request::Apply { console, lease_ms, rules: Rules { order: self.order, ..rules } },
+                _ => Request::Apply { console, lease_ms, rules: Rules { order: self.next_order(member), ..rules } },
             };
             deliveries.push(Delivery { node, identity: member.identity, address, request });
         }
         deliveries
+    }
+
+    /// An expiry raises a node's number by one, perhaps since its last report.
+    fn next_order(&mut self, member: &Member) -> u64 {
+        let reported = member.report().and_then(|report| report.fault_order).unwrap_or_default();
+        let order = self.orders.entry(member.identity).or_default();
+        *order = reported.max(*order).saturating_add(2);
+        *order
     }
 
     fn record(&mut self, Delivery { identity, request, .. }: Delivery, outcome: &Result<Accepted, OrderError>) {
@@ -133,8 +150,11 @@ fn rules_of(network: &Network, members: &[Member]) -> Vec<Rules> {
         targets.push(
             member.operator().map(|address| Target::on_host(&identity, address.ip()).to_string()).unwrap_or_default(),
         );
-        // The address of a node that is down may go to another one.
-        let addresses = member.bound().filter(|_| member.is_up()).map(|bound| bound.between_nodes().to_vec());
+        // The address of a node that is down may have gone to another one.
+        let gossip_of = |member: &Member| member.observation.as_ref().map(|observation| observation.contact.gossip);
+        let is_replaced =
+            !member.is_up() && members.iter().any(|other| other.is_up() && gossip_of(other) == gossip_of(member));
+        let addresses = member.bound().filter(|_| !is_replaced).map(|bound| bound.between_nodes().to_vec());
         endpoints.push(Endpoint { identity, addresses: addresses.unwrap_or_default() });
     }
 
@@ -149,32 +169,10 @@ fn rules_of(network: &Network, members: &[Member]) -> Vec<Rules> {
     all
 }
 
-/// Refuses a verb that would not take full effect, because a node that must enforce it takes no orders.
-pub(super) fn check(verb: &Verb, members: &[Member]) -> anyhow::Result<()> {
-    let enforcers = match verb {
-        Verb::Link(order) => order.links(members.len()).map(|link| link.from).collect(),
-        Verb::Fault(fault) => vec![fault.node],
-        // The nodes in the groups also shut out those that are in none, but only if they know their ports.
-        Verb::Partition(_) => {
-            let unknown = (0..members.len()).filter(|node| members[*node].is_up() && members[*node].report().is_none());
-            verb.nodes().into_iter().chain(unknown).collect()
-        }
-        _ if members.iter().any(|member| member.operator().is_ok()) => Vec::new(),
-        _ => vec![0],
-    };
-
-    for node in enforcers {
-        if let Some(Err(why)) = members.get(node).map(Member::operator) {
-            bail!(Problem::new(Code::FaultsOff).text(format!("node-{node} {why}")));
-        }
-    }
-    Ok(())
-}
-
 #[cfg(test)]
 mod tests {
     use super::{super::members::tests::member, *};
-    use sundog_faults::Order;
+    use sundog_faults::{Order, Verb};
 
     /// Node 2 has joined gossip, but does not accept the operator.
     fn members() -> Vec<Member> {
@@ -196,13 +194,14 @@ mod tests {
     }
 
     #[test]
-    fn a_verb_is_refused_if_a_node_that_must_enforce_it_takes_no_orders() {
-        for line in ["partition 0", "link 0 2 --one-way --loss 5", "skip 1", "heal"] {
-            assert!(check(&verb(line), &members()).is_ok(), "{line}");
-        }
-        for line in ["partition 0 2", "link all all --loss 5", "skip 2"] {
-            assert_eq!(check(&verb(line), &members()).unwrap_err().to_string(), "node-2 does not accept this key");
-        }
+    fn a_nodes_rules_are_numbered_from_its_own_report_alone() {
+        let (mut members, mut dispatch) = (members(), Dispatch::new(None));
+        members[1].observation.as_mut().unwrap().report.as_mut().unwrap().fault_order = Some(u64::MAX);
+        let order =
+            |delivery: &Delivery| if let Request::Apply { rules, .. } = &delivery.request { rules.order } else { 0 };
+        let mut orders =
+            || Vec::from_iter(dispatch.plan(&Network::default(), &members, Audience::All).iter().map(order));
+        assert_eq!([orders(), orders()], [[2, u64::MAX], [4, u64::MAX]]);
     }
 
     #[test]
@@ -212,7 +211,7 @@ mod tests {
         let mut round = |members: &[Member], has_lost_rules: bool| {
             dispatch.applied.values_mut().for_each(|applied| applied.renewed -= RENEW_EVERY);
             let mut kinds = String::new();
-            for delivery in dispatch.plan(&network, members, false) {
+            for delivery in dispatch.plan(&network, members, Audience::Affected) {
                 kinds.push(if matches!(delivery.request, Request::Apply { .. }) { 'A' } else { 'r' });
                 let order =
                     dispatch.applied.get(&delivery.identity).map(|applied| applied.order).filter(|_| !has_lost_rules);

@@ -60,16 +60,21 @@ impl Member {
         node
     }
 
-    pub(super) fn host(&self) -> Host {
+    /// `was_given_faults`: whether this console has set any on it lately.
+    pub(super) fn host(&self, was_given_faults: bool) -> Host {
         Host {
             name: self.host_name(),
+            started_unix_ms: self.report().map(|report| report.started_unix_ms),
+            has_foreign_faults: self.is_up()
+                && !was_given_faults
+                && self.report().is_some_and(|report| report.has_faults),
             clock_offset_ms: self.observation.as_ref().map_or(0, |observation| observation.clock_offset_ms),
             refuses_faults: self.operator().err(),
         }
     }
 
     /// The node chose this text, and terminals show it.
-    fn host_name(&self) -> String {
+    pub(super) fn host_name(&self) -> String {
         let name = self.report().map(|report| report.host.as_str()).unwrap_or_default();
         name.chars().filter(|letter| !letter.is_control()).take(64).collect()
     }
@@ -127,10 +132,10 @@ pub(super) mod tests {
         let bound = serde_json::Map::from_iter(
             names.zip(8_000..).map(|(name, port)| (name.to_owned(), json!(format!("0.0.0.0:{port}")))),
         );
-        let chain = json!({"genesis_hash": "", "consensus": "tower", "slot_ms": 400, "is_instant": false, "has_cheatcodes": false});
+        let chain = json!({"genesis_hash": "", "consensus": "tower", "slot_ms": 400, "slots_per_epoch": 32, "is_instant": false, "has_cheatcodes": false});
         let report = json!({
             "identity": identity.to_string(), "host": host, "is_validator": is_validator, "started_unix_ms": 1, "unix_ms": 1,
-            "bound": bound, "operator_port": 8_903, "fault_order": 0, "chain": chain,
+            "bound": bound, "operator_port": 8_903, "fault_order": 0, "has_faults": false, "chain": chain,
         });
         let observation = Observation {
             contact: Contact { identity, gossip: at(8_000), rpc: None },

@@ -54,7 +54,7 @@ impl ConsoleSpec {
     fn bind(&self, port: u16, flag: &str) -> anyhow::Result<TcpListener> {
         let address = SocketAddr::new(self.bind_address, port);
         bind_exclusively(address)
-            .with_context(|| format!("cannot listen on {address}; check --bind-address and {flag}"))
+            .with_context(|| format!("cannot listen on {}; check --bind-address and {flag}", self.bind_address))
     }
 
     fn bind_dashboard(&self) -> anyhow::Result<TcpListener> {

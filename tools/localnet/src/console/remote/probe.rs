@@ -16,6 +16,8 @@ use sundog_types::Pubkey;
 
 /// How long a node may take to answer, with a new connection between continents.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
+/// Many times what a report takes.
+const RESPONSE_BYTES_MAX: u64 = 16 << 10;
 /// A node that has not answered for this long is listed as down. One late answer must not do that.
 const DOWN_AFTER: Duration = Duration::from_secs(4);
 /// Where a node that keeps its RPC out of gossip is looked for.
@@ -126,7 +128,7 @@ impl Probe {
                 Some(Err(error)) => return Err(error.to_string()),
                 None => DEFAULT_METRICS_PORT,
             };
-            self.metrics = Some((port, Client::patient(&self.url(port), TIMEOUT)));
+            self.metrics = Some((port, Client::wary(&self.url(port), TIMEOUT, RESPONSE_BYTES_MAX)));
         }
         Ok(self.metrics.clone())
     }
@@ -152,8 +154,8 @@ impl Probe {
             operator.ok_or("takes no orders from a console without --operator-key; restart the console with it")?;
         let port = report
             .operator_port
-            .ok_or("accepts no operator; start the node with --operator and the console's address")?;
-        report.fault_order.ok_or("has fault injection off; start the node with --faults true")?;
+            .ok_or("accepts no operator; give `sundog validator --operator` the address of the console's key")?;
+        report.fault_order.ok_or("has fault injection off; start it with `sundog validator --faults true`")?;
 
         let address = SocketAddr::new(self.contact.gossip.ip(), port);
         let is_known = self.observation.as_ref().is_some_and(|last| {
@@ -169,7 +171,7 @@ impl Probe {
     /// Anybody can advertise any address, so only the host that gossips is contacted.
     fn rpc(&self) -> Option<Client> {
         let address = self.contact.rpc.filter(|rpc| rpc.ip() == self.contact.gossip.ip())?;
-        Some(Client::patient(&self.url(address.port()), TIMEOUT))
+        Some(Client::wary(&self.url(address.port()), TIMEOUT, RESPONSE_BYTES_MAX))
     }
 
     fn url(&self, port: u16) -> String {

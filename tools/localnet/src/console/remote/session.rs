@@ -1,18 +1,19 @@
 //! The console's loop: it takes surveys, carries out commands, and keeps `cluster.json` and the dashboard current.
 
 use super::{
-    dispatch::{self, Dispatch, LEASE},
+    dispatch::{Audience, Dispatch, LEASE},
     members::{Member, Members},
     survey::{NODES_MAX, Survey},
 };
 use crate::{
-    Cluster, Interrupt, Layout,
+    Cluster, ClusterNode, Interrupt, Layout,
     console::{
         control::{PendingRequest, Request},
         hub::Hub,
         orders::{self, OrderTimers},
     },
     directory::{cluster::ClusterFile, hosts::ConsoleInfo, overview::Overview},
+    events::{Code, Problem},
 };
 use anyhow::{Context as _, bail};
 use std::{
@@ -21,7 +22,7 @@ use std::{
         Arc,
         mpsc::{Receiver, RecvTimeoutError},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 use sundog_faults::{Network, Order, Verb};
 use sundog_net::{node_report::ChainReport, operator::Operator};
@@ -30,6 +31,8 @@ use sundog_terminal::{say, tell};
 
 /// How long to wait for a command before looking for a survey.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// Leases are renewed with each survey, and after this long without one. Silent nodes can hold a survey up.
+const SURVEY_LATE: Duration = Duration::from_secs(2);
 
 pub(super) struct Session<'a> {
     layout: &'a Layout,
@@ -75,6 +78,7 @@ impl<'a> Session<'a> {
         surveys: &Receiver<Survey>,
         interrupt: &Interrupt,
     ) -> anyhow::Result<()> {
+        let mut surveyed = Instant::now();
         while !interrupt.is_asked() {
             match requests.recv_timeout(LOOK_EVERY) {
                 Ok(asked) => {
@@ -91,9 +95,13 @@ impl<'a> Session<'a> {
             }
             if let Ok(survey) = surveys.try_recv() {
                 self.take(survey);
+                surveyed = Instant::now();
+            } else if surveyed.elapsed() >= SURVEY_LATE {
+                self.dispatch.sync(&self.cluster.network, &self.members.0, Audience::Affected);
+                surveyed = Instant::now();
             }
         }
-        self.set_network(Network::default(), false)
+        self.reduce_to(Network::default(), Audience::Affected)
     }
 
     fn take(&mut self, Survey { members, silence, is_truncated }: Survey) {
@@ -105,18 +113,10 @@ impl<'a> Session<'a> {
             self.hub.start_over();
         }
 
-        for (number, (node, member)) in self.cluster.nodes.iter().zip(&self.members.0).enumerate() {
-            let is_same = before.get(number).is_some_and(|old| {
-                (&old.identity, &old.gossip, &old.ended) == (&node.identity, &node.gossip, &node.ended)
-            });
-            match &node.ended {
-                _ if is_same => {}
-                Some(why) => say(format_args!("{}  {}  is down: {why}", node.name, node.identity)),
-                None => say(format_args!("{}  {}  {}  rpc {}", node.name, node.identity, member.host().name, node.rpc)),
-            }
-        }
+        self.announce(&before);
 
-        let mut warnings = BTreeSet::from_iter(self.dispatch.sync(&self.cluster.network, &self.members.0, false));
+        let mut warnings =
+            BTreeSet::from_iter(self.dispatch.sync(&self.cluster.network, &self.members.0, Audience::Affected));
         warnings.extend(silence.map(|why| format!("waiting for the cluster: {why}")));
         warnings.extend(is_truncated.then(|| format!("only {NODES_MAX} nodes are followed, and gossip has more")));
         warnings.extend(self.publish().err().map(|error| format!("{error:#}")));
@@ -124,6 +124,28 @@ impl<'a> Session<'a> {
             tell(format_args!("warning: {warning}"));
         }
         self.warnings = warnings;
+    }
+
+    /// Prints the nodes that are new, have moved, have another number, or have gone down.
+    fn announce(&self, before: &[ClusterNode]) {
+        for (node, member) in self.cluster.nodes.iter().zip(&self.members.0) {
+            let old = before.iter().find(|old| old.identity == node.identity && old.is_running());
+            match (&node.ended, old) {
+                (Some(why), Some(_)) => say(format_args!("{}  {}  is down: {why}", node.name, node.identity)),
+                (Some(_), None) => {}
+                (None, Some(old)) if (&old.name, &old.gossip) == (&node.name, &node.gossip) => {}
+                (None, _) => {
+                    say(format_args!("{}  {}  {}  rpc {}", node.name, node.identity, member.host_name(), node.rpc))
+                }
+            }
+        }
+    }
+
+    /// `None` until the cluster has been found.
+    fn console(&self) -> Option<ConsoleInfo> {
+        let ChainReport { consensus, slots_per_epoch, .. } = *self.chain.as_ref()?;
+        let hosts = self.members.0.iter().map(|member| member.host(self.dispatch.has_given_faults(member))).collect();
+        Some(ConsoleInfo { consensus, slots_per_epoch, hosts })
     }
 
     /// Takes the chain of the heaviest node. If the cluster was created anew, the old one's faults mean nothing.
@@ -145,9 +167,7 @@ impl<'a> Session<'a> {
 
     /// Updates the dashboard and `cluster.json`, which is absent until the cluster has been found.
     fn publish(&mut self) -> anyhow::Result<()> {
-        let Some(chain) = &self.chain else { return Ok(()) };
-        let console =
-            ConsoleInfo { consensus: chain.consensus, hosts: self.members.0.iter().map(Member::host).collect() };
+        let Some((chain, console)) = self.chain.as_ref().zip(self.console()) else { return Ok(()) };
         self.hub.show_remote(&self.cluster, &console)?;
 
         let current = (self.cluster.clone(), console);
@@ -178,28 +198,34 @@ impl<'a> Session<'a> {
     }
 
     fn obey(&mut self, order: &Order) -> anyhow::Result<String> {
-        self.chain.as_ref().context("the console has not found the cluster yet; see its output")?;
+        let console = self.console().context("the console has not found the cluster yet; see its output")?;
         orders::check_is_real(&order.verb)?;
         self.timers.check(order)?;
         let (network, done) = orders::changed_network(&self.cluster, &order.verb)?;
-        dispatch::check(&order.verb, &self.members.0)?;
+        if let Some(obstacle) = console.obstacle(&order.verb, &self.cluster) {
+            bail!(Problem::new(Code::FaultsOff).text(obstacle));
+        }
 
         if order.verb == Verb::Heal {
             self.timers.set(&mut self.cluster, order)?;
-            // A node may still have the faults of an earlier console.
-            self.set_network(network, true)?;
+            self.reduce_to(network, Audience::All)?;
         } else {
             self.set_or_keep(network)?;
             self.timers.set(&mut self.cluster, order)?;
         }
-        Ok(orders::with_ending(done, order))
+
+        let mut report = orders::with_ending(done, order);
+        for node in order.verb.nodes().into_iter().filter(|node| self.cluster.awake(*node).is_none()) {
+            report += &format!("\nnode-{node} is down, and gets the fault when it returns");
+        }
+        Ok(report)
     }
 
     /// A fault that some nodes lack is not the one that was asked for, so it is taken back.
     fn set_or_keep(&mut self, network: Network) -> anyhow::Result<()> {
-        let failures = self.dispatch.sync(&network, &self.members.0, false);
+        let failures = self.dispatch.sync(&network, &self.members.0, Audience::Affected);
         if let Some(failure) = failures.first() {
-            self.dispatch.sync(&self.cluster.network, &self.members.0, false);
+            self.dispatch.sync(&self.cluster.network, &self.members.0, Audience::Affected);
             bail!("{failure}");
         }
         self.cluster.network = network;
@@ -211,15 +237,15 @@ impl<'a> Session<'a> {
         let mut network = self.cluster.network.clone();
         network.undo(verb, self.cluster.nodes.len());
         if network != self.cluster.network {
-            self.set_network(network, false)?;
+            self.reduce_to(network, Audience::Affected)?;
         }
         Ok(format!("`{verb}` was undone"))
     }
 
-    /// Removes faults. A node that misses this loses them with its lease.
-    fn set_network(&mut self, network: Network, to_all: bool) -> anyhow::Result<()> {
+    /// Sets faults that are fewer than before. A node that misses this loses the others with its lease.
+    fn reduce_to(&mut self, network: Network, audience: Audience) -> anyhow::Result<()> {
         self.cluster.network = network;
-        match self.dispatch.sync(&self.cluster.network, &self.members.0, to_all).first() {
+        match self.dispatch.sync(&self.cluster.network, &self.members.0, audience).first() {
             Some(failure) => bail!("{failure}; faults that nobody renews end within {} s", LEASE.as_secs()),
             None => Ok(()),
         }

@@ -25,6 +25,10 @@ use sundog_types::Pubkey;
 
 /// The most nodes that are followed, each by a thread. Those that are known or staked come first.
 pub(super) const NODES_MAX: usize = 256;
+/// How many nodes a round asks for the stakes.
+const STAKE_SOURCES_MAX: usize = 3;
+/// Enough for mainnet's vote accounts.
+const VOTE_ACCOUNTS_BYTES_MAX: u64 = 8 << 20;
 const SURVEY_EVERY: Duration = Duration::from_secs(1);
 /// An unstaked node that has left gossip is dropped after this much silence. A restart takes less.
 const FORGET_AFTER: Duration = Duration::from_secs(60);
@@ -129,7 +133,9 @@ impl Surveyor {
         contacts.sort_by_key(|contact| Reverse(self.stakes.get(&contact.identity).map(|stake| stake.lamports)));
 
         let addresses = contacts.iter().filter_map(|contact| contact.rpc.filter(|rpc| rpc.ip() == contact.gossip.ip()));
-        let mut clients = addresses.take(3).map(|address| Client::patient(&format!("http://{address}"), TIMEOUT));
+        let mut clients = addresses
+            .take(STAKE_SOURCES_MAX)
+            .map(|address| Client::wary(&format!("http://{address}"), TIMEOUT, VOTE_ACCOUNTS_BYTES_MAX));
         let Some(client) = clients.find(|client| self.stakes.is_empty() || client.is_healthy()) else { return };
         let Ok(accounts) = client.vote_accounts(Commitment::Confirmed, false) else { return };
 

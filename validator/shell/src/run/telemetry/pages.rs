@@ -124,6 +124,7 @@ async fn node(State(sources): State<Sources>, report: Option<NodeReport>) -> Res
     };
     report.identity = view.gossip_now.me.to_string();
     report.fault_order = sources.faults.order();
+    report.has_faults = sources.faults.are_active();
     report.unix_ms = unix_ms();
     page::json(&report)
 }

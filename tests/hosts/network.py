@@ -27,6 +27,7 @@ HOSTS_MAX = 240
 QUEUE_PACKETS_MAX = 100_000
 
 CLONE_NEWNET = 0x40000000
+CLONE_NEWUTS = 0x04000000
 PR_SET_PDEATHSIG = 1
 TUNSETIFF = 0x400454CA
 IFF_TUN_NO_PI = 0x1001
@@ -88,8 +89,13 @@ class Network:
             checked(LIBC.setns(self.namespaces[-1], CLONE_NEWNET))
 
     def start(self, host, command, **options):
+        def prepare():
+            die_with_parent()
+            checked(LIBC.unshare(CLONE_NEWUTS))
+            socket.sethostname(f"host-{host}")
+
         with self.on(host):
-            process = subprocess.Popen(command, stdin=subprocess.DEVNULL, preexec_fn=die_with_parent, **options)
+            process = subprocess.Popen(command, preexec_fn=prepare, **{"stdin": subprocess.DEVNULL, **options})
         self.processes.append(process)
         return process
 

@@ -1,11 +1,11 @@
 """What must hold on a release named `sundog`."""
 
-import json
+import base64
 import re
-import urllib.request
 
 from cluster import DIRECT, Cluster, until
 from load import VALIDATORS
+from solders.pubkey import Pubkey
 
 SOL = 10**9
 
@@ -34,6 +34,15 @@ def stakes(cluster: Cluster) -> dict[str, float]:
     accounts = cluster.call(VALIDATORS, "getVoteAccounts", {"keepUnstakedDelinquents": True})
     staked = [account for account in accounts["current"] + accounts["delinquent"] if account["activatedStake"]]
     return {account["nodePubkey"]: account["activatedStake"] / SOL for account in staked}
+
+
+def program_code(cluster: Cluster, address: str) -> bytes:
+    def data(account: str) -> bytes:
+        response = cluster.call(VALIDATORS, "getAccountInfo", account, {"encoding": "base64"})
+        return base64.b64decode(response["value"]["data"][0])
+
+    # Loader v3 keeps the code in a second account, after a header.
+    return data(str(Pubkey(data(address)[4:])))[45:]
 
 
 def validators_vote_and_lead(cluster: Cluster, count: int) -> None:
@@ -80,7 +89,7 @@ def nodes_read_only_their_own_keys(cluster: Cluster) -> None:
 def dashboard_opens_on_any_local_port(cluster: Cluster) -> None:
     with cluster.background("kubectl port-forward deploy/sundog-console :8901") as forwarding:
         address = re.findall(r"127\.0\.0\.1:\d+", forwarding)[0]
-        with DIRECT.open(urllib.request.Request(f"http://{address}/"), timeout=30) as response:
+        with DIRECT.open(f"http://{address}/", timeout=30) as response:
             assert "Sundog" in response.read().decode()
 
 
@@ -88,7 +97,7 @@ def console_sees(cluster: Cluster, count: int) -> None:
     """The console reports a healthy cluster of this many nodes."""
 
     def is_healthy() -> bool:
-        result = cluster.attempt("kubectl exec deploy/sundog-console -- sundog status --json")
-        return result.returncode == 0 and len(json.loads(result.stdout)["nodes"]) == count
+        status = cluster.attempt("kubectl exec deploy/sundog-console -- sundog status").stdout
+        return "the cluster is healthy" in status and len(re.findall(r"^node-\d+ ", status, re.MULTILINE)) == count
 
     until(f"the console sees {count} healthy nodes", 180, is_healthy)

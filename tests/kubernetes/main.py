@@ -1,7 +1,6 @@
 """Tests the chart on a real Kubernetes. Each part gets a new namespace, which is deleted afterward."""
 
 import argparse
-import base64
 import contextlib
 import json
 import re
@@ -191,8 +190,16 @@ def values(cluster: Cluster) -> None:
         "volume": {"configMap": {"name": "files"}},
         "flags": ["--inflation=plenty"],
     }
-    chosen = {"image": cluster.image, "consensus": "alpenglow", "stakes": [1100, 900], "existingSecret": "own"}
-    (cluster.home / "values.json").write_text(json.dumps({**chosen, "sharedMachine": True, "genesis": genesis}))
+    chosen = {
+        "image": cluster.image,
+        "consensus": "alpenglow",
+        "stakes": [1100, 900],
+        "existingSecret": "own",
+        "faults": True,
+        "sharedMachine": True,
+        "genesis": genesis,
+    }
+    (cluster.home / "values.json").write_text(json.dumps(chosen))
 
     print("A genesis that fails may be corrected")
     cluster.run(f"{INSTALL} --values '{cluster.home}/values.json'")
@@ -205,8 +212,7 @@ def values(cluster: Cluster) -> None:
     identities = [checks.identity(cluster, pod) for pod in checks.validators(4)]
     assert checks.stakes(cluster) == dict(zip(identities, [1100, 900, 1000, 1000], strict=True))
     assert cluster.call(RPC, "getBalance", wallet)["value"] == account["lamports"]
-    loaded = cluster.call(RPC, "getAccountInfo", program, {"encoding": "base64"})["value"]
-    assert loaded["executable"] and base64.b64decode(loaded["data"][0]) == code.read_bytes()
+    assert checks.program_code(cluster, program) == code.read_bytes()
     cluster.refuses("kubectl get secret sundog-seed", "NotFound")
     cluster.run("helm test sundog")
 
@@ -215,9 +221,23 @@ def values(cluster: Cluster) -> None:
     with load.running(), load.progress(), restarting_nobody(cluster):
         cluster.run(f"{UPGRADE} --set validators=5")
         checks.validators_vote_and_lead(cluster, 5)
+        refuse_to_halt(cluster)
         cluster.run(f"{UPGRADE} --set validators=4")
         checks.validators_vote_and_lead(cluster, 4)
     load.audit(with_history=checks.validators(4))
+
+
+def refuse_to_halt(cluster: Cluster) -> None:
+    """With the second of five validators cut off, the first two alone could not finalize."""
+    console = "kubectl exec deploy/sundog-console -- sundog localnet"
+    pods = set(cluster.nodes())
+    cluster.run(f"{console} partition 0,2,3,4 1")
+    until("it is delinquent", 180, lambda: cluster.call("pods/sundog-validator-0", "getVoteAccounts")["delinquent"])
+    cluster.refuses(f"{UPGRADE} --set validators=2", "would halt the chain")
+    assert set(cluster.nodes()) == pods
+
+    cluster.run(f"{console} heal")
+    checks.validators_vote_and_lead(cluster, 5)
 
 
 def manifest(cluster: Cluster) -> None:

@@ -49,11 +49,11 @@ impl Lease {
 
     fn apply(&mut self, holder: Holder, rules: &Rules) -> Result<(), Refusal> {
         let in_force = self.faults.order().ok_or(Refusal::FaultsOff)?;
-        if rules.order <= in_force {
-            return Err(Refusal::Replayed);
-        }
         if self.holder.is_some_and(|other| other.console != holder.console) {
             return Err(Refusal::Held);
+        }
+        if rules.order <= in_force {
+            return Err(Refusal::Replayed);
         }
 
         self.faults.set(rules).map_err(|_| Refusal::Invalid)?;

@@ -163,7 +163,7 @@ async fn faults_expire_unless_their_own_console_renews_them() {
         |seconds, request| lease.handle(start + Duration::from_secs(seconds), &request).map(|state| state.order);
     let renew = |console| Request::Renew { console, lease_ms: u32::MAX };
 
-    assert_eq!([at(0, skip(1, 1)), at(1, skip(2, 2))], [Ok(Some(1)), Err(Refusal::Held)]);
+    assert_eq!([at(0, skip(1, 1)), at(1, skip(2, 1))], [Ok(Some(1)), Err(Refusal::Held)]);
     assert_eq!([at(9, renew(1)), at(68, renew(2))], [Ok(Some(1)); 2]);
     assert!(is_skipping(&faults));
 

@@ -84,8 +84,8 @@ impl Adjustment {
                 Err(error) => return Err(error),
             };
 
-            let remedy = if is_unreachable { "check --url" } else { "run the command again to keep waiting" };
-            ensure!(started.elapsed() < timeout, "after {} s, {reason}; {remedy}", timeout.as_secs());
+            let remedy = if is_unreachable { "" } else { "; run the command again to keep waiting" };
+            ensure!(started.elapsed() < timeout, "after {} s, {reason}{remedy}", timeout.as_secs());
             if reason != last_reason {
                 tell(&format!("waiting: {reason}"));
                 last_reason = reason;

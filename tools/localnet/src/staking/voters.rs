@@ -74,7 +74,7 @@ impl Voters {
         }
     }
 
-    /// The stake that each of the `wanted` accounts may have now. One that does not vote gets only part of it at first,
+    /// The stake that each of the `wanted` accounts may have now. One that does not vote gets one part of it and no more,
     /// because it may never vote: its node may lack the key.
     pub(super) fn allowed(&self, wanted: &Totals, delegated: &Totals) -> Totals {
         let (voting, _) = self.split(delegated);
@@ -86,7 +86,7 @@ impl Voters {
 
         let mut allowed = wanted.clone();
         for (vote, lamports) in allowed.iter_mut().filter(|(vote, _)| !self.votes(vote)) {
-            *lamports = share.max(delegated.get(vote).copied().unwrap_or_default()).min(*lamports);
+            *lamports = delegated.get(vote).copied().unwrap_or(share).min(*lamports);
         }
         allowed
     }
@@ -148,7 +148,7 @@ mod tests {
     fn validators_that_do_not_vote_share_a_fifth_of_the_stake_until_they_do() {
         let (wanted, founders) = (totals(&[400, 400, 9_000, 9_000]), totals(&[400, 400]));
         assert_eq!(voters(2).allowed(&wanted, &founders), totals(&[400, 400, 100, 100]));
-        assert_eq!(voters(3).allowed(&wanted, &totals(&[400, 400, 100, 100])), totals(&[400, 400, 9_000, 225]));
+        assert_eq!(voters(3).allowed(&wanted, &totals(&[400, 400, 100, 100])), totals(&[400, 400, 9_000, 100]));
         assert_eq!(voters(0).allowed(&founders, &founders), founders, "nothing is taken from a validator that is down");
     }
 

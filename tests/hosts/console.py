@@ -369,7 +369,8 @@ def monitor(console: Console) -> Iterator[Callable[[], None]]:
     os.set_blocking(screen, False)
     environment = {name: value for name, value in os.environ.items() if name != "CI"} | {"TERM": "xterm"}
     options = {"cwd": console.cluster.directory, "env": environment, "stdin": terminal, "stdout": terminal}
-    process = console.cluster.network.start(HOST, [PROGRAM, "monitor"], start_new_session=True, **options)
+    # Unless it is in the foreground of its controlling terminal, it prints once and exits.
+    process = console.cluster.network.start(HOST, ["setsid", "--ctty", PROGRAM, "monitor"], **options)
 
     def drain() -> None:
         require(process.poll() is None, f"`sundog monitor` ended with {process.returncode}")

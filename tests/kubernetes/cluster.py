@@ -119,11 +119,13 @@ class Cluster:
 def new_namespace(context: str, image: str, keep: bool) -> Iterator[Cluster]:
     """A namespace that enforces the restricted pod security standard."""
     view = ["kubectl", "config", "view", "--minify", "--flatten", "--context", context]
-    config = subprocess.run(view, stdout=subprocess.PIPE, check=True).stdout
+    config = subprocess.run(view, stdout=subprocess.PIPE)
+    if config.returncode != 0:
+        raise SystemExit(f"cannot use the context `{context}`; `kubectl config get-contexts` lists yours")
 
     with tempfile.TemporaryDirectory(prefix="sundog-kubernetes-") as home:
         cluster = Cluster(Path(home), f"sundog-test-{secrets.token_hex(3)}", image)
-        Path(cluster.variables["KUBECONFIG"]).write_bytes(config)
+        Path(cluster.variables["KUBECONFIG"]).write_bytes(config.stdout)
         cluster.run(f"kubectl config set-context --current --namespace {cluster.namespace}")
         cluster.run(f"kubectl create namespace {cluster.namespace}")
         print(f"created the namespace {cluster.namespace} in {context}")

@@ -184,9 +184,6 @@ pub struct TokenAccount {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Abilities {
     pub faults: bool,
-    /// Whether the commands that need a process, such as `kill`, are refused.
-    #[serde(default)]
-    pub engine_owns_processes: bool,
     /// The command line for this localnet, with `VERB` as a placeholder.
     pub command: String,
 }

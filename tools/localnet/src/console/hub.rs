@@ -321,7 +321,9 @@ impl Site for Hub {
         if lookup.subject == Subject::Abilities {
             let command = self.called.reworded("`sundog localnet VERB`").trim_matches('`').to_owned();
             let Gathered { has_faults, console, .. } = &*lock(&self.gathered);
-            let facts = Abilities { faults: *has_faults, engine_owns_processes: console.is_some(), command }.to_json();
+            let mut facts = Abilities { faults: *has_faults, command }.to_json();
+            // The released struct cannot gain a field.
+            facts["engine_owns_processes"] = console.is_some().into();
             return Ok([Answer { node: Who::ALL, facts }].into_iter().collect());
         }
         self.relay.explore(&self.layout, &self.nodes(), lookup)

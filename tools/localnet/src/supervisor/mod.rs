@@ -14,6 +14,7 @@ mod advisories;
 pub mod agave;
 mod agave_node;
 pub(crate) mod clock_wait;
+mod compat;
 mod damage;
 pub mod disk_guard;
 mod faults;
@@ -41,3 +42,4 @@ mod ticker;
 pub mod watch;
 
 pub use advisories::clock_ahead;
+pub use compat::control;

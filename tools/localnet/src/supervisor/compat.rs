@@ -1,0 +1,3 @@
+//! The released path of the control connection, which a console has too.
+
+pub use crate::console::control;

@@ -48,6 +48,19 @@ fn the_cost_of_an_empty_slot_is_reported_by_thread() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn the_cost_of_a_slot_is_reported_for_each_cluster_size_with_its_slope_and_floor() {
+    let report = bench("slot --validators 2,4 --slot-ms 200 --warm-up 1 --seconds 4");
+    for (row, validators) in [(&report["sizes"][0], 2), (&report["sizes"][1], 4)] {
+        assert_eq!(row["validators"], validators);
+        for figure in ["blocks", "slots", "cpu_us", "fec_sets", "allocations", "received_bytes"] {
+            assert!(row[figure].as_f64() > Some(0.0), "{figure}: {row}");
+        }
+    }
+    assert!(report["slope"].is_f64() && report["floor"]["signatures_us"].as_f64() > Some(0.0), "{report}");
+}
+
+#[test]
 fn a_node_starts_on_a_grown_ledger_and_finds_what_is_in_it() {
     let sizes = bench("growth --accounts 10000");
     assert_eq!([&sizes[0]["accounts"], &sizes[0]["blocks"]], [10_000, 20]);

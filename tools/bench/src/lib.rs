@@ -43,7 +43,7 @@ use turns::Rate;
   sundog bench shred --json
   sundog bench gossip --json
   sundog bench forkchoice --json
-  sundog bench slot --alpenglow
+  sundog bench slot --validators 4,8,16
   sundog bench tps --rate 500 --seconds 20
   sundog bench tps --by rpc --rate 5000
   sundog bench tps --load tokens --find

@@ -28,6 +28,9 @@ pub(super) struct Counters {
     pub allocations: Option<u64>,
     pub written_bytes: Option<u64>,
     pub disk_bytes: u64,
+    /// The FEC sets of other leaders.
+    pub verified_sets: u64,
+    pub received_bytes: u64,
     /// Each thread's name and usage, by its directory.
     threads: BTreeMap<PathBuf, (String, ThreadUsage)>,
 }
@@ -55,8 +58,16 @@ impl Counters {
             if let Some(count) = scrape::value(&metrics, "process_allocations") {
                 *sums.allocations.get_or_insert(0) += count;
             }
+            sums.verified_sets += scrape::count(&metrics, "turbine_verifications", Some("leader")).unwrap_or_default();
+            sums.received_bytes += scrape::count(&metrics, "transport_bytes", Some("in")).unwrap_or_default();
         }
         Ok(sums)
+    }
+
+    /// The CPU time of one block on one node. `None` if no node has a new block.
+    pub fn cpu_us_per_block(&self, before: &Self) -> Option<f64> {
+        let blocks = self.blocks.checked_sub(before.blocks).filter(|blocks| *blocks > 0)?;
+        Some((self.cpu_seconds - before.cpu_seconds) * 1e6 / blocks as f64)
     }
 
     /// What the threads of each name have used. Those that have ended count only toward the process's CPU time.

@@ -1,6 +1,8 @@
 //! What a slot costs a node when nobody sends transactions.
 
 mod counters;
+mod floor;
+mod sizes;
 mod syscalls;
 
 use crate::yardstick::Yardstick;
@@ -8,10 +10,17 @@ use anyhow::{Context as _, ensure};
 use clap::{Args, value_parser};
 use counters::Counters;
 use serde::Serialize;
+use sizes::Sweep;
 use std::{fmt, path::PathBuf, time::Duration};
 use sundog_localnet::{Cluster, Layout, OwnLocalnet};
 use sundog_terminal::{say, say_json};
 use sundog_types::compact::CompactSort;
+
+const SLOT_MS: u64 = 50;
+const WARM_UP: Duration = Duration::from_secs(5);
+/// A sweep's slots are long enough for its larger clusters, and its warm-up reaches their first root.
+const SWEEP_SLOT_MS: u64 = 400;
+const SWEEP_WARM_UP_SLOTS: u64 = 40;
 
 /// Arguments of `sundog bench slot`.
 #[derive(Args)]
@@ -19,15 +28,22 @@ pub(crate) struct SlotArgs {
     /// Directory of a running localnet, which may be of another release. Default: start one with three validators.
     #[arg(long)]
     dir: Option<PathBuf>,
-    /// Slot time of the new localnet.
-    #[arg(long, default_value_t = 50, conflicts_with = "dir")]
-    slot_ms: u64,
+    /// Measure a new localnet of each of these sizes, such as 4,8,16, and report what one more validator costs.
+    #[arg(long, value_name = "SIZES", value_delimiter = ',', value_parser = value_parser!(u8).range(2..=32))]
+    #[arg(conflicts_with_all = ["dir", "syscalls"])]
+    validators: Vec<u8>,
+    /// Run half of each of those clusters with this `agave-validator`, and report its cost too.
+    #[arg(long, value_name = "PATH", requires = "validators")]
+    agave: Option<PathBuf>,
+    /// Slot time of the new localnet. Default: 50, or 400 with --validators.
+    #[arg(long, conflicts_with = "dir", value_parser = value_parser!(u64).range(1..=60_000))]
+    slot_ms: Option<u64>,
     /// Start the localnet under Alpenglow.
     #[arg(long, conflicts_with = "dir")]
     alpenglow: bool,
-    /// How long to wait before measuring. Slots are cheaper until the first root.
-    #[arg(long, value_name = "SECONDS", default_value_t = 5, value_parser = value_parser!(u64).range(..=3_600))]
-    warm_up: u64,
+    /// How long to wait before measuring. Slots are cheaper until the first root. Default: 5, or 40 slots with --validators.
+    #[arg(long, value_name = "SECONDS", value_parser = value_parser!(u64).range(..=3_600))]
+    warm_up: Option<u64>,
     /// How long to measure.
     #[arg(long, default_value_t = 40, value_parser = value_parser!(u64).range(1..=3_600))]
     seconds: u64,
@@ -60,29 +76,46 @@ struct ThreadCost {
 }
 
 pub(crate) fn run(args: &SlotArgs, json: bool) -> anyhow::Result<()> {
+    if !args.validators.is_empty() {
+        return args.sweep().run().map(|report| print(&report, json));
+    }
+
     let report = if let Some(directory) = &args.dir {
         measure(&Layout::new(directory), args)?
     } else {
-        let slot_time = format!("--slot-ms={}", args.slot_ms);
+        let slot_time = format!("--slot-ms={}", args.slot_ms.unwrap_or(SLOT_MS));
         let mut flags = vec![slot_time.as_str()];
         flags.extend(args.alpenglow.then_some("--alpenglow"));
         let mut localnet = OwnLocalnet::new(None)?;
         localnet.start(&flags)?;
         measure(&localnet.layout, args)?
     };
-
-    if json {
-        say_json(&report)
-    } else {
-        say(report)
-    }
+    print(&report, json);
     Ok(())
+}
+
+fn print(report: &(impl Serialize + fmt::Display), json: bool) {
+    if json { say_json(report) } else { say(report) }
+}
+
+impl SlotArgs {
+    fn sweep(&self) -> Sweep {
+        let slot_ms = self.slot_ms.unwrap_or(SWEEP_SLOT_MS);
+        Sweep {
+            sizes: self.validators.iter().copied().map(usize::from).collect(),
+            slot_ms,
+            is_alpenglow: self.alpenglow,
+            agave: self.agave.clone(),
+            warm_up: self.warm_up.map_or(Duration::from_millis(SWEEP_WARM_UP_SLOTS * slot_ms), Duration::from_secs),
+            duration: Duration::from_secs(self.seconds),
+        }
+    }
 }
 
 fn measure(layout: &Layout, args: &SlotArgs) -> anyhow::Result<Report> {
     let cluster = Cluster::read(&layout.cluster())?;
     let first = cluster.nodes.first().context("the localnet has no nodes")?;
-    std::thread::sleep(Duration::from_secs(args.warm_up));
+    std::thread::sleep(args.warm_up.map_or(WARM_UP, Duration::from_secs));
 
     let before = Counters::read(layout, &cluster)?;
     let yardstick = Yardstick::start();
@@ -110,7 +143,7 @@ impl Report {
 
         Self {
             blocks: blocks / after.nodes,
-            cpu_us: (after.cpu_seconds - before.cpu_seconds) * 1e6 / blocks as f64,
+            cpu_us: after.cpu_us_per_block(before).unwrap_or_default(),
             verification_us,
             wakeups: (!threads.is_empty()).then(|| threads.iter().map(|thread| thread.wakeups).sum()),
             threads,

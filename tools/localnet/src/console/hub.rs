@@ -84,6 +84,10 @@ impl Gathered {
         let vacant = if is_first { &self.vacant[..] } else { &[] };
         let lags_on_purpose = self.gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&place));
         for mut note in notes {
+            // A console finds nodes that have long been running, and its timeline has no place for their earlier events.
+            if self.console.is_some() && note.at < self.journal.about.began && matches!(note.what, What::Event(_)) {
+                continue;
+            }
             if let What::State(state) = &mut note.what {
                 amend_holds(state, self.cluster.nodes[place].stake, vacant);
                 if lags_on_purpose {

@@ -1,6 +1,6 @@
 //! `console` in `cluster.json`: what is known about nodes that run on other hosts.
 
-use crate::{Cluster, Layout};
+use crate::Layout;
 use serde::{Deserialize, Serialize};
 use sundog_faults::Verb;
 use sundog_types::ConsensusKind;
@@ -38,7 +38,7 @@ impl ConsoleInfo {
     }
 
     /// Why a fault would not take full effect, if a node that it involves takes no orders or has not reported its ports.
-    pub fn obstacle(&self, verb: &Verb, cluster: &Cluster) -> Option<String> {
+    pub fn obstacle(&self, verb: &Verb, is_up: impl Fn(usize) -> bool) -> Option<String> {
         let count = self.hosts.len();
         let (enforcers, peers) = match verb {
             Verb::Link(order) => order.links(count).map(|link| (link.from, link.to)).unzip(),
@@ -50,9 +50,8 @@ impl ConsoleInfo {
             _ => (Vec::from_iter(0..count), Vec::new()),
         };
 
-        let has_unknown_ports = |node: &usize| {
-            cluster.awake(*node).is_some() && self.hosts.get(*node).is_some_and(|host| host.started_unix_ms.is_none())
-        };
+        let has_unknown_ports =
+            |node: &usize| is_up(*node) && self.hosts.get(*node).is_some_and(|host| host.started_unix_ms.is_none());
         let mut involved = enforcers.into_iter().chain(peers.into_iter().filter(has_unknown_ports));
         involved.find_map(|node| Some(format!("node-{node} {}", self.hosts.get(node)?.refuses_faults.as_ref()?)))
     }
@@ -66,7 +65,6 @@ impl ConsoleInfo {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ClusterNode;
     use sundog_faults::Order;
 
     #[test]
@@ -83,21 +81,18 @@ mod tests {
             host(Some("runs Agave"), None),
         ];
         let console = ConsoleInfo { hosts, ..ConsoleInfo::default() };
-        let node = ClusterNode { rpc: "http://10.0.0.1:8899".into(), ..ClusterNode::default() };
-        let mut cluster = Cluster { nodes: vec![node; 4], ..Cluster::default() };
-        let obstacle = |line: &str, cluster: &Cluster| console.obstacle(&line.parse::<Order>().unwrap().verb, cluster);
+        let obstacle = |line: &str, up: usize| console.obstacle(&line.parse::<Order>().unwrap().verb, |node| node < up);
 
         for line in ["link 0 2 --one-way --loss 5", "skip 1", "heal"] {
-            assert_eq!(obstacle(line, &cluster), None, "{line}");
+            assert_eq!(obstacle(line, 4), None, "{line}");
         }
         for line in ["partition 0 2", "link 0 2 --loss 5", "skip 2"] {
-            assert_eq!(obstacle(line, &cluster).unwrap(), "node-2 has another operator", "{line}");
+            assert_eq!(obstacle(line, 4).unwrap(), "node-2 has another operator", "{line}");
         }
         for line in ["partition 0", "link 0 3 --one-way --loss 5"] {
-            assert_eq!(obstacle(line, &cluster).unwrap(), "node-3 runs Agave", "{line}");
+            assert_eq!(obstacle(line, 4).unwrap(), "node-3 runs Agave", "{line}");
         }
 
-        cluster.nodes[3].ended = Some("it does not respond".into());
-        assert_eq!(obstacle("partition 0", &cluster), None);
+        assert_eq!(obstacle("partition 0", 3), None, "a node that is down needs no rules");
     }
 }

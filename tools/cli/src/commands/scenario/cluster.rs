@@ -86,7 +86,7 @@ impl RunningCluster {
         }
 
         for verb in scenario.verbs() {
-            if let Some(obstacle) = self.console.obstacle(verb, &self.cluster) {
+            if let Some(obstacle) = self.console.obstacle(verb, |node| self.cluster.awake(node).is_some()) {
                 bail!("its step `{verb}` cannot be carried out: {obstacle}");
             }
         }

@@ -17,7 +17,7 @@ pub const EXAMPLES: &str = "Specify scenarios by file, directory or built-in nam
 Examples:
   sundog scenario list
   sundog scenario run rpc-node-behind --on localnet
-  sundog scenario run overloaded-leader --on cluster
+  sundog scenario run sent-twice --on cluster
   sundog scenario run faults/power-cuts --compare
   sundog scenario show fee-spike > mine.toml
   sundog scenario run mine.toml --seed 7 --report reports";

@@ -202,7 +202,7 @@ impl<'a> Session<'a> {
         orders::check_is_real(&order.verb)?;
         self.timers.check(order)?;
         let (network, done) = orders::changed_network(&self.cluster, &order.verb)?;
-        if let Some(obstacle) = console.obstacle(&order.verb, &self.cluster) {
+        if let Some(obstacle) = console.obstacle(&order.verb, |node| self.cluster.awake(node).is_some()) {
             bail!(Problem::new(Code::FaultsOff).text(obstacle));
         }
 

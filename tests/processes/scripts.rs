@@ -59,7 +59,7 @@ fn the_full_checks_report_every_part_and_resume_with_those_that_failed() {
     assert_eq!([full(&["--resume"], "").0, full(&["nonsense"], "").0], [2, 2]);
 
     let (code, ran, said) = full(&[], "mutants");
-    assert_eq!((code, ran.lines().count()), (1, 13), "{said}");
+    assert_eq!((code, ran.lines().count()), (1, 14), "{said}");
     assert!(said.contains("\nmutants       FAILED") && said.contains("\nstranger      passed"), "{said}");
 
     let (code, ran, said) = full(&["--resume"], "");

@@ -140,13 +140,21 @@ impl ClusterNodesCache {
     /// The root of the tree for one of our own shreds, or `None` if we are alone.
     pub(crate) fn broadcast_peer(&mut self, now: Now, shred: ShredId) -> Option<Receiver> {
         let (nodes, tree, _) = self.tree_of(now, shred, self.me)?;
-        let to = self.trees.with_order(&nodes, &tree, |order| nodes.root(order))?;
+        let staked_root = nodes.staked_root(&tree.leader, &shred, tree.rng);
+        let to = staked_root.or_else(|| self.trees.with_order(&nodes, &tree, |order| nodes.root(order)))?;
         Some(self.receiver(&nodes, to, 0))
     }
 
     /// Our distance from the root of a shred's tree, and our children in it.
     pub(crate) fn retransmit_peers(&mut self, now: Now, shred: ShredId) -> Option<(u8, Vec<Receiver>)> {
         let (nodes, tree, fanout) = self.tree_of(now, shred, self.leader(shred.slot)?)?;
+
+        // If the root reaches everybody, any other node is a leaf of the first layer, wherever the shuffle puts it.
+        let is_single_layer = nodes.nodes().len() <= fanout && tree.leader != self.me && nodes.get(&self.me).is_some();
+        if is_single_layer && nodes.staked_root(&tree.leader, &shred, tree.rng).is_some_and(|root| root != self.me) {
+            return Some((1, Vec::new()));
+        }
+
         let hop = self.trees.with_order(&nodes, &tree, |order| nodes.retransmit_peers(order, &self.me, fanout))?;
 
         let layer = hop.depth.saturating_add(1);

@@ -83,6 +83,19 @@ impl WeightedShuffle {
         })
     }
 
+    /// What [`Self::shuffle`] would draw first after [`Self::remove`] of `without`, but with no copy of the tree. `None`
+    /// if no other index has weight.
+    pub(crate) fn first<R: RngCore>(&self, without: Option<usize>, mut rng: R) -> Option<usize> {
+        assert!(self.removed.is_empty(), "the first draw is from a whole shuffle");
+        let removed_weight = without.map_or(0, |index| self.weights[index]);
+        let total = Some(self.total - removed_weight).filter(|total| *total > 0)?;
+
+        // From the removed index on, the running total is too high by its weight.
+        let sum = sample_below(&mut rng, total);
+        let index = self.find(sum);
+        Some(if without.is_some_and(|without| index >= without) { self.find(sum + removed_weight) } else { index })
+    }
+
     /// The first index at which the running total of the remaining weights exceeds `sum`.
     fn find(&self, mut sum: u64) -> usize {
         let mut node = 1;
@@ -164,5 +177,18 @@ mod tests {
     fn nothing_is_drawn_from_nothing() {
         let shuffle = WeightedShuffle::new([]);
         assert_eq!(shuffle.shuffle(ChaCha8Rng::from_seed([1; 32])).count(), 0);
+    }
+
+    #[test]
+    fn the_first_draw_alone_equals_that_of_the_shuffle() {
+        let whole = WeightedShuffle::new((0..13).map(|index| (index * 7) % 5));
+        for (seed, without) in (0..40).flat_map(|seed| (0..13).map(Some).chain([None]).map(move |index| (seed, index)))
+        {
+            let rng = ChaCha8Rng::from_seed([seed; 32]);
+            let mut shuffle = whole.clone();
+            without.into_iter().for_each(|index| shuffle.remove(index));
+            assert_eq!(whole.first(without, rng.clone()), shuffle.shuffle(rng).next(), "{seed} without {without:?}");
+        }
+        assert_eq!(WeightedShuffle::new([0, 5, 0]).first(Some(1), ChaCha8Rng::from_seed([1; 32])), None);
     }
 }

@@ -193,6 +193,16 @@ impl ClusterNodes {
         order.at(0).map(|index| self.nodes[index].key)
     }
 
+    /// The same root as [`Self::root`], without the cost of an [`Order`]. `None` if only the leader has stake.
+    pub(super) fn staked_root(&self, leader: &Pubkey, shred: &ShredId, rng: TreeRng) -> Option<Pubkey> {
+        let (leader_index, seed) = (self.indexes.get(leader).copied(), seed(leader, shred));
+        let index = match rng {
+            TreeRng::ChaCha8 => self.shuffle.first(leader_index, ChaCha8Rng::from_seed(seed)),
+            TreeRng::ChaCha20 => self.shuffle.first(leader_index, ChaCha20Rng::from_seed(seed)),
+        };
+        index.map(|index| self.nodes[index].key)
+    }
+
     /// The peers that `node` retransmits a shred to, and its distance from the root. Returns `None` for the shred's
     /// leader and for an unknown node. Agave: `ClusterNodes::get_retransmit_addrs`.
     ///

@@ -27,7 +27,7 @@ use std::{
     ops::Range,
     sync::{Arc, OnceLock},
 };
-use sundog_types::{Hash, Pubkey, compact::CompactSort};
+use sundog_types::{Hash, Pubkey, compact::CompactSort, vote::is_simple_vote};
 
 /// The least work for which waking a thread is worthwhile, about a millisecond, in requested compute units: eight
 /// instructions with the default limit.
@@ -77,6 +77,8 @@ impl Ready<'_> {
     fn units(&self) -> u64 {
         match self {
             Self::Fast(..) => CHUNK_UNITS_MIN / LIGHT_CHUNK_MIN as u64,
+            // A vote requests the default limit, and uses a hundredth of it.
+            Self::Svm(tx, _) if is_simple_vote(tx.transaction()) => SVM_UNITS_MIN,
             Self::Svm(_, checked) => SVM_UNITS_MIN.max(checked.units().into()),
         }
     }

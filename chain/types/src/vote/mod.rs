@@ -173,7 +173,7 @@ pub fn is_simple_vote(transaction: &VersionedTransaction) -> bool {
     };
     (1..=2).contains(&transaction.signatures.len())
         && message.account_keys.get(usize::from(instruction.program_id_index)) == Some(&solana_sdk_ids::vote::ID)
-        && VoteInstruction::decode(&instruction.data).is_ok()
+        && VoteInstruction::is_valid(&instruction.data)
 }
 
 /// The signed transaction that casts `vote`: a legacy message paid by `identity`, signed by it and by the

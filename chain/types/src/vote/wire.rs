@@ -9,6 +9,9 @@ use crate::{
 /// Means "no root" in the compact forms.
 const NO_ROOT: u64 = u64::MAX;
 
+/// The slots of a full tower, which nearly every vote carries.
+const TOWER_SLOTS: usize = 31;
+
 /// The tags of the voting instructions, without and with the proof of a switch.
 const TAGS: [(VoteKind, [u32; 2]); 4] = [
     (VoteKind::Vote, [2, 6]),
@@ -23,22 +26,38 @@ impl VoteInstruction {
     /// # Errors
     /// [`VoteError`] when the data is not one of the voting instructions.
     pub fn decode(data: &[u8]) -> Result<Self, VoteError> {
+        let mut slots = Vec::with_capacity(TOWER_SLOTS);
+        let vote = Self::read(data, |slot| slots.push(slot))?;
+        Ok(Self { slots, ..vote })
+    }
+
+    /// Whether [`Self::decode`] accepts the data. This allocates nothing.
+    pub(super) fn is_valid(data: &[u8]) -> bool {
+        Self::read(data, |_| {}).is_ok()
+    }
+
+    /// Decodes everything but the slots, which it passes to `each` with their confirmation counts.
+    fn read(data: &[u8], mut each: impl FnMut((u64, u32))) -> Result<Self, VoteError> {
         if data.len() > MAX_VOTE_DATA_BYTES {
             return Err(VoteError::TooLong(data.len()));
         }
         let r = &mut Reader::new(data);
         let tag = r.u32()?;
         let (kind, tags) = *TAGS.iter().find(|(_, tags)| tags.contains(&tag)).ok_or(VoteError::NotAVote(tag))?;
-        let (slots, root) = match kind {
-            VoteKind::Vote => (fixed(r, |r| Ok((r.u64()?, 0)))?, None),
-            VoteKind::UpdateVoteState => {
-                (fixed(r, |r| Ok((r.u64()?, r.u32()?)))?, r.flag()?.then(|| r.u64()).transpose()?)
+        let root = match kind {
+            VoteKind::Vote => {
+                fixed(r, |r| r.u64().map(|slot| each((slot, 0))))?;
+                None
             }
-            VoteKind::CompactUpdateVoteState | VoteKind::TowerSync => compact(r)?,
+            VoteKind::UpdateVoteState => {
+                fixed(r, |r| r.u64().and_then(|slot| r.u32().map(|count| each((slot, count)))))?;
+                r.flag()?.then(|| r.u64()).transpose()?
+            }
+            VoteKind::CompactUpdateVoteState | VoteKind::TowerSync => compact(r, each)?,
         };
         Ok(Self {
             kind,
-            slots,
+            slots: Vec::new(),
             root,
             hash: r.hash()?,
             timestamp: r.flag()?.then(|| r.i64()).transpose()?,
@@ -79,24 +98,22 @@ impl VoteInstruction {
     }
 }
 
-/// Slots with their confirmation counts.
-type Slots = Vec<(u64, u32)>;
-
-fn fixed(r: &mut Reader<'_>, item: fn(&mut Reader<'_>) -> Result<(u64, u32), ReadError>) -> Result<Slots, ReadError> {
+fn fixed(r: &mut Reader<'_>, item: impl FnMut(&mut Reader<'_>) -> Result<(), ReadError>) -> Result<(), ReadError> {
     let count = r.u64()?;
-    r.items(count, item)
+    r.items(count, item).map(drop)
 }
 
-/// A compact tower: each slot is its distance from the one before, the first from the root.
-fn compact(r: &mut Reader<'_>) -> Result<(Slots, Option<u64>), VoteError> {
+/// Reads a compact tower, and returns its root. Each slot is its distance from the one before, the first from the root.
+fn compact(r: &mut Reader<'_>, mut each: impl FnMut((u64, u32))) -> Result<Option<u64>, VoteError> {
     let root = Some(r.u64()?).filter(|&root| root != NO_ROOT);
     let count = r.compact_u16()?;
     let mut slot = root.unwrap_or(0);
-    let slots = r.items(u64::from(count), |r| {
+    r.items(u64::from(count), |r| {
         slot = slot.checked_add(r.varint(64)?).ok_or(VoteError::OutOfRange)?;
-        Ok::<_, VoteError>((slot, u32::from(r.u8()?)))
+        each((slot, u32::from(r.u8()?)));
+        Ok::<_, VoteError>(())
     })?;
-    Ok((slots, root))
+    Ok(root)
 }
 
 fn put_count(out: &mut Vec<u8>, count: usize) {

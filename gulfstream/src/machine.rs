@@ -32,6 +32,8 @@ pub struct Gulfstream {
     pace: Pace,
     /// The time of the latest input or timeout.
     now: Now,
+    /// When our latest block ended. What is held from before then did not fit into it.
+    produced_at: Option<Now>,
     metrics: Metrics,
     /// How long transactions waited in each stage. The leader adds the stages after this machine.
     pub stages: Stages,
@@ -54,6 +56,7 @@ impl Gulfstream {
             retry_pool: RetryPool::new(config.slot),
             pace: Pace::new(config.slot),
             now: Now::default(),
+            produced_at: None,
             metrics: Metrics::default(),
             stages: Stages::default(),
             trail: Trail::default(),
@@ -96,6 +99,12 @@ impl Gulfstream {
     /// How many transactions all clients together may send over QUIC in a slot.
     #[must_use]
     pub fn clients_per_slot(&self) -> u64 {
+        let held = self.transactions.len() as u64;
+        let left_over = self.transactions.oldest().filter(|oldest| Some(*oldest) <= self.produced_at);
+        if left_over.is_some_and(|oldest| self.pace.is_backlog(self.now, held, oldest)) {
+            return pace::WITH_BACKLOG;
+        }
+
         // Held transactions are expected to wait until we lead, so only then does their age indicate overload.
         let oldest = earliest(self.sigverify.queues.oldest(), self.leaders.leading.and(self.transactions.oldest()));
         let is_overloaded = oldest.is_some_and(|since| self.now.since(since) >= WAIT_MAX);
@@ -108,6 +117,12 @@ impl Gulfstream {
 
         let queued = (self.sigverify.queues.len() + self.transactions.len()) as u64;
         if queued > self.pace.queue_max() { pace::AT_LEAST } else { self.pace.per_slot() }
+    }
+
+    /// Whether we lead, or will so soon that votes and forwarded transactions are held for our blocks.
+    #[must_use]
+    pub fn is_leading_soon(&self) -> bool {
+        self.leaders.should_hold()
     }
 
     /// How many transactions and votes are waiting for our blocks.
@@ -325,6 +340,7 @@ impl Gulfstream {
             self.bundles.on_leading(slot);
             self.transactions.begin_block();
         } else if let Some(ended) = previous {
+            self.produced_at = Some(now);
             self.pace.produced(now, self.transactions.end_block());
             if self.leaders.should_forward_after(ended) {
                 self.forward_leftovers(now);

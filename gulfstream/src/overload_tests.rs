@@ -97,6 +97,19 @@ fn a_node_that_does_not_lead_reads_little_more_than_the_cluster_confirms() {
     assert!(node.gulfstream.clients_per_slot() >= 3_000);
 }
 
+#[test]
+fn a_long_queue_is_a_backlog_only_once_a_block_has_left_it_behind() {
+    let mut node = Leader::new();
+    node.give(Input::Leading { slot: Some(Slot::ZERO) });
+    node.send(300);
+    node.now = node.now.after(4 * SLOT);
+    node.give(Input::Confirmed { after: Duration::ZERO });
+    assert_eq!((node.gulfstream.held(), node.gulfstream.clients_per_slot()), (300, 64));
+
+    node.give(Input::Leading { slot: None });
+    assert_eq!((node.gulfstream.held(), node.gulfstream.clients_per_slot()), (300, 8));
+}
+
 /// RPC admits a transaction whenever one has landed, so the queue never drains.
 fn refill(gulfstream: &Gulfstream) -> usize {
     PER_SLOT.saturating_sub(gulfstream.held())

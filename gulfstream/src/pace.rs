@@ -14,8 +14,12 @@ const AT_FIRST: u64 = 3_072;
 const AT_FIRST_FOR_OTHERS: u64 = 768;
 /// A leader's queue may always hold this many transactions: a few batches.
 const QUEUE_MIN: u64 = 256;
-/// Transactions per slot that are always read. This must be far below what the slowest machine executes.
+/// Transactions per slot that are read while confirmations are late. The slowest machine executes far more transfers.
 pub(crate) const AT_LEAST: u64 = 64;
+/// A node has a backlog if it holds more than the cluster confirms in this many slots, and has for half as long.
+const BACKLOG_SLOTS: u32 = 8;
+/// Transactions per slot that it then reads. A cluster may confirm fewer than [`AT_LEAST`] heavy ones.
+pub(crate) const WITH_BACKLOG: u64 = 8;
 /// The delay of confirmations at which the pace holds steady, in percent of a slot. Followers are then always busy, and
 /// far from the two slots of delay after which the next leader forks.
 const TARGET_PERCENT: u64 = 40;
@@ -140,6 +144,16 @@ impl Pace {
     /// How many transactions may wait for the leader: a quarter of a slot's work.
     pub(crate) fn queue_max(&self) -> u64 {
         QUEUE_MIN.max(self.confirmed_per_slot() / 4)
+    }
+
+    /// Whether so many held transactions, the oldest from this time, are more than a working cluster will soon land.
+    ///
+    /// Leaders take the transactions that pay most for a unit. The longer their queue, the more of their time goes to
+    /// the fixed cost of small ones, while large ones wait until they expire. A halt is no reason to stop reading.
+    pub(crate) fn is_backlog(&self, now: Now, held: u64, oldest: Now) -> bool {
+        let is_confirming = self.confirmed_at.is_some_and(|at| now.since(at) < self.slot * AWAITED_SLOTS);
+        let is_long = held > QUEUE_MIN.max(self.confirmed_per_slot() * u64::from(BACKLOG_SLOTS));
+        is_confirming && is_long && now.since(oldest) >= self.slot * BACKLOG_SLOTS / 2
     }
 
     /// Transactions confirmed in a slot's time. Counting per block would overrate a cluster whose blocks come late.
@@ -279,5 +293,21 @@ mod tests {
             }
             assert_eq!((pace.per_slot(), pace.samples.len()), (expected, SAMPLES_MAX));
         }
+    }
+
+    #[test]
+    fn a_backlog_is_a_long_and_old_queue_in_a_cluster_that_confirms() {
+        let slot = Duration::from_millis(400);
+        let at = |slots: u32| Now::default().after(slot * slots);
+        let mut pace = Pace::new(slot);
+        for number in 1..=10 {
+            pace.confirmed(at(number), Duration::ZERO);
+            pace.landed(50);
+        }
+
+        assert!(pace.is_backlog(at(10), 401, at(6)));
+        assert!(!pace.is_backlog(at(10), 400, at(6)), "eight slots land them all");
+        assert!(!pace.is_backlog(at(10), 4_000, at(7)), "a burst may still be landed quickly");
+        assert!(!pace.is_backlog(at(15), 4_000, at(6)), "the cluster has halted");
     }
 }

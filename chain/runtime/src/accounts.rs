@@ -188,6 +188,11 @@ impl RootedAccounts {
         Ok(())
     }
 
+    /// Bytes of the accounts that the store does not have yet.
+    pub(crate) fn unwritten_bytes(&self) -> usize {
+        self.unwritten().0.values().map(|(account, _)| ENTRY_BYTES + account.data().len()).sum()
+    }
+
     /// Bytes of account data in the cache.
     #[must_use]
     pub fn cached_bytes(&self) -> usize {

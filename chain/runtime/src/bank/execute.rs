@@ -305,6 +305,7 @@ impl Bank {
             let protected = self.protected();
             self.cheats.spread_detachment(&mut self.state, protected, &outcome.writes);
             for ((key, account), before) in outcome.writes.into_iter().zip(outcome.before) {
+                self.state.largest_write.bytes = self.state.largest_write.bytes.max(account.data().len());
                 self.state.replace(key, account, before.into());
             }
         }

@@ -1,7 +1,21 @@
-//! Estimates what holds a node's memory, for its metrics.
+//! Estimates what holds a node's memory, for its metrics and for the size of its batches.
 
-use super::{Bank, state::Origin};
+use super::{
+    Bank,
+    state::{LargestWrite, Origin},
+};
 use crate::accounts::ENTRY_BYTES;
+
+/// What the versions of one account may take in a batch.
+const BATCH_BYTES_MAX: usize = 64 << 20;
+
+/// How many transactions to execute at a time. Each keeps its own copy of what it wrote until the batch is committed, so
+/// batches are short while transactions write large accounts.
+#[must_use]
+pub fn batch_transactions_max(bank: &Bank) -> usize {
+    let LargestWrite { bytes, parent_bytes } = bank.state.largest_write;
+    (BATCH_BYTES_MAX / bytes.max(parent_bytes).max(1)).max(1)
+}
 
 /// The bytes that a fork's state holds, by owner. An account that two owners share counts for both.
 #[must_use]
@@ -19,4 +33,14 @@ pub fn by_owner(bank: &Bank) -> [(&'static str, u64); 5] {
         ("status_cache", bank.recent.statuses().memory_bytes() as u64),
         ("unrooted_banks", unrooted as u64),
     ]
+}
+
+/// The owners of [`by_owner`], and those that it has no room for.
+#[must_use]
+pub fn by_every_owner(bank: &Bank) -> Vec<(&'static str, u64)> {
+    let rooted = &bank.state.rooted_accounts;
+    let mut owners = by_owner(bank).to_vec();
+    owners.push(("retained_executions", rooted.retained.bytes() as u64));
+    owners.push(("unwritten_roots", rooted.unwritten_bytes() as u64));
+    owners
 }

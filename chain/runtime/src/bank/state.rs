@@ -53,6 +53,14 @@ pub(super) struct BankState {
     pub(super) epoch_terms: BTreeMap<u64, Arc<EpochTerms>>,
     /// The rewards that this block pays.
     pub(super) paid: Vec<Reward>,
+    pub(super) largest_write: LargestWrite,
+}
+
+/// The most data in an account that a transaction wrote, in this block and in its parent.
+#[derive(Default)]
+pub(super) struct LargestWrite {
+    pub(super) bytes: usize,
+    pub(super) parent_bytes: usize,
 }
 
 impl BankState {
@@ -80,6 +88,7 @@ impl BankState {
             epoch_stakes: BTreeMap::new(),
             epoch_terms: BTreeMap::new(),
             paid: Vec::new(),
+            largest_write: LargestWrite::default(),
         }
     }
 
@@ -106,6 +115,7 @@ impl BankState {
             detached: self.detached.clone(),
             epoch_stakes: self.epoch_stakes.clone(),
             epoch_terms: self.epoch_terms.clone(),
+            largest_write: LargestWrite { bytes: 0, parent_bytes: self.largest_write.bytes },
             ..Self::new(position, self.parameters.clone(), self.features.clone(), self.rooted_accounts.clone())
         }
     }

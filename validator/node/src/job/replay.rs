@@ -5,7 +5,7 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_ledger::SlotMeta;
 use sundog_poh::TickPosition;
-use sundog_runtime::{Bank, MarkerError};
+use sundog_runtime::{Bank, MarkerError, bank::memory};
 use sundog_types::{
     Hash, Slot,
     block::EntryOutline,
@@ -188,8 +188,8 @@ impl Stretch<'_> {
         self.commit(pending, wire)
     }
 
-    /// Executes transactions that are all valid, or none.
-    fn commit(&mut self, pending: Vec<VersionedTransaction>, wire: &[WireTransaction<'_>]) -> Result<(), String> {
+    /// Executes transactions, unless one of them makes the block invalid.
+    fn commit(&mut self, mut pending: Vec<VersionedTransaction>, wire: &[WireTransaction<'_>]) -> Result<(), String> {
         if pending.is_empty() {
             return Ok(());
         }
@@ -207,12 +207,18 @@ impl Stretch<'_> {
         if let Err(index) = sundog_runtime::verify_messages(authority, &pending, &messages, self.verifier) {
             return invalid(&number(index), &"it failed signature verification");
         }
+
         let hashes: Vec<Hash> = wire.iter().map(WireTransaction::message_hash).collect();
-        let executed = self.bank.execute_hashed(pending, &hashes);
-        if let Some((index, error)) = executed.first_rejected() {
-            return invalid(&number(index), &error);
+        while !pending.is_empty() {
+            let first = hashes.len() - pending.len();
+            let count = pending.len().min(memory::batch_transactions_max(&self.bank));
+            let rest = pending.split_off(count);
+            let executed = self.bank.execute_hashed(std::mem::replace(&mut pending, rest), &hashes[first..][..count]);
+            if let Some((index, error)) = executed.first_rejected() {
+                return invalid(&number(first + index), &error);
+            }
+            self.committed.extend(self.bank.commit(executed));
         }
-        self.committed.extend(self.bank.commit(executed));
         self.bank.overfull().map_or(Ok(()), |error| invalid("the batch as a whole", &error))
     }
 }
@@ -225,9 +231,13 @@ mod tests {
     use solana_signer::Signer as _;
     use sundog_types::{Pubkey, sign::impersonation};
 
-    /// Replays one transaction on a child of `parent`, from its wire bytes.
+    /// Replays one transaction on a child of `parent`.
     fn replay(parent: &Arc<Bank>, transaction: &VersionedTransaction, verifier: &Verifier) -> Result<(), String> {
-        let mut stretch = Stretch {
+        commit(&mut stretch_on(parent, verifier), vec![transaction.clone()])
+    }
+
+    fn stretch_on<'a>(parent: &Arc<Bank>, verifier: &'a Verifier) -> Stretch<'a> {
+        Stretch {
             bank: Box::new(Bank::child(parent, parent.slot().next(), Pubkey::default())),
             chain: ChainSoFar {
                 hash: Hash::default(),
@@ -236,9 +246,12 @@ mod tests {
             committed: Vec::new(),
             entries: Vec::new(),
             verifier,
-        };
-        let batch =
-            entry::encode_batch(&[entry::Entry { transactions: vec![transaction.clone()], ..Default::default() }]);
+        }
+    }
+
+    /// Replays transactions from their wire bytes.
+    fn commit(stretch: &mut Stretch<'_>, transactions: Vec<VersionedTransaction>) -> Result<(), String> {
+        let batch = entry::encode_batch(&[entry::Entry { transactions, ..Default::default() }]);
         let (mut entries, wire) = entry::decode_batch_with_wire(&batch).expect("it was just encoded");
         stretch.commit(entries.remove(0).transactions, &wire)
     }
@@ -285,5 +298,27 @@ mod tests {
             let replayed = replay_impersonation(named, signer, program);
             assert!(replayed.is_err_and(|why| why.contains("failed signature verification")));
         }
+    }
+
+    #[test]
+    fn writes_to_a_large_account_are_replayed_in_short_batches_that_name_the_right_culprit() {
+        let large = Pubkey::new_from_array([9; 32]);
+        let fixture = Fixture::with_genesis(&[1_000], |genesis| {
+            let account = genesis.brought.entry(large).or_default();
+            (account.lamports, account.data, account.owner) = (100_000_000_000, vec![0; 10 << 20], [8; 32].into());
+        });
+        let (root, faucet) = (fixture.forks.root_bank(), Keypair::new_from_array([201; 32]));
+        let verifier = Verifier::without_memory();
+        let pay = |lamports| crate::payments::transfer(&faucet, &large, lamports, root.last_blockhash());
+
+        let mut stretch = stretch_on(root, &verifier);
+        assert!(memory::batch_transactions_max(&stretch.bank) > 10_000);
+        assert_eq!(commit(&mut stretch, vec![pay(100)]), Ok(()));
+        assert_eq!(memory::batch_transactions_max(&stretch.bank), 6);
+
+        assert_eq!(commit(&mut stretch, (1..=13).map(pay).collect()), Ok(()));
+        assert_eq!((stretch.committed.len(), stretch.bank.balance(&large)), (14, 100_000_000_191));
+        let refused = commit(&mut stretch, (21..=27).chain([21]).map(pay).collect());
+        assert!(refused.as_ref().is_err_and(|why| why.contains("number 7 (")), "{refused:?}");
     }
 }

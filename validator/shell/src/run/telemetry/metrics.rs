@@ -294,7 +294,7 @@ impl Sources {
     }
 
     fn memory(&self, view: &View) -> Family {
-        let mut owners = sundog_runtime::bank::memory::by_owner(&view.processed).to_vec();
+        let mut owners = sundog_runtime::bank::memory::by_every_owner(&view.processed);
         let traces = sundog_platform::lock(&self.notes).marks.len() * size_of::<sundog_gulfstream::Mark>();
         owners.extend([("recent_writes", self.written.memory_bytes() as u64), ("traces", traces as u64)]);
         by("memory_bytes", "Estimated memory of the largest caches and buffers, by owner", "owner", owners)

@@ -53,7 +53,7 @@ pub struct GossipConfig {
     pub pull_items_min: usize,
     /// How often a round runs: it pushes what is new and renews the list of peers.
     pub round_every: Duration,
-    /// How often we pull from a peer. At least `round_every`.
+    /// How often we pull from a peer, unless pulls bring nothing. At least `round_every`.
     pub pull_every: Duration,
     /// The same for the first [`YOUNG_FOR`], when nearly everything is still unknown.
     pub pull_every_young: Duration,

@@ -103,7 +103,7 @@ pub use cluster_info::Roster;
 pub use config::{Contact, GossipConfig, KnownPeer};
 pub use drops::DropReason;
 pub use health::{Trouble, TroubleKind};
-pub use ingress::{Checked, check, check_all, check_with, rate_limiter::PacketLimits};
+pub use ingress::{Checked, ValueCache, check, check_all, check_all_cached, check_with, rate_limiter::PacketLimits};
 pub use machine::{Gossip, held};
 pub use metrics::Metrics;
 pub use ports::{Effect, Input};

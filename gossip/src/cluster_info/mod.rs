@@ -40,7 +40,7 @@ pub(crate) struct ClusterInfo {
     registry: Registry,
     /// Restricts what unstaked nodes may publish in a large cluster.
     gate: StakeGate,
-    publisher: Publisher,
+    pub(crate) publisher: Publisher,
     /// `None` except in very large simulations.
     roster: Option<Roster>,
     /// Our contact info, if the roster keeps our values out of the table. Pull requests still have to carry it.
@@ -104,6 +104,14 @@ impl ClusterInfo {
 
     pub(crate) fn is_missing_staked_nodes(&self) -> bool {
         self.gate.staked().any(|node| *node != self.id && self.table.contact(node).is_none())
+    }
+
+    /// How long ago each staked node's newest value arrived, with the node's stake.
+    pub(crate) fn staked_silences(&self, now: Now) -> impl Iterator<Item = (Duration, u64)> {
+        self.gate.staked().map(move |node| {
+            let ages = self.table.values_of(node).map(|(_, entry)| now.since(entry.received));
+            (ages.min().unwrap_or(Duration::MAX), self.table.stake(node))
+        })
     }
 
     fn is_tracked(&self, node: &Pubkey) -> bool {
@@ -325,7 +333,7 @@ impl ClusterInfo {
     }
 
     pub(crate) fn publish_completed_slots(&mut self, cx: &mut Context, slots: &[Slot]) {
-        cx.metrics.slots_unpublished = self.publisher.queue_slots(slots);
+        cx.metrics.slots_unpublished = self.publisher.queue_slots(cx.now, slots);
         self.publish_due(cx);
     }
 

@@ -4,6 +4,15 @@ use crate::{Gossip, GossipConfig, config::ConfigError};
 use std::sync::Arc;
 use sundog_types::{Now, Pubkey, sign::Sign};
 
+impl Gossip {
+    /// Publishes, prunes and pulls as often as the releases that made recordings of version 7 and earlier.
+    pub const fn replay_v7_recording(&mut self) {
+        self.cluster.publisher.defers_voted_slots = false;
+        self.push.prunes_early = false;
+        self.pull.pace.may_rest = false;
+    }
+}
+
 #[doc(hidden)]
 impl Gossip {
     /// Like [`Self::new`], for a node whose vote port takes Alpenglow's messages.

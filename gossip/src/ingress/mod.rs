@@ -3,13 +3,20 @@
 //! The cheapest checks come first. A datagram must pass the [`rate_limiter`], decode, and pass [`sanitize`] before we
 //! verify its signatures. Everything after the rate limiter is a pure function, so it can run on a thread pool.
 
+mod cache;
 pub mod rate_limiter;
 pub mod sanitize;
 
 use crate::drops::DropReason;
-use crate::wire::{Protocol, value::CrdsData};
+use crate::wire::Protocol;
+use crate::wire::value::{CrdsData, CrdsValue};
 use sundog_types::kernel::ed25519::Check;
 use sundog_types::sign::{Verifier, Verify};
+
+pub use cache::ValueCache;
+
+/// The most datagrams in a batch, which searches its values one by one.
+const BATCH_DATAGRAMS: usize = 32;
 
 /// A sanitized message with valid signatures. Only [`check`] and its variants can create one.
 #[derive(Clone, Debug)]
@@ -45,30 +52,84 @@ pub fn check_with(bytes: &[u8], verifier: &impl Verify) -> Result<Checked, DropR
 /// Like [`check_with`], but verifies the values of many datagrams in one batch. Returns a result for each datagram.
 #[must_use]
 pub fn check_all<B: AsRef<[u8]>>(datagrams: &[B], verifier: &impl Verify) -> Vec<Result<Checked, DropReason>> {
-    let messages: Vec<_> = datagrams.iter().map(|bytes| decode_and_sanitize(bytes.as_ref())).collect();
-
-    // A `Check` borrows its key and signature, so those have to be stored first.
-    let values = messages.iter().flatten().flat_map(Protocol::values);
-    let signed: Vec<_> = values.map(|value| (value.origin(), value.signed_bytes(), value.signature())).collect();
-    let batch: Vec<_> =
-        signed.iter().map(|(signer, message, signature)| Check { signer, message, signature }).collect();
-    let mut verdicts = verifier.holds_all(&batch).into_iter();
-
-    let verify = |decoded: Result<Protocol, DropReason>| {
-        let message = decoded?;
-
-        // Do not stop at the first bad signature, or the next message would read this one's remaining verdicts.
-        let bad_values = verdicts.by_ref().take(message.values().len()).filter(|is_valid| !is_valid).count();
-        if bad_values > 0 || !verify_message_signature(&message, verifier) {
-            return Err(DropReason::BadSignature);
-        }
-        Ok(Checked { message })
-    };
-    messages.into_iter().map(verify).collect()
+    check_all_cached(datagrams, verifier, ValueCache::disabled())
 }
 
-fn decode_and_sanitize(bytes: &[u8]) -> Result<Protocol, DropReason> {
-    let mut message = Protocol::decode(bytes).map_err(|_| DropReason::Undecodable)?;
+/// Like [`check_all`], and with the same results, but skips the values in `cache` and adds the new ones to it.
+#[must_use]
+pub fn check_all_cached<B: AsRef<[u8]>>(
+    datagrams: &[B],
+    verifier: &impl Verify,
+    cache: &ValueCache,
+) -> Vec<Result<Checked, DropReason>> {
+    let mut results = Vec::with_capacity(datagrams.len());
+    for datagrams in datagrams.chunks(BATCH_DATAGRAMS) {
+        let mut batch = Batch { cache, unverified: Vec::new() };
+        let first = results.len();
+        for bytes in datagrams {
+            results.push(batch.decode(bytes.as_ref()).map(|message| Checked { message }));
+        }
+
+        let forged = batch.verify(verifier);
+        for result in &mut results[first..] {
+            let Ok(Checked { message }) = result else { continue };
+            let has_forged_value = message.values().iter().any(|value| contains(&forged, value));
+            if has_forged_value || !verify_message_signature(message, verifier) {
+                *result = Err(DropReason::BadSignature);
+            }
+        }
+    }
+    results
+}
+
+/// Datagrams whose values are verified together. A value that several of them carry is decoded and verified once.
+struct Batch<'a> {
+    cache: &'a ValueCache,
+    unverified: Vec<CrdsValue>,
+}
+
+impl Batch<'_> {
+    fn decode(&mut self, bytes: &[u8]) -> Result<Protocol, DropReason> {
+        let message = Protocol::decode_with(bytes, |rest| self.find(rest)).map_err(|_| DropReason::Undecodable)?;
+        let message = sanitized(message)?;
+
+        for value in message.values() {
+            if self.find(value.bytes()).is_none() {
+                self.unverified.push(value.clone());
+            }
+        }
+        Ok(message)
+    }
+
+    /// The decoded value that `bytes` start with.
+    fn find(&self, bytes: &[u8]) -> Option<CrdsValue> {
+        let in_batch = || self.unverified.iter().find(|value| bytes.starts_with(value.bytes())).cloned();
+        self.cache.find(bytes).or_else(in_batch)
+    }
+
+    /// Adds the values with valid signatures to the cache, and returns the others.
+    fn verify(self, verifier: &impl Verify) -> Vec<CrdsValue> {
+        // A `Check` borrows its key and signature, so those have to be stored first.
+        let signed: Vec<_> =
+            self.unverified.iter().map(|value| (value.origin(), value.signed_bytes(), value.signature())).collect();
+        let checks: Vec<_> =
+            signed.iter().map(|(signer, message, signature)| Check { signer, message, signature }).collect();
+        let verdicts = verifier.holds_all(&checks);
+        assert_eq!(verdicts.len(), self.unverified.len(), "every value has a verdict");
+
+        let mut forged = Vec::new();
+        for (value, is_valid) in self.unverified.into_iter().zip(verdicts) {
+            if is_valid { self.cache.insert(value) } else { forged.push(value) }
+        }
+        forged
+    }
+}
+
+fn contains(values: &[CrdsValue], value: &CrdsValue) -> bool {
+    values.iter().any(|other| other.hash() == value.hash())
+}
+
+fn sanitized(mut message: Protocol) -> Result<Protocol, DropReason> {
     if !sanitize::is_sane_message(&message) {
         return Err(DropReason::OutOfBounds);
     }

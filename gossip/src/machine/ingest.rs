@@ -67,6 +67,10 @@ impl Gossip {
             self.cx.count_drop(outcome);
             self.recorder.record_value(value, outcome);
 
+            if outcome == Err(DropReason::UnknownOrigin) && relayer.is_some() {
+                self.pull.pace.note_useful(self.cx.now);
+            }
+
             let delivery = Delivery { label: value.label(), relayer, outcome };
             self.push.record_delivery(&mut self.cx, delivery, &mut self.cluster);
         }
@@ -121,6 +125,9 @@ impl Gossip {
         let sender = self.pings.sender(&self.cx, &from);
         for value in values {
             let outcome = self.insert(value, route, sender);
+            if outcome.is_ok() && route == GossipRoute::PullResponse {
+                self.pull.pace.note_useful(self.cx.now);
+            }
             self.cx.count_drop(outcome);
             self.recorder.record_value(value, outcome);
         }

@@ -27,10 +27,10 @@ pub use crate::ports::{Effect, Input};
 /// Learns which nodes exist and what they publish, and publishes our own values.
 pub struct Gossip {
     cx: Context,
-    cluster: ClusterInfo,
+    pub(crate) cluster: ClusterInfo,
     pings: Pings,
-    push: Push,
-    pull: Pull,
+    pub(crate) push: Push,
+    pub(crate) pull: Pull,
     entrypoints: Entrypoints,
     peer_slots: PeerSlots,
     duplicates: Duplicates,
@@ -209,6 +209,9 @@ impl Gossip {
             if pings.space().allows(&address) {
                 pull.pull_from_entrypoint(cx, address, cluster);
             }
+        }
+        if push.is_lossy() {
+            pull.pace.note_useful(now);
         }
         pull.pull_from_peers(cx, cluster, pings);
 

@@ -52,6 +52,8 @@ pub struct Publisher {
     earlier: Earlier,
     /// Whether our vote port is also advertised for votes that validators send straight to each other.
     advertises_direct_votes: bool,
+    /// Whether a vote postpones the announcement of its slot. Only old recordings turn this off.
+    pub(crate) defers_voted_slots: bool,
 }
 
 impl Publisher {
@@ -64,6 +66,7 @@ impl Publisher {
             contact: config.contact,
             stake: None,
             advertises_direct_votes: false,
+            defers_voted_slots: true,
             votes: OwnVotes::default(),
             slots: OwnSlots::new(now),
             lowest: OwnLowest::default(),
@@ -124,6 +127,9 @@ impl Publisher {
     #[must_use]
     pub fn vote(&mut self, now: Now, transaction: VersionedTransaction, slot: Slot) -> Option<CrdsData> {
         let vote = Vote::new(self.me, transaction.into_legacy_transaction()?, 0)?;
+        if self.defers_voted_slots {
+            self.slots.voted(now, slot);
+        }
         Some(CrdsData::Vote(self.votes.place(slot, now.unix_ms), vote))
     }
 
@@ -145,8 +151,8 @@ impl Publisher {
     }
 
     /// Queues completed slots for [`Self::slots_due`]. Returns how many slots a full queue has dropped so far.
-    pub(crate) fn queue_slots(&mut self, slots: &[Slot]) -> u64 {
-        self.slots.complete(slots);
+    pub(crate) fn queue_slots(&mut self, now: Now, slots: &[Slot]) -> u64 {
+        self.slots.complete(now, slots);
         self.slots.forgotten
     }
 

@@ -26,6 +26,13 @@ pub const PENDING_MAX: usize = SLOTS_PER_PART as usize;
 /// Slots that complete within this time are published together: each value must be signed and travels to everybody.
 pub const EVERY: Duration = Duration::from_millis(200);
 
+/// How long a voting node expects to vote for a slot that it has completed, and so does not announce it.
+const VOTE_WAIT: Duration = Duration::from_millis(300);
+
+/// How long a slot waits once we have voted for it. The vote tells leaders and repair that we have the block, so the
+/// announcement matters only to nodes that are far behind.
+const VOTED_WAIT: Duration = Duration::from_secs(5);
+
 /// How long a new instance listens before it publishes slots. Others may hold epoch slots of an earlier run, after
 /// which it continues. They come with the first pulls.
 pub const LISTEN_FIRST: Duration = Duration::from_secs(2);
@@ -85,8 +92,10 @@ pub type Page = (u8, Vec<CompressedSlots>);
 /// Our slots that wait to be published, and the place where the newest ones go.
 #[derive(Debug)]
 pub struct OwnSlots {
-    pub pending: BoundedMap<u64, ()>,
+    /// Each slot with the time by which it must be published.
+    pub pending: BoundedMap<u64, Now>,
     due: Now,
+    last_vote: Option<Now>,
     place: u8,
     /// Full parts of the current place, and their bytes.
     closed: Vec<CompressedSlots>,
@@ -106,6 +115,7 @@ impl OwnSlots {
         Self {
             pending: BoundedMap::new(PENDING_MAX, Evict::Lowest),
             due: now.after(LISTEN_FIRST),
+            last_vote: None,
             place: 0,
             closed: Vec::new(),
             closed_bytes: 0,
@@ -124,10 +134,20 @@ impl OwnSlots {
     }
 
     /// Queues these slots to be published.
-    pub fn complete(&mut self, slots: &[Slot]) {
+    pub fn complete(&mut self, now: Now, slots: &[Slot]) {
+        let is_voting = self.last_vote.is_some_and(|at| now.since(at) < VOTED_WAIT);
+        let deadline = if is_voting { now.after(VOTE_WAIT) } else { now };
         for slot in slots {
-            let dropped = self.pending.insert(slot.get(), ());
+            let dropped = self.pending.insert(slot.get(), deadline);
             self.forgotten += u64::from(dropped.is_some());
+        }
+    }
+
+    /// Notes that we have published a vote for this slot.
+    pub fn voted(&mut self, now: Now, slot: Slot) {
+        self.last_vote = Some(now);
+        if let Some(deadline) = self.pending.get_mut(&slot.get()) {
+            *deadline = now.after(VOTED_WAIT);
         }
     }
 
@@ -142,7 +162,7 @@ impl OwnSlots {
 
     /// The values to publish now; none if it is too soon.
     pub fn due(&mut self, now: Now) -> Vec<Page> {
-        if self.pending.is_empty() || !now.reached(self.due) {
+        if !now.reached(self.due) || !self.pending.values().any(|deadline| now.reached(*deadline)) {
             return Vec::new();
         }
         self.due = now.after(EVERY);
@@ -230,7 +250,7 @@ fn encoded_len(part: &CompressedSlots) -> usize {
 const PART_BYTES_MIN: usize = 4 + 8 + 8 + 8 + 1;
 
 /// What [`OwnSlots::held_bytes`] never exceeds. A growing list may have room for twice its content.
-pub const OWN_SLOTS_BYTES_MAX: usize = held_by::<u64, ()>(PENDING_MAX)
+pub const OWN_SLOTS_BYTES_MAX: usize = held_by::<u64, Now>(PENDING_MAX)
     + 2 * (OBJECT_BYTES_MAX / PART_BYTES_MIN + 1) * size_of::<CompressedSlots>()
     + 2 * OBJECT_BYTES_MAX
     + SLOTS_PER_PART as usize / 8 * 2;
@@ -271,12 +291,12 @@ mod tests {
     #[test]
     fn slots_are_said_together_at_most_once_in_so_long() {
         let mut own = OwnSlots::new(START);
-        own.complete(&slots([5, 3]));
+        own.complete(START, &slots([5, 3]));
         assert!(own.due(START).is_empty(), "it listens first");
         let said = own.due(listening_over());
         assert_eq!(said.len(), 1);
         assert_eq!((said[0].0, value(&said[0].1).slots()), (0, vec![3, 5]));
-        own.complete(&slots([6]));
+        own.complete(START, &slots([6]));
         assert!(own.due(listening_over().after(EVERY / 2)).is_empty());
         let said = own.due(listening_over().after(EVERY));
         assert_eq!((said[0].0, value(&said[0].1).slots()), (0, vec![3, 5, 6]));
@@ -298,7 +318,7 @@ mod tests {
                     })
                     .collect();
                 told.extend(batch.iter().copied());
-                own.complete(&slots(batch));
+                own.complete(START, &slots(batch));
                 assert!(own.held_bytes() <= OWN_SLOTS_BYTES_MAX);
                 now = now.after(EVERY);
                 for (place, parts) in own.due(now) {
@@ -318,7 +338,7 @@ mod tests {
         let mut places = BTreeSet::new();
         let mut now = listening_over();
         for first in (0..432_000).step_by(8_000) {
-            own.complete(&slots((first..first + 8_000).filter(|slot| slot % 32 != 7)));
+            own.complete(START, &slots((first..first + 8_000).filter(|slot| slot % 32 != 7)));
             for (place, parts) in own.due(now) {
                 assert!(parts.iter().all(|part| matches!(part.bitmap, Bitmap::Deflated(_))));
                 places.insert(place);
@@ -337,7 +357,7 @@ mod tests {
             // Random bits, half of them set: the worst case for compression.
             let batch: Vec<u64> = (slot..slot + 5_000).filter(|_| rng.r#gen()).collect();
             slot += 5_000;
-            own.complete(&slots(batch));
+            own.complete(START, &slots(batch));
             for (place, parts) in own.due(now) {
                 turns += usize::from(place == 0 && held.len() == usize::from(EPOCH_SLOTS_INDEXES));
                 held.insert(place, parts);
@@ -351,9 +371,9 @@ mod tests {
     #[test]
     fn more_slots_than_may_wait_lose_the_lowest() {
         let mut own = OwnSlots::new(START);
-        own.complete(&slots((0..PENDING_MAX as u64 + 10).rev()));
+        own.complete(START, &slots((0..PENDING_MAX as u64 + 10).rev()));
         assert_eq!((own.pending.len(), own.forgotten), (PENDING_MAX, 10));
-        assert_eq!(own.pending.first_key_value(), Some((&10, &())));
+        assert_eq!(own.pending.first_key_value(), Some((&10, &START)));
         assert!(own.held_bytes() <= OWN_SLOTS_BYTES_MAX && own.held_bytes() > OWN_SLOTS_BYTES_MAX / 2);
         own.pending.clear();
         assert!(own.due(listening_over()).is_empty());
@@ -365,10 +385,44 @@ mod tests {
         for (place, wallclock) in [(3, 30), (254, 90), (253, 80)] {
             own.note_earlier(place, wallclock);
         }
-        own.complete(&slots([1]));
+        own.complete(START, &slots([1]));
         assert_eq!(own.due(listening_over())[0].0, 0, "behind 254 the ring begins anew");
         own.note_earlier(9, 100);
-        own.complete(&slots([2]));
+        own.complete(START, &slots([2]));
         assert_eq!(own.due(listening_over().after(EVERY))[0].0, 0, "it has begun");
+    }
+
+    /// Completes a slot every 400 ms for 20 s, and returns the milliseconds until each was published.
+    fn delays_ms(is_voted: impl Fn(u64) -> bool) -> (usize, Vec<u64>) {
+        let mut own = OwnSlots::new(START);
+        let (mut values, mut delays) = (0, Vec::new());
+        for round in 0..200 {
+            let now = listening_over().after(Duration::from_millis(100 * round));
+            let slot = round / 4;
+            if round % 4 == 0 {
+                own.complete(now, &slots([slot]));
+            }
+            for (_, parts) in own.due(now) {
+                values += 1;
+                let new = value(&parts).slots().split_off(delays.len());
+                delays.extend(new.into_iter().map(|slot| 100 * round - 400 * slot));
+            }
+            if round % 4 == 0 && is_voted(slot) {
+                own.voted(now, Slot::new(slot));
+            }
+        }
+        (values, delays)
+    }
+
+    #[test]
+    fn a_voter_announces_rarely_but_a_slot_without_its_vote_goes_out_promptly() {
+        let (values, delays) = delays_ms(|_| true);
+        assert_eq!((values, delays.iter().max()), (4, Some(&5_000)));
+
+        let (_, delays) = delays_ms(|slot| slot != 20);
+        assert_eq!(delays[20], 300);
+
+        let (values, delays) = delays_ms(|_| false);
+        assert_eq!((values, delays.iter().max()), (50, Some(&0)));
     }
 }

@@ -9,12 +9,14 @@ mod budget;
 pub mod entrypoints;
 pub mod filters;
 pub mod names;
+mod pace;
 mod response;
 
-use crate::config::{GossipConfig, YOUNG_FOR};
+use crate::config::GossipConfig;
 use crate::{cluster_info::ClusterInfo, context::Context, ping::Pings, wire::Protocol};
 use budget::{Budget, SCAN_RATE, response_rate};
 use filters::{AGAVE_ITEMS_MIN, FilterSize};
+use pace::{Pace, are_pushes_arriving};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use std::{net::SocketAddr, time::Duration};
@@ -36,11 +38,7 @@ pub struct Pull {
     our_version: Version,
     /// Filters are sized for at least this many hashes.
     filter_items_min: usize,
-    interval: Duration,
-    /// The shorter interval of our first few seconds, when nearly every value is missing.
-    joining_interval: Duration,
-    started: Now,
-    next_pull: Now,
+    pub(crate) pace: Pace,
     /// Limits the bytes that we send in responses.
     response_budget: Budget,
     /// Limits the values that we test against callers' filters.
@@ -52,10 +50,7 @@ impl Pull {
         Self {
             our_version: config.contact.version,
             filter_items_min: config.pull_items_min,
-            interval: config.pull_every,
-            joining_interval: config.pull_every_young,
-            started: now,
-            next_pull: now,
+            pace: Pace::new(config, now),
             response_budget: Budget::new(response_rate(0)),
             scan_budget: Budget::new(SCAN_RATE),
         }
@@ -63,10 +58,9 @@ impl Pull {
 
     /// If a pull is due, sends each filter to a peer that is sampled by stake.
     pub(crate) fn pull_from_peers(&mut self, cx: &mut Context, cluster: &ClusterInfo, pings: &mut Pings) {
-        if !cx.now.reached(self.next_pull) {
+        if !self.pace.take(cx.now, || are_pushes_arriving(cluster.staked_silences(cx.now))) {
             return;
         }
-        self.next_pull = cx.now.after(if self.is_joining(cx.now) { self.joining_interval } else { self.interval });
 
         // Any peer may be sampled, so one that does not run Sundog decides the size of all filters.
         let is_other_client = |peer: &Peer| peer.version.client != self.our_version.client;
@@ -94,15 +88,11 @@ impl Pull {
     }
 
     fn new_requests(&self, cx: &mut Context, cluster: &ClusterInfo, items_min: usize) -> Vec<Protocol> {
-        let our_contact = cluster.pull_caller(cx.now, self.is_joining(cx.now));
+        let our_contact = cluster.pull_caller(cx.now, self.pace.is_joining(cx.now));
         let size = FilterSize { items_min, caller_bytes: our_contact.bytes().len() };
 
         let filters = filters::build(cluster.table(), size, &mut cx.rng);
         filters.into_iter().map(|filter| Protocol::PullRequest(filter, Box::new(our_contact.clone()))).collect()
-    }
-
-    fn is_joining(&self, now: Now) -> bool {
-        now.since(self.started) < YOUNG_FOR
     }
 
     /// Agave rejects small filters from version 4 on. We advertise the Agave version whose rules the chain follows, so

@@ -6,12 +6,13 @@
 //!
 //! ```text
 //!  sending     new values in the table --> StakeGate --> ActiveSet, less the peers that pruned the origin --> push
-//!  receiving   push --> Received scores the relayer --> after 20 values, Due queues the slow ones --> prune
+//!  receiving   push --> Received scores the relayer --> within 20 values, Due queues the slow ones --> prune
 //! ```
 
 pub mod active;
 mod compat;
 pub mod gate;
+mod loss;
 mod prune;
 pub mod received;
 
@@ -23,6 +24,7 @@ use crate::wire::{Carrier, contact::ContactInfo, pack};
 use crate::{context::Context, table::Table};
 use active::{ActiveSet, Candidates, stake_bucket};
 use bytes::Bytes;
+use loss::LossEstimate;
 use received::{Due, Received};
 use std::net::SocketAddr;
 use sundog_types::{Now, Pubkey, peer::Peer};
@@ -43,9 +45,12 @@ pub struct Push {
     /// The scores of the peers that push to us.
     received: Received,
     due_prunes: Due,
+    loss: LossEstimate,
     /// The table numbers its inserts. This is the first one that we have not pushed.
     cursor: u64,
     fanout: usize,
+    /// Whether relayers that lose nothing are pruned before twenty values. Only old recordings turn this off.
+    pub(crate) prunes_early: bool,
 }
 
 /// A batch of encoded values, and every address that gets exactly this batch.
@@ -92,8 +97,15 @@ impl Push {
     /// Starts with an empty active set. Each value will go to `fanout` peers.
     #[must_use]
     pub fn new(fanout: usize) -> Self {
-        let active_set = ActiveSet::default();
-        Self { active_set, received: Received::default(), due_prunes: Due::default(), cursor: 0, fanout }
+        Self {
+            active_set: ActiveSet::default(),
+            received: Received::default(),
+            due_prunes: Due::default(),
+            loss: LossEstimate::default(),
+            cursor: 0,
+            fanout,
+            prunes_early: true,
+        }
     }
 
     /// Pushes the values that were inserted since the last call.
@@ -104,6 +116,11 @@ impl Push {
                 send_parcel(cx, &cluster.id(), &parcel);
             }
         }
+    }
+
+    /// Whether the pushes that we receive often go missing.
+    pub(crate) const fn is_lossy(&self) -> bool {
+        self.loss.is_lossy()
     }
 
     /// Whether the cursor has caught up with the table.

@@ -3,7 +3,8 @@
 //! A prune tells a relayer to stop pushing the values that certain origins signed, because other relayers deliver them
 //! sooner. [`Received::select_prunes`](super::received::Received::select_prunes) decides which relayers we keep.
 
-use super::{Push, View, received::PRUNES_PER_ROUND};
+use super::received::{PRUNES_PER_ROUND, Record};
+use super::{Push, View};
 use crate::wire::{Protocol, Prune, value::Label};
 use crate::{cluster_info::ClusterInfo, context::Context, drops::DropReason, table::Table};
 use sundog_types::{Pubkey, sign::Sign};
@@ -35,7 +36,13 @@ impl Push {
         let earlier_copies = if is_stale { u8::MAX } else { cluster.count_copy(&label, &relayer) };
 
         let has_enough_samples = self.received.note(cx.now, &label.origin, &relayer, earlier_copies);
-        if has_enough_samples {
+        if earlier_copies > 0 {
+            return;
+        }
+
+        let record = self.received.record(&label.origin);
+        self.loss.note(record == Record::Gap);
+        if has_enough_samples || self.prunes_early && record == Record::Prunable && !self.loss.is_lossy() {
             self.queue_prunes(&label.origin, cluster.table());
         }
     }

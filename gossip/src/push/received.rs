@@ -8,6 +8,9 @@
 //! of the values a relayer brought at all, late or not, and keep further ones until hardly any value is missed by all
 //! of them: two without loss, three at 10 %, four at 30 %. Each node decides for itself whom it prunes, and a relayer
 //! that is not pruned just continues, so this needs no support from others.
+//!
+//! Where nothing is lost, twenty values are more than it takes to see that. We rank the relayers as soon as they have
+//! brought enough values between them, and none has left one out.
 
 use crate::table::ORIGINS_MAX;
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
@@ -40,6 +43,11 @@ pub const PRUNES_PER_ROUND: usize = 64;
 /// The relayers of an origin are ranked after this many first copies.
 const FIRST_COPIES: u32 = 20;
 
+/// The relayers are ranked sooner once they have brought this many consecutive values between them without a gap, which
+/// happens one time in twelve at 10 % loss. They must also have raced for [`RACES_MIN`] values.
+const GAPLESS_COPIES: u32 = 24;
+const RACES_MIN: u32 = 4;
+
 /// A copy counts for its relayer's score if fewer copies than this came before.
 const TIMELY: u8 = 2;
 
@@ -71,6 +79,16 @@ impl Default for Received {
     }
 }
 
+/// What an origin's relayers have shown since they were last ranked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Record {
+    /// One of them has left out a value.
+    Gap,
+    Gapless,
+    /// They have been gapless for long enough to be ranked, and some of them are not needed.
+    Prunable,
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Watched {
     first_copies: u32,
@@ -84,6 +102,9 @@ pub(super) struct Relayer {
     score: u32,
     /// Values that it brought at all.
     brought: u32,
+    /// The origin's count of first copies when it brought its first value, and its last.
+    first_at: u32,
+    last_at: u32,
 }
 
 impl Watched {
@@ -96,11 +117,38 @@ impl Watched {
         if let Some(known) = self.relayers.iter_mut().find(|known| known.node == *relayer) {
             known.score = known.score.saturating_add(score);
             known.brought = known.brought.saturating_add(brought);
-        } else if self.relayers.len() < RELAYERS_MAX {
-            self.relayers.push(Relayer { node: *relayer, score, brought });
-        } else if timely && let Some(useless) = self.relayers.iter_mut().find(|known| known.score == 0) {
-            *useless = Relayer { node: *relayer, score, brought };
+            known.last_at = self.first_copies;
+            return;
         }
+
+        let new = Relayer { node: *relayer, score, brought, first_at: self.first_copies, last_at: self.first_copies };
+        if self.relayers.len() < RELAYERS_MAX {
+            self.relayers.push(new);
+        } else if timely && let Some(useless) = self.relayers.iter_mut().find(|known| known.score == 0) {
+            *useless = new;
+        }
+    }
+
+    fn record(&self) -> Record {
+        let mut gapless_copies = 0_u32;
+        for relayer in &self.relayers {
+            let later_values = relayer.last_at - relayer.first_at;
+            if relayer.brought <= later_values {
+                return Record::Gap;
+            }
+            gapless_copies = gapless_copies.saturating_add(later_values);
+        }
+
+        let active = self.relayers.iter().filter(|relayer| relayer.is_active(self.first_copies)).count();
+        let is_conclusive = self.first_copies > RACES_MIN && gapless_copies >= GAPLESS_COPIES;
+        if is_conclusive && active > KEPT { Record::Prunable } else { Record::Gapless }
+    }
+}
+
+impl Relayer {
+    /// Whether it brought the last of `values` values, or the one before: its copy of the last may be on its way.
+    const fn is_active(&self, values: u32) -> bool {
+        self.last_at.saturating_add(1) >= values
     }
 }
 
@@ -142,6 +190,12 @@ impl Received {
         copies_before == 0 && watched.first_copies >= FIRST_COPIES
     }
 
+    /// How the relayers of `origin` have done. Ask right after a first copy, when the copies of the value before it have
+    /// arrived.
+    pub(super) fn record(&self, origin: &Pubkey) -> Record {
+        self.origins.get(origin).map_or(Record::Gapless, |(_, watched)| watched.record())
+    }
+
     /// Selects the relayers of `origin` to prune, and resets their scores. Agave: `ReceivedCache::prune`.
     ///
     /// Relayers are ranked by how often they delivered a value first or second, then by stake. We keep at least two,
@@ -149,8 +203,10 @@ impl Received {
     /// if that is needed to receive 99% of the values. The rest are pruned.
     pub fn select_prunes(&mut self, origin: &Pubkey, own_stake: u64, stake: impl Fn(&Pubkey) -> u64) -> Vec<Pubkey> {
         let Some((_, watched)) = self.origins.get_mut(origin) else { return Vec::new() };
+        let is_early = watched.first_copies < FIRST_COPIES && watched.record() == Record::Prunable;
         let values = std::mem::take(&mut watched.first_copies);
         let mut ranked = std::mem::take(&mut watched.relayers);
+        ranked.retain(|relayer| !is_early || relayer.is_active(values));
         ranked.sort_by_cached_key(|relayer| Reverse((relayer.score, stake(&relayer.node))));
 
         // Speed alone would let a few fast, unstaked nodes become our only path to the origin, and then censor it.
@@ -158,7 +214,7 @@ impl Received {
         let needed_for_stake = kept_for_stake(&ranked, min_ingress_stake, stake);
 
         // On a lossy network, two relayers often miss the same value, and a pull takes seconds to fetch it.
-        let needed_for_loss = kept_for_missed(&ranked, values);
+        let needed_for_loss = if is_early { 0 } else { kept_for_missed(&ranked, values) };
         ranked.drain(..needed_for_stake.max(needed_for_loss));
 
         // The origin ignores prunes of its own values.
@@ -394,5 +450,30 @@ mod tests {
         }
         assert_eq!((origins, messages), (DUE_MAX, 300), "82 or 81 origins of each of a hundred");
         assert!(due.origins == 0);
+    }
+
+    /// How many values of origin 100 it takes until its relayers are found lossless, and whom it then prunes.
+    fn early_prunes(relayers: usize, is_brought: impl Fn(usize, u32) -> bool) -> Option<(u32, Vec<Pubkey>)> {
+        let mut received = Received::default();
+        for value in 1..FIRST_COPIES {
+            for (before, relayer) in (0..).zip((1..=relayers).filter(|relayer| is_brought(*relayer, value))) {
+                received.note(NOW, &key(100), &key(relayer), before);
+                if before == 0 && received.record(&key(100)) == Record::Prunable {
+                    return Some((value, received.select_prunes(&key(100), 0, |_| 0)));
+                }
+            }
+        }
+        None
+    }
+
+    #[test]
+    fn relayers_that_lose_nothing_are_pruned_early() {
+        assert_eq!(early_prunes(9, |_, _| true), Some((5, (3..=9).map(key).collect())));
+        assert_eq!(early_prunes(3, |_, _| true), Some((10, vec![key(3)])));
+        assert_eq!(early_prunes(2, |_, _| true), None, "both are needed");
+        assert_eq!(early_prunes(9, |relayer, value| (relayer, value) != (7, 2)), None, "one lost copy");
+
+        let (_, pruned) = early_prunes(5, |relayer, value| relayer != 1 || value <= 4).expect("a relayer may leave");
+        assert_eq!(pruned, [4, 5].map(key), "the fastest has left, so it is not one of the two that stay");
     }
 }

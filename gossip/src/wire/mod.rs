@@ -177,6 +177,25 @@ impl Protocol {
         Ok(message)
     }
 
+    /// Like [`Self::decode`], but asks `known` for the value that the remaining bytes start with before it decodes one.
+    pub(crate) fn decode_with(bytes: &[u8], known: impl Fn(&[u8]) -> Option<CrdsValue>) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new(&bytes[..bytes.len().min(PACKET_BYTES)]);
+        let message = match reader.u32()? {
+            tag if tag == Carrier::PullResponse as u32 => Self::PullResponse,
+            tag if tag == Carrier::Push as u32 => Self::PushMessage,
+            _ => return Self::decode(bytes),
+        };
+
+        let (from, count) = (reader.pubkey()?, reader.u64()?);
+        let values = reader.items(count, |reader| {
+            let Some(value) = known(reader.rest()) else { return CrdsValue::read(reader) };
+            reader.bytes(value.bytes().len())?;
+            Ok(value)
+        })?;
+        reader.finish()?;
+        Ok(message(from, values))
+    }
+
     /// Encodes the message as a datagram.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
@@ -199,11 +218,12 @@ pub enum Carrier {
 #[must_use]
 pub fn pack(carrier: Carrier, from: &Pubkey, values: &[Bytes]) -> Vec<Bytes> {
     let datagram = |range: Range<usize>| {
-        let mut datagram = Vec::new();
+        let payload_bytes: usize = values[range.clone()].iter().map(Bytes::len).sum();
+        let mut datagram = Vec::with_capacity(ENVELOPE_BYTES + payload_bytes);
         (carrier as u32).write(&mut datagram);
         from.write(&mut datagram);
         (range.len() as u64).write(&mut datagram);
-        values[range].iter().for_each(|value| datagram.extend(value));
+        values[range].iter().for_each(|value| datagram.extend_from_slice(value));
         Bytes::from(datagram)
     };
     split(values.iter().map(Bytes::len)).map(datagram).collect()

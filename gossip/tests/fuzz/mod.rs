@@ -4,9 +4,12 @@ mod kinds;
 
 use crate::vectors::{bytes, family, file, text};
 use proptest::prelude::*;
-use std::net::{IpAddr, SocketAddr};
+use std::{
+    net::{IpAddr, SocketAddr},
+    sync::LazyLock,
+};
 use sundog_gossip::{
-    check,
+    Checked, ValueCache, check, check_all_cached,
     wire::{
         Protocol,
         bits::BitVec,
@@ -17,7 +20,7 @@ use sundog_gossip::{
         slots::CompressedSlots,
     },
 };
-use sundog_types::{Pubkey, peer::Addresses, read::Reader};
+use sundog_types::{Pubkey, peer::Addresses, read::Reader, sign::Verifier};
 
 fn samples() -> Vec<Vec<u8>> {
     let gossip = file("gossip.json");
@@ -26,12 +29,21 @@ fn samples() -> Vec<Vec<u8>> {
     messages.chain(judged).map(|case| bytes(&case["bytes"])).collect()
 }
 
+/// It starts with the values of all samples, which their mutations resemble.
+static SAMPLES_CACHE: LazyLock<ValueCache> = LazyLock::new(|| {
+    let cache = ValueCache::default();
+    assert!(check_all_cached(&samples(), &Verifier::without_memory(), &cache).iter().any(Result::is_ok));
+    cache
+});
+
 fn probe(bytes: &[u8]) {
     if let Ok(message) = Protocol::decode(bytes) {
         let again = message.encode();
         assert_eq!(Protocol::decode(&again), Ok(message), "an encoding decodes to the same");
     }
-    let _ = check(bytes);
+
+    let cached = check_all_cached(&[bytes], &Verifier::without_memory(), &SAMPLES_CACHE).remove(0);
+    assert_eq!(cached.as_ref().map(Checked::message), check(bytes).as_ref().map(Checked::message));
 }
 
 /// A small generator of random numbers, so that a failure can be reproduced from one number.

@@ -90,6 +90,7 @@ pub use replay::{progress::Frozen, slots::Slots};
 pub use restart::{RestartOrder, WayBack, agree, blocks_above, way_back};
 pub use saboteur::{Lie, Saboteur};
 pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
+pub use sundog_gossip::ValueCache;
 pub use sundog_runtime::FEATURE_SET;
 pub use sundog_types::payments;
 pub use survey::{discard_unrooted, survey};

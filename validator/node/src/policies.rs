@@ -33,6 +33,10 @@ pub(crate) struct ProductionPolicy {
     pub(crate) schedules_by_time: bool,
     /// A block stays open after its time until its last batch is recorded.
     pub(crate) allows_overtime: bool,
+    /// Votes wait for the next FEC set that is due anyway, and never cause one.
+    pub(crate) gathers_votes: bool,
+    /// Batches are short while transactions write large accounts.
+    pub(crate) limits_batch_memory: bool,
 }
 
 /// How votes travel.
@@ -46,6 +50,10 @@ pub(crate) struct VotePolicy {
     pub(crate) verifies_fast_path_first: bool,
     /// Under Alpenglow, a late vote for an older block does not move the tip back.
     pub(crate) keeps_newest_tip: bool,
+    /// Repair takes a vote as its voter's announcement of the blocks in its tower.
+    pub(crate) announces_blocks: bool,
+    /// A vote from gossip goes to Gulf Stream only if this node leads soon.
+    pub(crate) offers_only_near_leader_slots: bool,
 }
 
 /// How transactions and shreds travel.
@@ -89,11 +97,13 @@ pub(crate) struct LivenessPolicy {
     pub(crate) ignores_stale_votes_in_ties: bool,
 }
 
-/// When the rooted bank is written to disk.
+/// What a new root causes.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct RootPolicy {
     /// Many rooted transactions trigger a write before the usual number of blocks has been rooted.
     pub(crate) writes_early_when_busy: bool,
+    /// Gossip hears of the stakes only when they change, because it then rebuilds the list of peers.
+    pub(crate) skips_unchanged_stakes: bool,
 }
 
 impl Policies {
@@ -107,12 +117,16 @@ impl Policies {
             requeues_displaced: true,
             schedules_by_time: true,
             allows_overtime: true,
+            gathers_votes: true,
+            limits_batch_memory: true,
         },
         votes: VotePolicy {
             broadcasts: false,
             throttles_gossip: false,
             verifies_fast_path_first: false,
             keeps_newest_tip: true,
+            announces_blocks: true,
+            offers_only_near_leader_slots: true,
         },
         network: NetworkPolicy { forwarding: ForwardingPolicy::NEXT_LEADERS, broadcasts_shreds_directly: false },
         startup: StartupPolicy { gossips_eagerly: false, skips_interrupted_slots: false },
@@ -127,7 +141,7 @@ impl Policies {
             reserves_schedule: true,
             ignores_stale_votes_in_ties: true,
         },
-        roots: RootPolicy { writes_early_when_busy: true },
+        roots: RootPolicy { writes_early_when_busy: true, skips_unchanged_stakes: true },
     };
 
     /// A few nodes on one machine, with a test that waits for each transaction.

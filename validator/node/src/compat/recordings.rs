@@ -4,7 +4,7 @@
 //! and each protocol crate sets its own in a `replay_vN_recording` method.
 
 use crate::{Boot, BootError, Effect, Node, consensus::Consensus};
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_types::{Now, sign::Identity};
 
 impl Boot {
@@ -31,6 +31,13 @@ pub(crate) const fn use_rules_of(node: &mut Node, version: u8) {
         policies.liveness.ignores_stale_votes_in_ties = false;
         policies.liveness.repairs_parents_of_partial_blocks = false;
         policies.votes.keeps_newest_tip = false;
+        policies.votes.announces_blocks = false;
+        policies.votes.offers_only_near_leader_slots = false;
+        policies.production.gathers_votes = false;
+        policies.production.limits_batch_memory = false;
+        policies.roots.skips_unchanged_stakes = false;
+        node.storage.shred_buffer.wait = Duration::from_millis(20);
+        node.gossip.replay_v7_recording();
         if let Consensus::Tower(running) = &mut node.consensus {
             running.tower.replay_v7_recording();
         }

@@ -1,6 +1,7 @@
 //! Heavy pure work that the node hands out: the shell runs it on a pool, the simulator inline.
 
 pub(crate) mod duplicate_proof;
+mod gossip_votes;
 pub(crate) mod load;
 pub(crate) mod replay;
 pub(crate) mod vote_check;
@@ -9,8 +10,8 @@ use bytes::Bytes;
 use duplicate_proof::ProofCheck;
 use replay::{Replay, Replayed};
 use solana_transaction::versioned::VersionedTransaction;
-use std::{net::SocketAddr, sync::Arc};
-use sundog_gossip::Checked;
+use std::{iter::once_with, net::SocketAddr, sync::Arc};
+use sundog_gossip::{Checked, ValueCache};
 use sundog_gulfstream::VerifiedTransaction;
 use sundog_ledger::Ledger;
 use sundog_runtime::{Bank, Executed};
@@ -190,23 +191,39 @@ impl Job {
         )
     }
 
-    /// Does several jobs. The signatures of gossip datagrams are verified together, after all other jobs.
+    /// Does several jobs. The signatures of gossip datagrams and votes are verified together, after all other jobs.
     pub fn run_all(jobs: Vec<Self>, verifier: &Verifier) -> impl Iterator<Item = Done> + use<'_> {
-        let (mut others, mut senders, mut datagrams) = (Vec::new(), Vec::new(), Vec::new());
+        Self::run_all_cached(jobs, verifier, ValueCache::disabled())
+    }
+
+    /// Like [`Self::run_all`], with a cache that spares the copies of a gossip value their decoding.
+    pub fn run_all_cached<'a>(
+        jobs: Vec<Self>,
+        verifier: &'a Verifier,
+        values: &'a ValueCache,
+    ) -> impl Iterator<Item = Done> + use<'a> {
+        let (mut others, mut senders, mut datagrams, mut votes) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
         for job in jobs {
-            if let Self::CheckGossip { from, bytes } = job {
-                senders.push(from);
-                datagrams.push(bytes);
-            } else {
-                others.push(job);
+            match job {
+                Self::CheckGossip { from, bytes } => {
+                    senders.push(from);
+                    datagrams.push(bytes);
+                }
+                Self::CheckVote(vote) => votes.push(vote),
+                job => others.push(job),
             }
         }
+
+        let votes = move || {
+            let verdicts = gossip_votes::are_signed(&votes, verifier);
+            votes.into_iter().zip(verdicts).map(|(vote, is_signed)| Done::Vote(is_signed.then_some(vote)))
+        };
         let gossip = move || {
-            let packets = sundog_gossip::check_all(&datagrams, verifier);
+            let packets = sundog_gossip::check_all_cached(&datagrams, verifier, values);
             senders.into_iter().zip(packets).map(|(from, packet)| Done::Gossip { from, packet })
         };
         let others = others.into_iter().map(|job| job.run(verifier));
-        others.chain(std::iter::once_with(gossip).flatten())
+        others.chain(once_with(votes).flatten()).chain(once_with(gossip).flatten())
     }
 
     /// Does the work. Pure: the same job gives the same answer, whatever the verifier remembers.
@@ -224,11 +241,9 @@ impl Job {
                 let (id, outcome) = job.run();
                 Done::Turbine(sundog_turbine::Input::Recovered { id, outcome })
             }
-            Self::CheckVote(transaction) => {
-                let (message, keys) = (transaction.message.serialize(), transaction.message.static_account_keys());
-                let holds = |(signature, key)| verifier.holds(key, &message, signature);
-                let signed = transaction.signatures.iter().zip(keys).all(holds);
-                Done::Vote(Some(transaction).filter(|_| signed))
+            Self::CheckVote(vote) => {
+                let is_signed = gossip_votes::are_signed(std::slice::from_ref(&vote), verifier) == [true];
+                Done::Vote(is_signed.then_some(vote))
             }
             Self::CheckProof(check) => Done::Proof { slot: check.slot, proof: check.run() },
             Self::CheckTransactions { id, packets } => {

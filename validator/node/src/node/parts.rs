@@ -233,7 +233,11 @@ impl Node {
             self.announce_epoch(info);
             self.consensus(Consensus::ScheduleExtended);
         }
-        self.gossip(sundog_gossip::Input::Stakes(Arc::new(bank.current_epoch_stakes().by_node())));
+
+        let stakes = bank.current_epoch_stakes();
+        if self.schedules.announce_stakes(&stakes) || !self.config.policies.roots.skips_unchanged_stakes {
+            self.gossip(sundog_gossip::Input::Stakes(Arc::new(stakes.by_node())));
+        }
     }
 
     fn announce_epoch(&mut self, info: EpochInfo) {

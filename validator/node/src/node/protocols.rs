@@ -13,14 +13,18 @@ use crate::{
     sync::SyncView,
 };
 use bytes::Bytes;
+use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_gossip::{
     CrdsData, Trouble,
     wire::{duplicate::DuplicateProof, kinds::SnapshotHashes},
 };
-use sundog_gulfstream::{Step, bundles, signature_of};
+use sundog_gulfstream::{Source, Step, bundles, signature_of};
 use sundog_turbine::sync;
-use sundog_types::{Machine, Now, ShredIndex, Slot, compact::CompactCollect, peer::Peer, shred::View as ShredView};
+use sundog_types::{
+    Machine, Now, ShredIndex, Slot, compact::CompactCollect, peer::Peer, shred::View as ShredView,
+    transaction::encode_transaction,
+};
 
 /// Gives a protocol an input, or with `None` its timeout, and returns its effects.
 fn turn<M: Machine>(machine: &mut M, now: Now, input: Option<M::Input>) -> impl Iterator<Item = M::Effect> + use<M> {
@@ -123,7 +127,7 @@ impl Node {
             Done::Gossip { packet: Err(why), .. } => self.gossip.metrics_mut().dropped[why] += 1,
             Done::Turbine(input) => self.turbine(input),
             Done::Sync(input) => self.sync(input),
-            Done::Vote(Some(vote)) => self.consensus(Consensus::VerifiedVote(&vote)),
+            Done::Vote(Some(vote)) => self.route_gossip_vote(&vote),
             Done::Vote(None) => self.counters.unsigned_votes += 1,
             Done::Proof { slot, proof } => self.prove(|proofs, _, out| proofs.checked(slot, proof, out)),
             Done::Transactions { id, results } => {
@@ -146,6 +150,15 @@ impl Node {
             Done::Ballots(messages) => self.consensus(Consensus::VerifiedMessages(messages)),
             Done::Signed { vote, signature } => self.consensus(Consensus::Signed(vote, signature)),
             Done::Numbered(_, done) => self.route_result(*done),
+        }
+    }
+
+    /// Counts a verified vote, and offers it for our blocks. Gulf Stream would check it again, even to drop it.
+    fn route_gossip_vote(&mut self, vote: &VersionedTransaction) {
+        self.consensus(Consensus::VerifiedVote(vote));
+        if !self.config.policies.votes.offers_only_near_leader_slots || self.gulfstream.is_leading_soon() {
+            let packets = vec![encode_transaction(vote).into()];
+            self.gulfstream(sundog_gulfstream::Input::Packets { source: Source::Vote, packets });
         }
     }
 

@@ -8,6 +8,7 @@ use super::{
 use crate::compat::batches::CountedBatches;
 use std::time::Duration;
 use sundog_gulfstream::{Gulfstream, VerifiedTransaction};
+use sundog_runtime::{Bank, bank::memory};
 use sundog_scheduler::{Budget, Queue, Scheduler, SlotPlan, Wait, Work};
 use sundog_telemetry::trace::QueueReason;
 use sundog_types::Slot;
@@ -33,8 +34,9 @@ impl Batcher {
         self.queue.reason = QueueReason::Executing;
     }
 
-    /// Takes the next batch for our block in `slot`.
-    pub(super) fn next(&mut self, slot: Slot, view: &ProducerView<'_>, pool: &mut Gulfstream) -> Option<Batch> {
+    /// Takes the next batch for the bank of our block.
+    pub(super) fn next(&mut self, bank: &Bank, view: &ProducerView<'_>, pool: &mut Gulfstream) -> Option<Batch> {
+        let slot = bank.slot();
         if !view.config.policies.production.schedules_by_time {
             return self.counted.next(slot, view, pool);
         }
@@ -43,7 +45,7 @@ impl Batcher {
             if !has_work(queue, slot, pool) {
                 continue;
             }
-            let taken = self.take(queue, slot, view, pool);
+            let taken = self.take(queue, bank, view, pool);
             if queue == Queue::Transactions {
                 self.queue.reason = taken.as_ref().err().copied().unwrap_or(QueueReason::Executing);
             }
@@ -84,10 +86,15 @@ impl Batcher {
     fn take(
         &self,
         queue: Queue,
-        slot: Slot,
+        bank: &Bank,
         view: &ProducerView<'_>,
         pool: &mut Gulfstream,
     ) -> Result<Batch, QueueReason> {
+        let (slot, mut count_max) = (bank.slot(), BATCH_TRANSACTIONS);
+        if view.config.policies.production.limits_batch_memory {
+            count_max = count_max.min(memory::batch_transactions_max(bank));
+        }
+
         let budget = || match self.scheduler.budget(view.now, queue, view.confirmed) {
             _ if slot > view.vote_only_above => Err(QueueReason::VoteOnly),
             Err(Wait::NextSlot) => Err(QueueReason::NoTimeLeft),
@@ -97,7 +104,7 @@ impl Batcher {
         let batch = match queue {
             Queue::Votes => Batch::of(pool.take_votes(BATCH_TRANSACTIONS, BATCH_BYTES)),
             Queue::Bundles => take_bundle(budget()?, slot, pool),
-            Queue::Transactions => take_transactions(budget()?, pool),
+            Queue::Transactions => take_transactions(budget()?, count_max, pool),
         };
         batch.ok_or(QueueReason::NoTimeLeft)
     }
@@ -121,10 +128,10 @@ fn take_bundle(mut budget: Budget<'_>, slot: Slot, pool: &mut Gulfstream) -> Opt
     None
 }
 
-fn take_transactions(mut budget: Budget<'_>, pool: &mut Gulfstream) -> Option<Batch> {
+fn take_transactions(mut budget: Budget<'_>, count_max: usize, pool: &mut Gulfstream) -> Option<Batch> {
     let mut transactions = Vec::new();
     let mut bytes_left = BATCH_BYTES;
-    while transactions.len() < BATCH_TRANSACTIONS
+    while transactions.len() < count_max
         && let Some(next) = pool.take_if(|next| next.packet().len() <= bytes_left && budget.admit([work_of(next)]))
     {
         bytes_left -= next.packet().len();

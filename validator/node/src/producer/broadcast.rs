@@ -21,9 +21,10 @@ use sundog_types::{
     alpenglow::Marker,
     entry::Entry,
     shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
+    vote::is_simple_vote,
 };
 
-/// How long an entry with transactions waits for more of its batch (protocol/shreds.md#fec-sets).
+/// How long an entry with users' transactions waits for more of its batch (protocol/shreds.md#fec-sets).
 const COALESCE: Duration = Duration::from_millis(50);
 /// Entry bytes that fill an FEC set (protocol/shreds.md#fec-sets).
 const SET_BYTES: usize = 30_816;
@@ -63,7 +64,7 @@ struct Batch {
     bytes: usize,
     /// Ticks of the slot when the last entry was recorded.
     ticks: u64,
-    /// When the batch must be closed, if others wait for it: it holds transactions, or is the slot's first.
+    /// When the batch must be closed, if others wait for it: it holds users' transactions, or is the slot's first.
     close_at: Option<Now>,
     /// Sets that the closed batches of the slot make.
     sets: usize,
@@ -88,6 +89,8 @@ pub(crate) struct Broadcast {
     again: Option<Now>,
     /// The FEC sets that the closed batches of the newest block make.
     closed_sets: usize,
+    /// Set for old recordings, whose leaders sent votes as promptly as other transactions.
+    pub(super) hurries_votes: bool,
 }
 
 impl Batch {
@@ -138,7 +141,10 @@ impl Broadcast {
             self.close_open();
         }
         let Some(open) = &mut self.open else { return };
-        if !entry.is_tick() || open.sets == 0 {
+
+        // A landed vote counts only once its block is complete, so like a tick it is not worth an FEC set.
+        let can_wait = entry.is_tick() || !self.hurries_votes && entry.transactions.iter().all(is_simple_vote);
+        if !can_wait || open.sets == 0 {
             open.close_at = open.close_at.or_else(|| Some(now.after(COALESCE)));
         }
         open.entries.push(entry);
@@ -305,6 +311,7 @@ mod tests {
     use sundog_types::{
         Pubkey, Signature, entry,
         sign::{Identity, Verifier},
+        vote::{VoteOnWire, tower_sync_transaction},
     };
 
     const T0: Now = Now { mono_us: 1_000_000, unix_ms: 0 };
@@ -550,5 +557,26 @@ mod tests {
         ) {
             prop_assert!(fill(&sizes, step_us, (missing, late)) <= SLOT_SETS_MAX);
         }
+    }
+
+    #[test]
+    fn votes_that_trickle_in_share_the_last_set_unless_a_transaction_sends_one_sooner() {
+        let (vote_account, hash, block_id, key) = (Pubkey::default(), Hash::default(), Hash::default(), Keypair::new());
+        let slots = vec![(4, 1)];
+        let vote = VoteOnWire { vote_account, slots, root: None, hash, block_id, timestamp: None, switch: false };
+        let vote = Entry { transactions: vec![tower_sync_transaction(&vote, hash, &key, &key)], ..tick() };
+        let closed_at_ticks = |transaction_at: Option<u64>| {
+            let mut broadcast = Broadcast::default();
+            broadcast.open(position(5, 4), 64);
+            for number in 1..=64 {
+                broadcast.close_due(after(number));
+                let entry = if transaction_at == Some(number) { loaded(200) } else { vote.clone() };
+                broadcast.push(after(number), entry, number, false);
+                broadcast.push(after(number), tick(), number, number == 64);
+            }
+            Vec::from_iter(broadcast.queue.iter().map(|batch| batch.ticks))
+        };
+        assert_eq!(closed_at_ticks(None), [8, 64]);
+        assert_eq!(closed_at_ticks(Some(30)), [8, 37, 64], "the transaction still waits only 50 ms");
     }
 }

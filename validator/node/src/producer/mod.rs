@@ -218,6 +218,7 @@ impl BlockProducer {
         self.begun = Some(slot);
         let block = self.block.insert(WorkingBlock::new(view.now, Box::new(Bank::child(&frozen.bank, slot, leader))));
         block.contents = Contents::after(frozen);
+        self.broadcast.hurries_votes = !view.config.policies.production.gathers_votes;
         self.broadcast.open(Position { slot, parent, chained: frozen.block_id }, view.config.ticks_per_slot);
         out.event(Event::BankCreated { slot, parent, root: view.root });
         out.event(Event::SlotStarted { slot, leader, mine: true });
@@ -241,7 +242,7 @@ impl BlockProducer {
         let Some(bank) = block.bank_for_batch(pool) else { return };
         let ticks_to_come = bank.max_tick_height().get().saturating_sub(bank.tick_height().get());
         if self.broadcast.has_room(ENTRY_BYTES_MAX, ticks_to_come, bank.data_shreds_max())
-            && let Some(batch) = self.batcher.next(block.slot, view, pool)
+            && let Some(batch) = self.batcher.next(bank, view, pool)
         {
             block.execute(batch, view, pool, out);
         }

@@ -20,6 +20,8 @@ pub(crate) struct Schedules {
     next: Epoch,
     /// The feature gates for shreds in the epoch before that.
     shred_gates: Option<Gates>,
+    /// The stakes that gossip has.
+    announced_stakes: Option<Arc<EpochStakes>>,
 }
 
 impl Schedules {
@@ -31,13 +33,18 @@ impl Schedules {
             let Some(stakes) = root.epoch_stakes(epoch) else { break };
             leaders.insert(schedule_of(root, epoch, &stakes));
         }
-        Self { leaders, next: current, shred_gates: None }
+        Self { leaders, next: current, shred_gates: None, announced_stakes: None }
     }
 
     /// The next slots from `first` on, with their leaders.
     pub(crate) fn upcoming(&self, first: Slot) -> impl Iterator<Item = (Slot, Pubkey)> {
         let slots = (0..UPCOMING_SLOTS).map(move |offset| first.saturating_add(offset));
         slots.filter_map(|slot| Some((slot, self.leaders.leader(slot)?)))
+    }
+
+    /// Notes the stakes that gossip is about to get, and returns whether they are new to it.
+    pub(crate) fn announce_stakes(&mut self, stakes: &Arc<EpochStakes>) -> bool {
+        self.announced_stakes.replace(Arc::clone(stakes)).is_none_or(|before| !Arc::ptr_eq(&before, stakes))
     }
 
     /// Whether a rooted bank fixes a schedule that is not known yet.

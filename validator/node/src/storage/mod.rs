@@ -44,7 +44,7 @@ pub(crate) struct Storage {
     pub(crate) ledger: Ledger,
     pub(crate) retention: Kept,
     pub(crate) ids: Ids,
-    shred_buffer: ShredBuffer,
+    pub(crate) shred_buffer: ShredBuffer,
     /// The durable writes in flight: those of the votes, of one root, and of a few leader slots.
     pub(crate) awaited: BTreeMap<u64, Awaited>,
     /// Votes for [`Self::save_votes`]. Consensus saves no others until these are durable.

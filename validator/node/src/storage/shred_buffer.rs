@@ -11,9 +11,9 @@ use sundog_types::{
     shred::{Kind, SHREDS_PER_KIND, Shred, Signed},
 };
 
-/// How long the first shred of a set waits for the rest. A leader sends a set at once, so what is still missing after
-/// this is lost or far away. And others may ask for the shreds that are here, which are served from the ledger.
-const WAIT: Duration = Duration::from_millis(20);
+/// How long the first shred of a set waits for the rest, which in a large cluster comes from dozens of roots. Repair is
+/// served from the ledger, so this must be shorter than the time until others ask for a shred.
+const WAIT: Duration = Duration::from_millis(150);
 /// The most shreds that wait: 10 MB, some hundred milliseconds of the busiest leader. Full: all that waits is written
 /// as it is.
 pub(super) const SHRED_BUFFER_MAX: usize = 8_192;
@@ -26,10 +26,17 @@ struct Part {
 }
 
 /// The sets that are not whole yet.
-#[derive(Default)]
-pub(super) struct ShredBuffer {
+pub(crate) struct ShredBuffer {
     parts: BTreeMap<Set, Part>,
     held: usize,
+    /// Only old recordings change this.
+    pub(crate) wait: Duration,
+}
+
+impl Default for ShredBuffer {
+    fn default() -> Self {
+        Self { parts: BTreeMap::new(), held: 0, wait: WAIT }
+    }
 }
 
 impl ShredBuffer {
@@ -52,7 +59,8 @@ impl ShredBuffer {
 
     /// Takes the shreds that have waited long enough.
     pub(super) fn take_due(&mut self, now: Now) -> Vec<Shred<Signed>> {
-        self.take_if(|_, part| now.reached(part.since.after(WAIT)))
+        let wait = self.wait;
+        self.take_if(|_, part| now.reached(part.since.after(wait)))
     }
 
     /// Takes all shreds of a slot.
@@ -66,7 +74,7 @@ impl ShredBuffer {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Now> {
-        self.parts.values().map(|part| Some(part.since.after(WAIT))).fold(None, earliest)
+        self.parts.values().map(|part| Some(part.since.after(self.wait))).fold(None, earliest)
     }
 
     fn take_if(&mut self, which: impl Fn(&Set, &Part) -> bool) -> Vec<Shred<Signed>> {

@@ -114,10 +114,7 @@ impl TowerBft {
             }
             Input::RootMoved => self.duplicates.set_root(chain.forks.root()),
             Input::GossipVote(from, transaction) => observed_votes::filter(from, transaction, &self.tower, chain, out),
-            Input::VerifiedVote(transaction) => {
-                self.observed.count(transaction, chain, out);
-                voting::offer_to_leader(transaction, out);
-            }
+            Input::VerifiedVote(transaction) => self.observed.count(transaction, chain, out),
             Input::DirectVote(transaction) if chain.config.policies.votes.broadcasts => {
                 self.observed.count(transaction, chain, out)
             }

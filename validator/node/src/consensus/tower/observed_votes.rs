@@ -13,11 +13,12 @@ use crate::{
 use solana_transaction::versioned::VersionedTransaction;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_tower::{Consensus, Input, VoterState};
+use sundog_turbine::Status;
 use sundog_types::{
     Pubkey, Slot,
     compact::CompactCollect,
     schedule::LEADER_WINDOW_SLOTS,
-    vote::{ParsedVote, parse_vote},
+    vote::{ParsedVote, VoteOnWire, parse_vote},
 };
 
 /// The most voted-for slots that are requested at a time.
@@ -52,6 +53,9 @@ impl ObservedVotes {
             out.event(Event::VoteSeen { vote: Arc::new(voted.clone()), signature });
         }
         self.cluster.highest_seen = self.cluster.highest_seen.max(slot);
+        if chain.config.policies.votes.announces_blocks {
+            announce_missing_blocks(&voted, chain, out);
+        }
         let seen = Input::VoteSeen { vote_account, slot, hash: voted.hash, block_id: voted.block_id };
         out.push(Effect::Then(Step::Tower(TowerStep::Input(seen))));
         if chain.config.vote_account() == Some(vote_account) {
@@ -92,6 +96,22 @@ impl ObservedVotes {
             slots.extend(window_ends.filter(|slot| *slot > scheduled).chain([scheduled]));
         }
         slots.into_iter().filter(|slot| chain.forks.lacks(*slot)).take(WANTED_MAX).collect()
+    }
+}
+
+/// Tells repair that a voter has the blocks of its tower, which its EpochSlots will say only seconds later.
+fn announce_missing_blocks(vote: &VoteOnWire, chain: &ChainView<'_>, out: &mut Out) {
+    let is_missing = |slot: &Slot| {
+        chain.forks.lacks(*slot) && !matches!(chain.turbine.slot_status(*slot), Some(Status::Complete(_)))
+    };
+    if !vote.last_slot().is_some_and(|slot| is_missing(&Slot::new(slot))) {
+        return;
+    }
+
+    let stakes = chain.forks.root_bank().current_epoch_stakes();
+    if let Some(voter) = stakes.by_vote_account.get(&vote.vote_account) {
+        let tower = vote.slots.iter().rev().take(TOWER_SLOTS_MAX).rev().map(|(slot, _)| Slot::new(*slot));
+        out.turbine(sundog_turbine::Input::Announced { from: voter.node, slots: tower.filter(is_missing).collect() });
     }
 }
 

@@ -146,7 +146,7 @@ pub(super) fn is_stale(blockhash_of: Slot, votes: &ClusterVotes, chain: &ChainVi
 }
 
 /// Gives a vote to Gulf Stream, for a block of ours. Returns its bytes.
-pub(super) fn offer_to_leader(vote: &VersionedTransaction, out: &mut Out) -> Option<Bytes> {
+fn offer_to_leader(vote: &VersionedTransaction, out: &mut Out) -> Option<Bytes> {
     let bytes = Bytes::from(bincode::serialize(vote).ok()?);
     out.gulfstream(sundog_gulfstream::Input::Packets { source: Source::Vote, packets: vec![bytes.clone()] });
     Some(bytes)

@@ -1,0 +1,124 @@
+//! The values that were verified last, so that their further copies are neither decoded nor verified again.
+//!
+//! Several relayers push each value within moments. A value's encoding says where it ends, so bytes that start with a
+//! known value would decode to exactly that value. The cache therefore saves time, and never changes a result.
+
+use crate::wire::value::CrdsValue;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The votes that 2,000 validators cast in 200 ms. The values are shared with the table, or else take up to 3 MB.
+const VALUES_MAX: usize = 1_024;
+
+/// Recently verified values. Each has one place, chosen by its signature, and a new value replaces the one there.
+#[derive(Debug)]
+pub struct ValueCache {
+    places: Mutex<Vec<Option<CrdsValue>>>,
+}
+
+impl Default for ValueCache {
+    fn default() -> Self {
+        Self { places: Mutex::new(vec![None; VALUES_MAX]) }
+    }
+}
+
+impl ValueCache {
+    /// A cache that keeps nothing.
+    #[must_use]
+    pub fn disabled() -> &'static Self {
+        static DISABLED: ValueCache = ValueCache { places: Mutex::new(Vec::new()) };
+        &DISABLED
+    }
+
+    /// The verified value that `bytes` start with.
+    pub(super) fn find(&self, bytes: &[u8]) -> Option<CrdsValue> {
+        let places = self.places();
+        let value = places.get(place(bytes)?)?.as_ref()?;
+        bytes.starts_with(value.bytes()).then(|| value.clone())
+    }
+
+    pub(super) fn insert(&self, verified: CrdsValue) {
+        let mut places = self.places();
+        if let Some(slot) = place(verified.bytes()).and_then(|place| places.get_mut(place)) {
+            *slot = Some(verified);
+        }
+    }
+
+    /// Poisoning can be ignored, because each place changes in one step.
+    fn places(&self) -> MutexGuard<'_, Vec<Option<CrdsValue>>> {
+        self.places.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn place(bytes: &[u8]) -> Option<usize> {
+    Some(usize::from(u16::from_le_bytes(*bytes.first_chunk()?)) % VALUES_MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::wire::{Protocol, kinds::LowestSlot, value::CrdsData};
+    use crate::{DropReason, check_all_cached};
+    use solana_keypair::Keypair;
+    use std::cell::Cell;
+    use sundog_types::sign::{Identity, Sign as _, Verifier, Verify};
+    use sundog_types::{Pubkey, Signature, kernel::ed25519::Check};
+
+    #[derive(Default)]
+    struct Counting(Cell<usize>);
+
+    impl Verify for Counting {
+        fn holds_all(&self, checks: &[Check<'_>]) -> Vec<bool> {
+            self.0.set(self.0.get() + checks.len());
+            Verifier::without_memory().holds_all(checks)
+        }
+
+        fn holds_once(&self, _: &Pubkey, _: &[u8], _: &Signature) -> bool {
+            unreachable!("pushes have no signature of their own")
+        }
+    }
+
+    fn value(number: u64) -> CrdsValue {
+        let signer = Identity::new(Keypair::new_from_array([1; 32]));
+        CrdsValue::sign(CrdsData::LowestSlot(0, LowestSlot::new(signer.identity(), 7, number)), &signer)
+    }
+
+    fn push(numbers: &[u64]) -> Vec<u8> {
+        Protocol::PushMessage(Pubkey::default(), numbers.iter().copied().map(value).collect()).encode()
+    }
+
+    #[test]
+    fn a_value_is_verified_once_whichever_datagrams_carry_it() {
+        let (cache, verifier) = (ValueCache::default(), Counting::default());
+        for (datagrams, verified) in [([push(&[1, 2]), push(&[2, 1])], 2), ([push(&[2]), push(&[3, 1])], 3)] {
+            let results = check_all_cached(&datagrams, &verifier, &cache);
+            let encoded = results.into_iter().map(|checked| checked.expect("it is signed").message().encode());
+            assert!(encoded.eq(datagrams));
+            assert_eq!(verifier.0.get(), verified);
+        }
+    }
+
+    #[test]
+    fn a_known_signature_does_not_vouch_for_other_data_and_a_forgery_is_not_kept() {
+        let cache = ValueCache::default();
+        let mut forged = push(&[2, 1]);
+        let lowest_byte_of_wallclock = forged.len() - 8;
+        forged[lowest_byte_of_wallclock] = 9;
+
+        for _ in 0..2 {
+            let results = check_all_cached(&[&push(&[1]), &forged, &forged, &push(&[2])], &Counting::default(), &cache);
+            let errors = Vec::from_iter(results.into_iter().map(Result::err));
+            assert_eq!(errors, [None, Some(DropReason::BadSignature), Some(DropReason::BadSignature), None]);
+        }
+    }
+
+    #[test]
+    fn a_new_value_takes_the_place_of_an_old_one() {
+        let cache = ValueCache::default();
+        let values = Vec::from_iter((0..2 * VALUES_MAX as u64).map(value));
+        values.iter().for_each(|value| cache.insert(value.clone()));
+
+        let kept = values.iter().filter(|value| cache.find(value.bytes()).is_some()).count();
+        assert!((VALUES_MAX / 2..=VALUES_MAX).contains(&kept), "{kept}");
+        assert_eq!(cache.find(values[values.len() - 1].bytes()).as_ref(), values.last());
+    }
+}

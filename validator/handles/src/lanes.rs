@@ -79,6 +79,10 @@ impl Lane {
 /// for this long, so that it handles them in batches.
 const BATCH_WINDOW: Duration = Duration::from_millis(2);
 
+/// Fewer shreds are left for the node to hash. They would not fill the SIMD lanes, and the node skips those that it has
+/// recovered meanwhile.
+const PREHASHED_MIN: usize = 8;
+
 /// The entries that an empty lane keeps allocated. It frees the rest after a burst.
 const IDLE_CAPACITY: usize = 1_024;
 
@@ -252,7 +256,7 @@ impl Inbox for Lanes {
 
     fn shreds(&self, from: Pubkey, mut shreds: Vec<Bytes>) {
         let shared = self.shared();
-        let mut hashed = prehashed::prehash(&shreds);
+        let mut hashed = if shreds.len() >= PREHASHED_MIN { prehashed::prehash(&shreds) } else { Vec::new() };
         let mut queues = lock(&shared.queues);
         if queues.node_gone {
             return;
@@ -347,6 +351,11 @@ impl Ends {
     /// Whether no input waits for the node.
     pub fn is_empty(&self) -> bool {
         lock(&self.shared.queues).lanes.iter().all(VecDeque::is_empty)
+    }
+
+    /// How many inputs wait for the node.
+    pub fn waiting(&self) -> usize {
+        lock(&self.shared.queues).lanes.iter().map(VecDeque::len).sum()
     }
 
     /// Queues an answer from the node's own thread, which cannot wait for room because only it makes any.

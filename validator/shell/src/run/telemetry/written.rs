@@ -72,7 +72,7 @@ struct Block {
     bank_hash: Hash,
     parent_hash: Hash,
     accounts: Vec<Short>,
-    deltas: Deltas,
+    deltas: Arc<Deltas>,
     delta_bytes: usize,
     left_out: usize,
 }
@@ -102,7 +102,7 @@ impl Recent {
         let new: Vec<_> = chain.take_while(is_new).take(BLOCKS_MAX).collect();
 
         for bank in new.iter().rev() {
-            let parent = lock(&self.0).get(&bank.parent_slot().get()).map(|parent| parent.deltas.clone());
+            let parent = lock(&self.0).get(&bank.parent_slot().get()).map(|parent| Arc::clone(&parent.deltas));
             self.insert(bank.slot().get(), Block::of(bank, &parent.unwrap_or_default()));
         }
     }
@@ -198,7 +198,7 @@ impl Block {
             parent_hash: bank.parent_hash(),
             accounts: remembered.iter().map(short).collect(),
             delta_bytes: deltas.values().map(Delta::memory_bytes).sum(),
-            deltas,
+            deltas: Arc::new(deltas),
             left_out: changed.len().saturating_sub(ACCOUNTS_MAX),
         }
     }

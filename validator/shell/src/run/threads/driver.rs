@@ -1,5 +1,6 @@
 //! The node's thread: takes inputs from the lanes and carries out effects, and decides nothing itself.
 
+use super::outgoing_shreds::{OutgoingShred, OutgoingShreds};
 use super::round::{Driven, Round};
 pub use super::{dispatch::CHECKS_AT_ONCE, world::World};
 use super::{dispatch::Dispatch, storage_thread::Order};
@@ -38,6 +39,14 @@ pub(crate) struct Driver<'a> {
     pub timing: Timing,
 }
 
+/// The effects that wait for the end of their round.
+struct Held {
+    jobs: Dispatch,
+    shreds: OutgoingShreds,
+    /// These follow the round's view, because a subscriber that hears of one asks for the block at once.
+    confirmations: Vec<Event>,
+}
+
 impl Driver<'_> {
     /// Runs a node until nobody can send it input any more, or its feed is closed.
     pub fn run(mut self, node: Node, mut recording: Writer, ends: &Ends, mut effects: Vec<Effect>) {
@@ -46,8 +55,11 @@ impl Driver<'_> {
             return self.carry_out(Effect::Stop { why: error.to_string() });
         }
 
-        let mut dispatch = Dispatch::default();
-        let mut confirmations = Vec::new();
+        let mut held = Held {
+            jobs: Dispatch::new(workers.values()),
+            shreds: OutgoingShreds::default(),
+            confirmations: Vec::new(),
+        };
         let mut scribe = Scribe::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
         recording.set_timing(&mut driven, self.timing, &mut effects);
@@ -58,22 +70,10 @@ impl Driver<'_> {
             }
             for effect in effects.drain(..) {
                 scribe.see(round.now.unix_ms, &effect);
-                match effect {
-                    Effect::Run(job) => {
-                        if let Some(long) = dispatch.hold(recording.number(job)) {
-                            self.carry_out(Effect::Run(long));
-                        }
-                    }
-                    Effect::Event(event @ Event::Confirmed { .. }) => confirmations.push(event),
-                    effect => self.carry_out(effect),
-                }
+                self.hold_or_carry_out(effect, &mut held, &mut recording);
             }
-            // These follow the round's view, because a subscriber that hears of one asks for the block at once.
-            for event in confirmations.drain(..) {
-                feed.event(event);
-            }
-            dispatch.avoids_inline = driven.saboteur.conduct().cpu_factor().is_some();
-            dispatch.flush(ends, &shell.verifier, |batch| workers.run(batch));
+            held.jobs.avoids_inline = driven.saboteur.conduct().cpu_factor().is_some();
+            self.release(&mut held, ends);
 
             let seat = Seat { world: self.world, ends, driven: &mut driven, recording: &mut recording };
             match self.failover.as_mut().map_or(Ok(None), |failover| failover.poll(round.now, seat)) {
@@ -112,6 +112,32 @@ impl Driver<'_> {
             }
             recording.step(&mut driven, &mut round, &mut effects);
         }
+    }
+
+    fn hold_or_carry_out(&self, effect: Effect, held: &mut Held, recording: &mut Writer) {
+        match effect {
+            Effect::Run(job) => {
+                if let Some(long) = held.jobs.hold(recording.number(job)) {
+                    self.carry_out(Effect::Run(long));
+                }
+            }
+            Effect::SendShred { to, addresses: route, shred: bytes } => {
+                held.shreds.push(OutgoingShred { to, route, bytes });
+            }
+            Effect::Event(event @ Event::Confirmed { .. }) => held.confirmations.push(event),
+            effect => self.carry_out(effect),
+        }
+    }
+
+    fn release(&self, held: &mut Held, ends: &Ends) {
+        let World { shell, workers, udp, turbine, feed, .. } = self.world;
+        for OutgoingShred { to, route, bytes } in held.shreds.drain() {
+            udp.send_shred(turbine, to, route, bytes);
+        }
+        for event in held.confirmations.drain(..) {
+            feed.event(event);
+        }
+        held.jobs.flush(ends, &shell.verifier, |batch| workers.run(batch));
     }
 
     /// The entrypoints' addresses, if they have changed. A node that follows a change of identity gets them too.

@@ -3,6 +3,7 @@
 mod dispatch;
 pub mod driver;
 mod flusher;
+mod outgoing_shreds;
 pub mod readers;
 pub mod recorder;
 pub mod round;

@@ -10,7 +10,7 @@ use std::{
     },
 };
 use sundog_handles::shell::Shell;
-use sundog_node::{Input, Job};
+use sundog_node::{Input, Job, ValueCache};
 use sundog_platform::lock;
 
 /// How many batches of each kind may wait for a thread. The node keeps at most a tenth of this under way, so that it
@@ -36,6 +36,7 @@ struct Queue {
     room: Condvar,
     /// Batches that are waiting or running.
     unfinished: AtomicUsize,
+    values: Arc<ValueCache>,
 }
 
 /// The batches that wait for a thread.
@@ -123,10 +124,11 @@ impl Workers {
                 let _watch = watch;
                 while let Some(jobs) = queue.take() {
                     let answer = |done| lanes.answer(Input::Done(done));
+                    let mut results = Job::run_all_cached(jobs, &verifier, &queue.values);
                     let is_heard = if throttle.is_on() {
-                        throttle.run_undivided(|| Vec::from_iter(Job::run_all(jobs, &verifier))).into_iter().all(answer)
+                        throttle.run_undivided(|| Vec::from_iter(results)).into_iter().all(answer)
                     } else {
-                        Job::run_all(jobs, &verifier).all(answer)
+                        results.all(answer)
                     };
                     if !is_heard {
                         return;
@@ -143,6 +145,11 @@ impl Workers {
         self.queue.unfinished.fetch_add(1, Ordering::Relaxed);
         // If the threads are gone, they have ended the process.
         self.queue.push(jobs);
+    }
+
+    /// The gossip values that the threads have verified lately.
+    pub(super) fn values(&self) -> Arc<ValueCache> {
+        Arc::clone(&self.queue.values)
     }
 
     /// Whether every job has been answered.

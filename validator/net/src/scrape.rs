@@ -33,6 +33,15 @@ pub fn count(page: &str, name: &str, label: Option<&str>) -> Option<u64> {
         .then(|| values.filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<u64>().ok()).sum())
 }
 
+/// A gauge's values on a node's page, each with the value of its only label.
+pub fn gauges<'a>(page: &'a str, name: &'a str) -> impl Iterator<Item = (&'a str, u64)> {
+    page.lines().filter_map(move |line| {
+        let labeled = line.strip_prefix(PREFIX)?.strip_prefix('_')?.strip_prefix(name)?.strip_prefix('{')?;
+        let (label, value) = labeled.split_once("=\"")?.1.split_once("\"} ")?;
+        Some((label, value.parse().ok()?))
+    })
+}
+
 /// The name of the histograms of the stages.
 pub const STAGES: &str = "transaction_stage_seconds";
 

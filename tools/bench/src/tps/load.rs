@@ -3,7 +3,7 @@
 use super::{
     accounts::{MINT_BYTES, Rounds, TOKEN_ACCOUNT_BYTES, TOKENS, account, deploy},
     budgeted,
-    heavy::calls::Calls,
+    heavy::{calls::Calls, large::LargeWrites},
     swap,
 };
 use clap::ValueEnum;
@@ -48,6 +48,8 @@ pub(super) enum Load {
     /// Calls of 50,000 to 1,400,000 compute units, each with a Token-2022 transfer, invocations nested four deep, and a
     /// scan of large accounts. A quarter write one of four contended accounts. The report adds compute units per second.
     Heavy,
+    /// Calls that each change one word of a 10 MiB account. There are two such accounts. Start with --rate 20.
+    Large,
 }
 
 impl Load {
@@ -88,6 +90,7 @@ pub(super) struct Users {
     mint: Pubkey,
     program: Pubkey,
     heavy: Option<Calls>,
+    large: Option<LargeWrites>,
     /// How many transactions were made, which is also the number of the last one.
     pub(super) made: u64,
 }
@@ -114,8 +117,9 @@ impl Users {
         let program_seed = new_key();
         let (program, _) = account(faucet, &program_seed, swap::PROGRAM_BYTES, loader::ID);
         let heavy = (load == Load::Heavy).then(|| Calls::new(faucet, &payers, &mut rounds)).transpose()?;
-        let mut users = Self { load, payers, holders: Vec::new(), mint, program, heavy, made: 0 };
-        if matches!(load, Load::Transfers | Load::Heavy) {
+        let large = (load == Load::Large).then(|| LargeWrites::new(faucet, &mut rounds));
+        let mut users = Self { load, payers, holders: Vec::new(), mint, program, heavy, large, made: 0 };
+        if matches!(load, Load::Transfers | Load::Heavy | Load::Large) {
             return Ok((users, rounds));
         }
         rounds[0].push(vec![create_mint, token::initialize_mint2(&TOKEN, &mint, &faucet, None, 0)?]);
@@ -142,6 +146,10 @@ impl Users {
         }
 
         let user = self.made as usize % self.payers.len();
+        if let Some(writes) = &self.large {
+            return writes.sign(&self.payers[user], self.made, blockhash);
+        }
+
         // Each round shifts the mix by one, so that every payer does everything.
         let turn = self.made + self.made / self.payers.len() as u64;
         let deed = match (self.load, self.made % 3, turn % 10) {
@@ -243,5 +251,12 @@ mod tests {
         // The third user makes all eight swaps, and each yields just under what it pays.
         assert_eq!(state(3 + 2), [800_u64, 792].map(u64::to_le_bytes).concat());
         assert_eq!(state(2), 792_u64.to_le_bytes());
+    }
+
+    #[test]
+    fn the_large_load_writes_accounts_of_the_largest_size_in_turn() {
+        let (users, last) = played(Load::Large, 3);
+        let accounts = users.large.expect("it has them").accounts.map(|key| last.account(&key).expect("it was made"));
+        assert_eq!(accounts.map(|account| (account.data().len(), account.data()[0])), [(10 << 20, 1), (10 << 20, 2)]);
     }
 }

@@ -10,6 +10,7 @@ mod heavy;
 mod knee;
 mod latencies;
 mod load;
+mod memory;
 mod minutes;
 mod nodes;
 mod report;
@@ -24,6 +25,7 @@ use clap::{Args, value_parser};
 use confirmations::Confirmations;
 use heavy::Limit;
 use load::{Load, Users};
+use memory::PeakMemory;
 use minutes::Minutes;
 use nodes::Reading;
 use report::{By, Report};
@@ -200,12 +202,15 @@ impl<'a> Bench<'a> {
         let sender = Sender { users, carrier, tip, tips, under_way };
         let mut minutes = Minutes::new(nodes, started, time, !json);
         let yardstick = Yardstick::start();
-        let (seen, (sent, taken), heavy) = std::thread::scope(|scope| {
+        let watches_memory = matches!(args.load, Load::Heavy | Load::Large);
+        let (seen, (sent, taken), heavy, peak_memory) = std::thread::scope(|scope| {
             let sending = scope.spawn(|| sender.run(rate, time));
             let bidding = limit.as_ref().map(|limit| scope.spawn(|| limit.observe(client, faucet, time)));
+            let sampling = watches_memory.then(|| scope.spawn(|| PeakMemory::watch(nodes, time)));
             let seen = follow(client, unfollowed, newer, deadline, &mut minutes);
             let heavy = bidding.map(|thread| thread.join().expect("bidding does not panic"));
-            (seen, sending.join().expect("sending does not panic"), heavy.transpose())
+            let peak_memory = sampling.and_then(|thread| thread.join().expect("sampling does not panic"));
+            (seen, sending.join().expect("sending does not panic"), heavy.transpose(), peak_memory)
         });
 
         let (seen, last, elapsed) = (seen?, Tip::ask(client)?, started.elapsed());
@@ -253,6 +258,7 @@ impl<'a> Bench<'a> {
             node_drops: after.drops_since(&before),
             minutes: minutes.ended,
             heavy,
+            peak_memory,
         })
     }
 }

@@ -1,6 +1,6 @@
 //! The results of a run.
 
-use super::{heavy::HeavyReport, load::Load, minutes::Minute, nodes::StageTime, sender::Taken};
+use super::{heavy::HeavyReport, load::Load, memory::PeakMemory, minutes::Minute, nodes::StageTime, sender::Taken};
 use clap::ValueEnum;
 use serde::Serialize;
 use std::{collections::BTreeMap, fmt};
@@ -58,6 +58,9 @@ pub(super) struct Report {
     pub minutes: Vec<Minute>,
     #[serde(flatten)]
     pub heavy: Option<HeavyReport>,
+    /// Sampled only under the heavy and large loads.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub peak_memory: Option<PeakMemory>,
 }
 
 impl fmt::Display for Report {
@@ -78,6 +81,9 @@ impl fmt::Display for Report {
         }
         if let Some(heavy) = &self.heavy {
             write!(f, "\n  {heavy}")?;
+        }
+        if let Some(memory) = &self.peak_memory {
+            write!(f, "\n  {memory}")?;
         }
         if !self.unconfirmed.is_empty() {
             write!(f, "\n  not confirmed:")?;

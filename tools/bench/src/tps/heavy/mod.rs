@@ -3,6 +3,7 @@
 mod bare;
 mod bidder;
 pub(super) mod calls;
+pub(super) mod large;
 mod program;
 
 use bare::BareSvm;

@@ -49,6 +49,12 @@ pub(super) fn elf() -> Vec<u8> {
     sbpf::elf(&[&[load(0, INPUT, 0), skip_if(0, 1, &scans)], &scans[..], &descend_code(), &succeed].concat())
 }
 
+/// A second program, which adds one to the first word of its only account.
+pub(super) fn counter_elf() -> Vec<u8> {
+    let word = FIRST_DATA as i16;
+    sbpf::elf(&[load(0, INPUT, word), add(0, 1), store(INPUT, word, 0), set(0, 0), EXIT])
+}
+
 fn scan_code() -> Vec<Op> {
     const BOOK: i32 = FIRST_DATA + TABLE_BYTES as i32 + AFTER + BEFORE;
     const DATA: i32 = BOOK + BOOK_BYTES as i32 + AFTER + 8;

@@ -231,7 +231,7 @@ fn far_beyond_the_root_blocks_hold_votes_alone_until_it_moves() {
 
 #[test]
 fn a_node_that_leads_before_it_hears_any_vote_stops_leading_if_it_never_votes() {
-    let mut world = quick(817);
+    let mut world = quick(827);
     run_to_root(&mut world, 8);
     let (tip, _) = away(&mut world, (20, false));
     world.wire.kept = Some(Vec::new());

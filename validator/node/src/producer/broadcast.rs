@@ -20,6 +20,7 @@ use sundog_types::{
     Hash, Now, Slot,
     alpenglow::Marker,
     entry::Entry,
+    schedule::LEADER_WINDOW_SLOTS,
     shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND},
     vote::is_simple_vote,
 };
@@ -89,6 +90,8 @@ pub(crate) struct Broadcast {
     again: Option<Now>,
     /// The FEC sets that the closed batches of the newest block make.
     closed_sets: usize,
+    /// The tick from which the newest block's first batch waits only [`COALESCE`].
+    first_batch_tick: u64,
     /// Set for old recordings, whose leaders sent votes as promptly as other transactions.
     pub(super) hurries_votes: bool,
 }
@@ -125,6 +128,11 @@ impl Broadcast {
         self.interrupt(ticks_per_slot);
         self.open = Some(Batch::new(block, 0));
         self.closed_sets = 0;
+
+        // The next leader cannot begin before it has replayed a window's last FEC set, so little is left for that set.
+        let ends_window = block.slot.next().get().is_multiple_of(LEADER_WINDOW_SLOTS);
+        let is_late = ends_window && block.parent.next() == block.slot && !self.hurries_votes;
+        self.first_batch_tick = if is_late { ticks_per_slot * 5 / 8 } else { 0 };
     }
 
     /// Ends a block that gets no more entries: an empty batch closes its slot, so that nobody waits for more of it
@@ -144,7 +152,7 @@ impl Broadcast {
 
         // A landed vote counts only once its block is complete, so like a tick it is not worth an FEC set.
         let can_wait = entry.is_tick() || !self.hurries_votes && entry.transactions.iter().all(is_simple_vote);
-        if !can_wait || open.sets == 0 {
+        if !can_wait || (open.sets == 0 && ticks >= self.first_batch_tick) {
             open.close_at = open.close_at.or_else(|| Some(now.after(COALESCE)));
         }
         open.entries.push(entry);
@@ -565,9 +573,9 @@ mod tests {
         let slots = vec![(4, 1)];
         let vote = VoteOnWire { vote_account, slots, root: None, hash, block_id, timestamp: None, switch: false };
         let vote = Entry { transactions: vec![tower_sync_transaction(&vote, hash, &key, &key)], ..tick() };
-        let closed_at_ticks = |transaction_at: Option<u64>| {
+        let closed_at_ticks = |slot: u64, transaction_at: Option<u64>| {
             let mut broadcast = Broadcast::default();
-            broadcast.open(position(5, 4), 64);
+            broadcast.open(position(slot, slot - 1), 64);
             for number in 1..=64 {
                 broadcast.close_due(after(number));
                 let entry = if transaction_at == Some(number) { loaded(200) } else { vote.clone() };
@@ -576,7 +584,9 @@ mod tests {
             }
             Vec::from_iter(broadcast.queue.iter().map(|batch| batch.ticks))
         };
-        assert_eq!(closed_at_ticks(None), [8, 64]);
-        assert_eq!(closed_at_ticks(Some(30)), [8, 37, 64], "the transaction still waits only 50 ms");
+        assert_eq!(closed_at_ticks(5, None), [8, 64]);
+        assert_eq!(closed_at_ticks(5, Some(30)), [8, 37, 64], "the transaction still waits only 50 ms");
+        assert_eq!(closed_at_ticks(7, None), [47, 64], "the next leader has little left to replay");
+        assert_eq!(closed_at_ticks(7, Some(30)), [37, 64]);
     }
 }

@@ -28,7 +28,7 @@ fn build_on(node: &mut Node, slot: Slot) {
 /// The only validator, in the middle of a block of its own, of which a set has left.
 fn in_the_middle() -> (Rig, Slot) {
     let mut rig = Rig::new(&[1_000]);
-    let ready = |block: &WorkingBlock| block.slot > Slot::new(10) && block.bank.is_some() && block.ticks > 20;
+    let ready = |block: &WorkingBlock| block.slot > Slot::new(11) && block.bank.is_some() && block.ticks > 20;
     rig.run_until(|node| node.producer.block().is_some_and(ready));
     let slot = rig.node.producer.block().expect("it is made").slot;
     (rig, slot)

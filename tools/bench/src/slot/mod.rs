@@ -29,7 +29,7 @@ pub(crate) struct SlotArgs {
     #[arg(long)]
     dir: Option<PathBuf>,
     /// Measure a new localnet of each of these sizes, such as 4,8,16, and report what one more validator costs.
-    #[arg(long, value_name = "SIZES", value_delimiter = ',', value_parser = value_parser!(u8).range(2..=32))]
+    #[arg(long, value_name = "SIZES", value_delimiter = ',', value_parser = value_parser!(u8).range(2..=64))]
     #[arg(conflicts_with_all = ["dir", "syscalls"])]
     validators: Vec<u8>,
     /// Run half of each of those clusters with this `agave-validator`, and report its cost too.

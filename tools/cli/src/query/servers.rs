@@ -10,7 +10,7 @@ use sundog_net::{
 use sundog_queries::{Silence, Source as _};
 
 /// The most nodes that are asked: as many as a localnet has.
-const NODES_MAX: usize = 32;
+const NODES_MAX: usize = 64;
 const NO_DASHBOARD: &str = "this JSON-RPC server has no dashboard in reach; it must be a Sundog node on this machine, \
                             or pass its metrics URL";
 
@@ -92,6 +92,6 @@ mod tests {
             vec![node("me", "127.0.0.1:1".into()), node("far", "127.0.0.2:2".into()), json!({"pubkey": "spy"})];
         nodes.extend((3..100).map(|port| node("near", format!("127.0.0.1:{port}"))));
         let nodes: Vec<_> = serde_json::from_value(json!(nodes)).unwrap();
-        assert_eq!(neighbors(&nodes, "me"), (3..34).collect::<Vec<u16>>());
+        assert_eq!(neighbors(&nodes, "me"), (3..66).collect::<Vec<u16>>());
     }
 }

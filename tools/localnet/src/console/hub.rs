@@ -1,6 +1,6 @@
 //! Gathers the notes of all nodes of a cluster, and serves the page that shows them and gives orders.
 
-use super::{airdrop_button::Airdrop, control, relay::Relay};
+use super::{airdrop_button::Airdrop, control, relay::Relay, saturation::SaturationWatch};
 use crate::{
     Cluster, Layout, clock_shift,
     directory::{gateway::GatewayInfo, hosts::ConsoleInfo, roster::Roster, urls::Urls},
@@ -61,6 +61,8 @@ struct Gathered {
     numberings: BTreeMap<usize, (u64, Numbering)>,
     /// When a reader last asked.
     read: Option<Instant>,
+    /// Only for a localnet whose slots have a fixed length.
+    saturation: Option<SaturationWatch>,
 }
 
 impl Gathered {
@@ -75,6 +77,7 @@ impl Gathered {
             vacant: Vec::new(),
             numberings: BTreeMap::new(),
             read: None,
+            saturation: None,
         }
     }
 
@@ -88,8 +91,12 @@ impl Gathered {
             if self.console.is_some() && note.at < self.journal.about.began && matches!(note.what, What::Event(_)) {
                 continue;
             }
+            self.saturation.iter_mut().for_each(|watch| watch.note(place, is_first, &note));
             if let What::State(state) = &mut note.what {
                 amend_holds(state, self.cluster.nodes[place].stake, vacant);
+                if is_first && let Some(saturation) = self.saturation.as_ref().and_then(SaturationWatch::saturation) {
+                    saturation.amend(state);
+                }
                 if lags_on_purpose {
                     lagging::excuse(state);
                 }
@@ -155,6 +162,18 @@ impl Hub {
         }
     }
 
+    /// Begins to check whether the nodes, which are on this machine, keep this slot time.
+    pub(crate) fn watch_saturation(&self, slot_ms: u64) {
+        let cpus = thread::available_parallelism().map_or(1, usize::from);
+        lock(&self.gathered).saturation = Some(SaturationWatch::new(slot_ms, cpus));
+    }
+
+    /// The warning for a localnet that cannot keep its slot time even without transactions.
+    pub(crate) fn saturation_warning(&self) -> Option<String> {
+        let saturation = lock(&self.gathered).saturation.as_ref()?.saturation()?;
+        saturation.is_idle().then(|| format!("warning: {saturation}"))
+    }
+
     /// Adds an event.
     pub fn event(&self, words: String) {
         lock(&self.gathered).journal.event(unix_ms(), words);
@@ -185,7 +204,7 @@ impl Hub {
     /// Takes the cluster as it is now. Each node is followed by a thread of its own, so a silent one holds up no other.
     pub fn show(self: &Arc<Self>, cluster: &Cluster, gateway: Option<&GatewayInfo>) -> anyhow::Result<()> {
         lock(&self.gathered).gateway = gateway.cloned();
-        let Gathered { journal, cluster: known, vacant, console, .. } = &mut *lock(&self.gathered);
+        let Gathered { journal, cluster: known, vacant, console, saturation, .. } = &mut *lock(&self.gathered);
         if known == cluster {
             return Ok(());
         }
@@ -208,6 +227,7 @@ impl Hub {
         journal.about.title = format!("{kind} at {}", Urls::new(cluster, gateway).rpc);
         let down = (0..cluster.nodes.len()).filter(|node| !cluster.nodes[*node].is_running()).collect();
         journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
+        saturation.iter_mut().for_each(|watch| watch.retain(|node| cluster.awake(node).is_some()));
         known.clone_from(cluster);
         Ok(())
     }

@@ -25,8 +25,8 @@ pub struct StartArgs {
     /// in the directories above. The test validator's --ledger means the same.
     #[arg(long, short = 'l', alias = "ledger", value_name = "DIR", global = true, display_order = 0)]
     pub dir: Option<PathBuf>,
-    /// Number of validators, up to 32. Default: 3.
-    #[arg(long, alias = "nodes", value_name = "N", value_parser = clap::value_parser!(u16).range(1..=32))]
+    /// Number of validators, up to 64. Default: 3.
+    #[arg(long, alias = "nodes", value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]
     pub(crate) validators: Option<u16>,
     /// Validator stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, then 100 for each additional validator,
     /// scaled up if the genesis has other stake.

@@ -21,13 +21,15 @@ use std::{
     process::Command,
 };
 use sundog_net::bound::Bound;
-use sundog_platform::systemd;
+use sundog_platform::{kernel::priority, systemd};
 use sundog_types::Hash;
 
 /// Bulk sync connections that a node accepts from the one address that all nodes share: as many as it accepts in total.
 const SYNC_CONNECTIONS: usize = 64;
 /// Up to this slot, executing all blocks takes a new node only seconds.
 const REPLAYED_SLOTS_MAX: u64 = 2_000;
+/// The nodes of a localnet that has more than this many for each CPU run at a lower priority.
+const NODES_PER_CPU_MAX: usize = 8;
 /// The file in which a node lists the addresses that it has bound.
 const BOUND: &str = "addresses.json";
 /// A node creates this if a program took one of its ports after our check.
@@ -68,6 +70,8 @@ pub struct Launcher {
     pub warnings: Vec<Problem>,
     /// The variables that were reported as overridden: at most one for each setting.
     overridden: BTreeSet<String>,
+    /// Whether the nodes run at a lower priority. The first start decides, so that a node added later is not starved.
+    is_lowered: Option<bool>,
 }
 
 impl Launcher {
@@ -85,6 +89,7 @@ impl Launcher {
             fork_source: fork.map(Fork::serve).transpose()?,
             warnings: Vec::new(),
             overridden: BTreeSet::new(),
+            is_lowered: None,
         })
     }
 
@@ -102,6 +107,7 @@ impl Launcher {
             let ports = self.ports.agave(node)?;
             agave_node::list_addresses(registry, node, &ports);
             let mut command = agave_node::command(registry, node, &ports)?;
+            self.yield_if_many(&mut command, registry);
             return Ok(NodeProcess::start(&mut command, &log, self.lock.try_clone()?)?.ended_by_signal()?);
         }
 
@@ -117,7 +123,16 @@ impl Launcher {
         if let Some(rules) = rules {
             command.args(["--faults", "true", "--fault-rules", &rules]);
         }
+        self.yield_if_many(&mut command, registry);
         NodeProcess::start(&mut command, &log, self.lock.try_clone()?)
+    }
+
+    /// Among the threads of very many busy nodes, the supervisor, `status` and a browser would get a few percent of a CPU.
+    fn yield_if_many(&mut self, command: &mut Command, registry: &Registry) {
+        let cpus = std::thread::available_parallelism().map_or(1, usize::from);
+        if *self.is_lowered.get_or_insert(registry.cluster.nodes.len() > NODES_PER_CPU_MAX * cpus) {
+            priority::start_lowered(command);
+        }
     }
 
     /// The command line of a node that has its ports. It names one entrypoint and no other peer.

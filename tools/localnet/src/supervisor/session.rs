@@ -55,6 +55,7 @@ pub struct Session<'a> {
     /// Whether the `ready` event is still to come. For a background localnet, the command that waits for it emits that.
     owes_ready: bool,
     advisories: Advisories,
+    has_warned_of_saturation: bool,
     registrar: Registrar,
     disk: DiskGuard,
     rejoins: Rejoins,
@@ -80,6 +81,11 @@ impl<'a> Session<'a> {
             faucet::serve(listener, files::read_keypair(&run.layout.faucet())?, lamports_max)?;
         }
 
+        let overview = &localnet.registry.overview;
+        if !overview.has("instant") {
+            frontend.hub.watch_saturation(overview.slot_ms);
+        }
+
         Ok(Self {
             run,
             requests,
@@ -92,6 +98,7 @@ impl<'a> Session<'a> {
             unwritten: false,
             owes_ready: run.output != Output::Background,
             advisories: Advisories::new(localnet.registry.settings.clock_catches_up),
+            has_warned_of_saturation: false,
             registrar: Registrar::default(),
             disk: DiskGuard::default(),
             rejoins: Rejoins::default(),
@@ -213,6 +220,13 @@ impl<'a> Session<'a> {
         if self.watch.confirmed {
             registry.mark_tried();
             self.advisories.check(&registry.cluster).iter().for_each(|line| self.terminal.warn(line));
+        }
+
+        if !self.has_warned_of_saturation
+            && let Some(warning) = self.hub.saturation_warning()
+        {
+            self.has_warned_of_saturation = true;
+            self.terminal.warn(&warning);
         }
 
         if let Some(conditions) = self.conditions.as_mut().filter(|_| self.watch.ready) {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use sundog_types::{ConsensusKind, compact::CompactSort};
 
 /// The most findings of a diagnosis: two for each node of the largest localnet. Symptoms are dropped first.
-pub(super) const FINDINGS_MAX: usize = 64;
+pub(super) const FINDINGS_MAX: usize = 128;
 /// The most nodes that one finding names.
 const NAMED_MAX: usize = 4;
 /// A validator known only by its votes is delinquent at this distance, as in Agave's `getVoteAccounts`.

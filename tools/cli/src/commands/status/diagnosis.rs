@@ -1,6 +1,6 @@
 //! Asks a running localnet how it is, and warns before a command that can halt it.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use sundog_faults::{Fault, NodeFault, Verb, Withheld};
 use sundog_localnet::{
     Cluster, Layout,
@@ -18,9 +18,20 @@ const SHORT_SCHEDULE: Duration = Duration::from_secs(600);
 
 /// The diagnosis of the localnet in a directory. `None` if it is suspended, or was started by an older version.
 pub fn fetch(layout: &Layout) -> Option<Diagnosis> {
-    let remote = control::answers(layout).then(|| control::page(layout))?.ok()?;
-    // A localnet that nobody watches polls its nodes rarely. The first request makes it catch up.
+    fetch_after(layout, ASK_EVERY)
+}
+
+/// The same for a moment that is at least `delay` from now.
+pub(super) fn fetch_after(layout: &Layout, delay: Duration) -> Option<Diagnosis> {
+    let started = Instant::now();
+    let remote = control::answers(layout).then(|| control::page(layout))?.ok()?.relaying();
+
+    // A localnet that nobody watches polls its nodes rarely. Each request makes it catch up, and stay so for a while.
     remote.diagnosis().ok()?;
+    std::thread::sleep(delay.saturating_sub(started.elapsed() + ASK_EVERY));
+    if delay > ASK_EVERY {
+        remote.diagnosis().ok()?;
+    }
     std::thread::sleep(ASK_EVERY);
     remote.diagnosis().ok()
 }

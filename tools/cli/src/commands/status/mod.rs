@@ -129,9 +129,14 @@ fn stake_notices(layout: &Layout, cluster: &Cluster) -> Vec<String> {
 pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::Result<()> {
     let cluster = Cluster::read(&layout.cluster())?;
     let spinner = Spinner::start("measuring the nodes");
-    let before = Usage::of_all(layout, &cluster);
-    std::thread::sleep(Duration::from_secs(args.measure.clamp(1, 600)));
-    let mut diagnosis = diagnosis::fetch(layout);
+    let time = Duration::from_secs(args.measure.clamp(1, 600));
+    // The first diagnosis of a large cluster takes a while, so the localnet works on it during the measurement.
+    let (before, mut diagnosis) = std::thread::scope(|scope| {
+        let fetching = scope.spawn(|| diagnosis::fetch_after(layout, time));
+        let before = Usage::of_all(layout, &cluster);
+        std::thread::sleep(time);
+        (before, fetching.join().expect("fetching does not panic"))
+    });
     // Faults may have ended meanwhile.
     let has_same_nodes =
         |new: &Cluster| new.nodes.iter().map(|node| &node.identity).eq(cluster.nodes.iter().map(|node| &node.identity));

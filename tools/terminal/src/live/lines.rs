@@ -9,7 +9,7 @@ use ratatui::{
     style::{Color, Style, Stylize as _},
     text::Line,
 };
-use sundog_watch::{Condition, Glance, State};
+use sundog_watch::{Cause, Condition, Diagnosis, Glance, State};
 
 /// A node of which only votes are known counts as silent if the last is this many slots old.
 const SILENT_SLOTS: u64 = 32;
@@ -104,7 +104,7 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
     let verdict = match diagnosis.state {
         Condition::Healthy => Vec::new(),
         Condition::Degraded if diagnosis.starting => wrapped(&diagnosis.to_string(), columns, Style::new()),
-        Condition::Degraded => wrapped(&diagnosis.to_string(), columns, Color::Yellow.into()),
+        Condition::Degraded => wrapped(&with_slow_slots(&diagnosis), columns, Color::Yellow.into()),
         Condition::Halted => wrapped(&diagnosis.to_string(), columns, Color::Red.into()),
     };
     lines.extend(nodes(view, &state, is_halted, columns, rows.saturating_sub(12 + verdict.len()).max(3)));
@@ -121,6 +121,14 @@ pub(super) fn cluster(view: &View, columns: usize, rows: usize) -> Vec<Line<'sta
     }
     lines.extend(events);
     lines
+}
+
+/// The diagnosis with its first cause, and with slow slots, which an overloaded machine would otherwise hide.
+fn with_slow_slots(diagnosis: &Diagnosis) -> String {
+    match diagnosis.causes.iter().skip(1).find(|finding| finding.cause == Cause::SlowSlots) {
+        Some(slow) => format!("{diagnosis}; {slow}"),
+        None => diagnosis.to_string(),
+    }
 }
 
 /// The table, with so many nodes around the chosen one.
@@ -275,5 +283,22 @@ mod tests {
         let text = shown(&view, 200, 24);
         assert!(text.contains("halted since slot 0; stake offline: node-1 is down (33 % of the stake)"), "{text}");
         assert!(text.contains("fix: `sundog localnet restart 1`") && !text.contains(" ok "), "{text}");
+    }
+
+    #[test]
+    fn slow_slots_are_shown_once_whatever_cause_comes_first() {
+        let mut diagnosis = view(3).glance.diagnosis();
+        let starting = Glance::default().diagnosis().causes.remove(0);
+        let finding = |cause, text: &str| {
+            let mut finding = starting.clone();
+            (finding.cause, finding.text) = (cause, text.to_owned());
+            finding
+        };
+        diagnosis.causes = vec![finding(Cause::OverloadedMachine, "load 28"), finding(Cause::SlowSlots, "466 ms")];
+        let line = with_slow_slots(&diagnosis);
+        assert!(line.contains("overloaded machine: load 28") && line.ends_with("; slow slots: 466 ms"), "{line}");
+
+        diagnosis.causes.remove(0);
+        assert_eq!(with_slow_slots(&diagnosis).matches("466 ms").count(), 1);
     }
 }

@@ -133,6 +133,13 @@ impl Plan {
         self.troubles().any(|trouble| matches!(trouble, Trouble::Delegation { .. }))
     }
 
+    /// Whether a node joins a cluster whose addresses change. If its one entrypoint were an address that moves before the
+    /// first contact, no client could ever find a peer, so such clusters use names.
+    pub(super) fn needs_entrypoint_names(&self) -> bool {
+        self.troubles().any(|trouble| matches!(trouble, Trouble::Join { .. }))
+            && self.troubles().any(|trouble| matches!(trouble, Trouble::Move { .. }))
+    }
+
     /// The validator that is Byzantine. The faults of its twin are its own.
     pub(super) fn liar(&self) -> Option<usize> {
         self.troubles().filter_map(Trouble::liar).find(|host| self.stakes[*host] > 0)

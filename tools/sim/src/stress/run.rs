@@ -28,6 +28,8 @@ const CALM_SLOTS: u64 = 8;
 /// a few roots, plus the timeouts of gossip and bulk sync, which do not scale with the slot.
 const RECOVERY_SLOTS: u32 = 640;
 const RECOVERY_TIME: Duration = Duration::from_secs(60);
+/// How long an answer of the DNS is cached, as in Kubernetes.
+const DNS_CACHE_TIME: Duration = Duration::from_secs(30);
 /// The slots between two transfers of a client that has nothing else to send.
 const TRANSFER_SLOTS: u32 = 8;
 /// The share of its slots that an evenly slow cluster of several validators may skip.
@@ -67,6 +69,9 @@ fn new_world(plan: &Plan) -> World {
     };
 
     let mut world = World::with_setup(config, setup);
+    if plan.needs_entrypoint_names() {
+        world.use_entrypoint_names(&[&Vec::from_iter(0..plan.stakes.len())], DNS_CACHE_TIME);
+    }
     for host in (0..plan.stakes.len()).filter(|host| plan.starts_later(*host)) {
         world.kill(host);
     }

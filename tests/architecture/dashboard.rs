@@ -25,7 +25,8 @@ const REPLIES: &str = "
     Holdings=HoldingsPage+OwnedAccount+TokenAccount Step=Step GossipMessage=GossipMessage GossipTraffic=GossipReport
     PohEntry=PohEntry PohBlock=PohBlock+PohSlot Forwards=Forwards Forwarding=GulfStreamReport+Totals Excerpt=Source
     Writer=Writer StackFrame=StackFrame+Frame Profile=Profile+FunctionCost+StackCost
-    Divergence=Divergence+Run+Place+AccountChange DebugReport=Report+Program+Failure+Place";
+    Divergence=Divergence+Run+Place+AccountChange DebugReport=Report+Program+Failure+Place
+    GateMoment=Moment FeatureGate=Gate+SlotTimeChange FeatureReport=FeatureReport";
 /// The script's own state, and JSON that has no struct.
 const OTHERS: &str = "Member Result ClusterEvent NotedBlock Context View Flame Section Decoded IdlOutline";
 

@@ -123,6 +123,15 @@ impl Votor {
         self.epochs.range(..=slot).next_back().map(|(_, epoch)| epoch.slot_time).unwrap_or_default()
     }
 
+    /// Gives the timeouts that are set from now on a shorter slot time, if a feature gate has brought one since their
+    /// epochs were announced.
+    pub fn shorten_slots(&mut self, slot_time: Duration) {
+        self.epochs.retain(|_, epoch| {
+            epoch.slot_time = epoch.slot_time.min(slot_time);
+            true
+        });
+    }
+
     /// Proof of the latest finalization.
     #[must_use]
     pub fn finality(&self) -> Option<Finality> {

@@ -26,6 +26,14 @@ pub trait Cheater: Send + Sync {
         Vec::new()
     }
 
+    /// The address that a feature gate's name or address stands for.
+    ///
+    /// # Errors
+    /// What to write instead.
+    fn gate_address(&self, text: &str) -> Result<Pubkey, String> {
+        text.parse().map_err(|_| "a feature gate needs an address in base58".to_owned())
+    }
+
     /// Whether cheats must leave an account alone.
     fn is_protected(&self, address: &Pubkey, owner: &Pubkey) -> bool;
 

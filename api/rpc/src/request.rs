@@ -72,7 +72,7 @@ pub(crate) fn parse_any_length(body: &[u8]) -> Result<Body, RpcError> {
 
 impl Call {
     pub(crate) fn is_cheat(&self) -> bool {
-        matches!(self, Self::Method { method, .. } if method.starts_with(crate::methods::cheats::PREFIX))
+        matches!(self, Self::Method { method, .. } if crate::methods::cheats::is_cheatcode(method))
     }
 
     /// Whether it sends a transaction that needs no valid signatures.

@@ -45,6 +45,9 @@ pub enum Cheat {
     /// Keeps the Clock sysvar's timestamp until the ledger's own clock has passed `until`, for a few seconds at most.
     /// It needs a chain with a [`Timeline`](crate::Timeline).
     HoldTime { until: i64 },
+    /// Makes a feature gate pending, so that the next epoch activates it. With `travel`, the clock also moves to where
+    /// the gate has its whole effect.
+    ActivateFeature { gate: Pubkey, travel: bool },
 }
 
 /// New values for an account. Fields that are `None` keep theirs.
@@ -114,4 +117,15 @@ pub enum Refusal {
     TooFar,
     #[error("the parts of a large write are missing or damaged; send it again")]
     Incomplete,
+    #[error("this chain's rules have no feature gate {0}; `sundog features` lists the gates")]
+    UnknownGate(Pubkey),
+    #[error("Sundog does not implement the feature gate {0}; `sundog features` lists the supported gates")]
+    UnsupportedGate(&'static str),
+    #[error("a running chain cannot migrate to Alpenglow; create one with --alpenglow instead")]
+    Migration,
+    #[error(
+        "consensus counts epochs from this gate's activation, and time travel does not move those; wait for it \
+         instead, on a chain with a small --slots-per-epoch"
+    )]
+    NeedsLedgerEpoch,
 }

@@ -13,7 +13,7 @@
 //! # Invariants
 //! - All cheats of one payload take effect, or none does.
 //! - All state is in accounts, so restart, snapshots and state sync need no special case.
-//! - No cheat changes an account that consensus depends on.
+//! - No cheat changes an account that consensus depends on, except to request a feature gate as its key holder could.
 //!
 //! # What this crate does not know
 //! Banks, RPC, and where imported accounts come from.
@@ -21,6 +21,7 @@
 mod cheat;
 pub mod clock;
 pub mod detached;
+pub mod gate_schedule;
 mod payload;
 mod plan;
 pub mod program;

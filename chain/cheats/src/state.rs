@@ -1,9 +1,10 @@
 //! The chain's state as cheats see it: which accounts they must leave alone, and which were closed.
 
 use crate::{
-    PROGRAM, TIMELINE,
+    PROGRAM, Refusal, TIMELINE,
     clock::{LEDGER_CLOCK, Pace},
     detached::is_staking_program,
+    gate_schedule::{GATE_SCHEDULE, GateTiming},
     own_account, own_address,
 };
 use solana_account::{Account, AccountSharedData, ReadableAccount};
@@ -29,6 +30,13 @@ pub trait State {
     fn is_staked(&self, _address: &Pubkey) -> bool {
         true
     }
+    /// When a feature gate would take effect if it were requested.
+    ///
+    /// # Errors
+    /// If this chain cannot activate it.
+    fn gate_timing(&self, gate: &Pubkey) -> Result<GateTiming, Refusal> {
+        Err(Refusal::UnknownGate(*gate))
+    }
 }
 
 /// Whether cheats must leave an address alone, given the account that it has or would get.
@@ -39,7 +47,8 @@ pub fn is_protected(state: &dyn State, address: &Pubkey, owner: Option<&Pubkey>)
         Some(owner) => PROTECTED_OWNERS.contains(owner),
         None => false,
     };
-    has_protected_owner || [PROGRAM, LEDGER_CLOCK, TIMELINE].contains(address) || state.is_reserved(address)
+    let is_own = [PROGRAM, LEDGER_CLOCK, TIMELINE, GATE_SCHEDULE].contains(address);
+    has_protected_owner || is_own || state.is_reserved(address)
 }
 
 /// The account that records that `address` was closed, so that a fork does not bring it back.

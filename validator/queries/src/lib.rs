@@ -26,6 +26,7 @@ pub mod entries;
 pub mod executions;
 pub mod explanation;
 pub mod failures;
+pub mod features;
 pub mod forks;
 pub mod gossip;
 pub mod gulfstream;

@@ -3,7 +3,7 @@
 use crate::executions::{Executions, RecordingReport, WriterReport};
 use crate::pages::{Abilities, AccountPage, FeedPage, HistoryPage, HoldingsPage, SlotPage};
 use crate::{Answer, Question, Reply, Silence, Source, Unanswered, Who};
-use crate::{failures::FailureReport, gossip::GossipReport, gulfstream::GulfStreamReport};
+use crate::{failures::FailureReport, features::FeatureReport, gossip::GossipReport, gulfstream::GulfStreamReport};
 use crate::{poh::PohReport, shreds::ShredsReport, transaction::TransactionReport};
 use serde_json::Value;
 use std::marker::PhantomData;
@@ -37,6 +37,16 @@ pub fn gulfstream() -> Query<GulfStreamReport> {
 /// The newest gossip messages.
 pub fn gossip() -> Query<GossipReport> {
     Query::of_all("explore/gossip")
+}
+
+/// The feature gates as of the confirmed block.
+pub fn features() -> Query<FeatureReport> {
+    Query::of_all("explore/features?commitment=confirmed")
+}
+
+/// The same as of the finalized block.
+pub fn finalized_features() -> Query<FeatureReport> {
+    Query::of_all("explore/features?commitment=finalized")
 }
 
 /// A slot's block, or why it has none.
@@ -128,7 +138,7 @@ macro_rules! facts {
 }
 
 facts!(TransactionReport, Vec<FailureReport>, ShredsReport, PohReport, GulfStreamReport, GossipReport);
-facts!(Executions, RecordingReport, WriterReport);
+facts!(Executions, RecordingReport, WriterReport, FeatureReport);
 facts!(FeedPage, SlotPage, AccountPage, HistoryPage, HoldingsPage, Abilities);
 
 /// Adds to answers on their way to a client. One that does not parse is passed on, for the client to report.

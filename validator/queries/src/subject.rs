@@ -35,6 +35,8 @@ pub enum Subject {
     Writer { execution: u64, account: Pubkey },
     /// A transaction's call stack and profile, preferably in the block of `slot`. Only a localnet answers.
     Debug { signature: Signature, slot: Option<u64> },
+    /// The feature gates, with when each took effect or will.
+    Features,
 }
 
 /// Which transactions a feed lists.
@@ -130,10 +132,11 @@ impl Subject {
                 signature: signature(text)?,
                 slot: parameters.take("slot", "the slot must be a whole number")?,
             },
+            ("features", "") => Self::Features,
             ("abilities", "") => Self::Abilities,
             _ => {
                 return Err("ask for feed, block/SLOT, account/ADDRESS, history/ADDRESS, holdings/ADDRESS, poh/SLOT, \
-                     debug/SIGNATURE, gulfstream, gossip or abilities");
+                     debug/SIGNATURE, gulfstream, gossip, features or abilities");
             }
         })
     }

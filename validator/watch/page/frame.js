@@ -11,8 +11,9 @@ const VIEWS = new Map([
   ['towers', ['Towers', towersView]],
   ['network', ['Faults', networkView]],
   ['numbers', ['Metrics', numbersView]],
+  ['features', ['Features']],
 ]);
-const EXPLORER_PAGES = new Map([['transaction', transactionPage], ['block', blockPage], ['account', accountPage]]);
+const EXPLORER_PAGES = new Map([['transaction', transactionPage], ['block', blockPage], ['account', accountPage], ['features', featuresPage]]);
 /** Alpenglow has no towers, so its certificates take their place. */
 const ALPENGLOW_VIEWS = new Map(VIEWS).set('towers', [
   'Certificates',

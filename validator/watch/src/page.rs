@@ -38,6 +38,7 @@ const SOURCES: &str = concat!(
     include_str!("../page/explorer/debug.js"),
     include_str!("../page/explorer/block.js"),
     include_str!("../page/explorer/holdings.js"),
+    include_str!("../page/explorer/features.js"),
     include_str!("../page/explorer/actions.js"),
     include_str!("../page/explorer/account.js"),
     include_str!("../page/timeline.js"),

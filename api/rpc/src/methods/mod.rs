@@ -110,6 +110,7 @@ pub(crate) const METHODS: &[(&str, Method)] = &[
     ("sendTransaction", Profiling(send::send_transaction)),
     ("simulateBundle", Long(jito::simulate::simulate_bundle)),
     ("simulateTransaction", Long(send::simulate_transaction)),
+    ("sundog_activateFeature", Short(cheats::activate_feature)),
     ("sundog_getAnchor", Short(proofs::get_anchor)),
     ("sundog_getBundle", Short(jito::statuses::get_bundle)),
     ("sundog_getCertificate", Long(proofs::get_certificate)),

@@ -1,5 +1,6 @@
 //! Computes the account writes of a payload, without changing anything.
 
+mod activation;
 mod deployment;
 mod time_travel;
 
@@ -162,6 +163,7 @@ impl Draft<'_> {
             Cheat::HoldTime { until } => self.hold_time(*until),
             Cheat::CatchUp { slot, timestamp } => self.catch_up(*slot, *timestamp),
             Cheat::ResetNetwork { remove } => self.reset_network(remove),
+            Cheat::ActivateFeature { gate, travel } => self.activate_feature(*gate, *travel),
         }
     }
 

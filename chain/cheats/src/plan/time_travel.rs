@@ -6,6 +6,7 @@ use super::Draft;
 use crate::{
     Destination, Refusal, TIMELINE, Timeline,
     clock::{LEDGER_CLOCK, Offset},
+    gate_schedule::{GATE_SCHEDULE, GateSchedule},
 };
 use solana_account::Account;
 use solana_clock::Clock;
@@ -26,6 +27,7 @@ struct Travel {
     shown: Clock,
     offset: Offset,
     timeline: Option<Timeline>,
+    gates: GateSchedule,
 }
 
 impl Travel {
@@ -36,6 +38,7 @@ impl Travel {
         }
         let distance = slot.saturating_sub(self.offset.ledger.slot + self.offset.slots);
         self.offset.slots += distance;
+        self.gates.follow_travel(self.offset.ledger.slot, distance);
 
         let Some(timeline) = &mut self.timeline else { return Ok(()) };
         if distance > 0 {
@@ -72,7 +75,14 @@ impl Draft<'_> {
         let shown = self.shown_clock();
         let stored = self.get(&LEDGER_CLOCK).as_ref().and_then(Offset::read);
         let offset = stored.unwrap_or_else(|| Offset { ledger: shown.clone(), ..Offset::default() });
-        Travel { shown, offset, timeline: self.get(&TIMELINE).as_ref().and_then(Timeline::read) }
+        let timeline = self.get(&TIMELINE).as_ref().and_then(Timeline::read);
+        Travel { shown, offset, timeline, gates: self.gate_schedule() }
+    }
+
+    /// The block's ledger slot, and how far its number is ahead of that.
+    pub(super) fn ledger_position(&self) -> (u64, u64) {
+        let Offset { ledger, slots, .. } = self.read_clock().offset;
+        (ledger.slot, slots)
     }
 
     fn write_clock(&mut self, travel: &Travel) -> Result<(), Refusal> {
@@ -86,6 +96,9 @@ impl Draft<'_> {
         self.put(LEDGER_CLOCK, travel.offset.to_account());
         if let Some(timeline) = &travel.timeline {
             self.put(TIMELINE, timeline.to_account());
+        }
+        if travel.gates != self.gate_schedule() {
+            self.put(GATE_SCHEDULE, travel.gates.to_account());
         }
         Ok(())
     }

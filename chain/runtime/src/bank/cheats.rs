@@ -2,6 +2,7 @@
 
 use super::{
     clock_offset::{self, ClockOffset},
+    gates,
     state::BankState,
 };
 use crate::{
@@ -20,6 +21,7 @@ use sundog_cheats::{
     PROGRAM, Payload, Refusal, State, Timeline, Writes,
     clock::{LEDGER_CLOCK, Pace},
     detached,
+    gate_schedule::{GATE_SCHEDULE, GateTiming},
 };
 use sundog_types::{Pubkey, Signature};
 use svm_stake::state::StakeStateV2;
@@ -72,6 +74,10 @@ impl State for CheatView<'_> {
 
     fn pace(&self) -> Pace {
         clock_offset::pace(self.state)
+    }
+
+    fn gate_timing(&self, gate: &Pubkey) -> Result<GateTiming, Refusal> {
+        gates::timing(self.state, gate)
     }
 
     /// It does not ask `stakes` for the account, since those change with every transaction of the block.
@@ -220,7 +226,11 @@ impl CheatState {
             match sundog_cheats::plan(&self.view(state, protected), &payload) {
                 Ok(writes) => {
                     has_new_clock |= writes.contains_key(&LEDGER_CLOCK);
+                    let has_new_schedule = writes.contains_key(&GATE_SCHEDULE);
                     has_new_program |= store_writes(state, writes);
+                    if has_new_schedule {
+                        gates::read_schedule(state);
+                    }
                 }
                 Err(refusal) => self.refuse(signature, refusal),
             }

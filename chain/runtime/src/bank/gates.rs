@@ -9,13 +9,25 @@ use solana_account::{ReadableAccount, WritableAccount};
 use solana_rent::Rent;
 use solana_sdk_ids::{feature, native_loader};
 use std::sync::Arc;
+use sundog_cheats::{
+    Refusal,
+    gate_schedule::{GATE_SCHEDULE, GateSchedule, GateTiming},
+};
 use sundog_types::{
-    Epoch, Pubkey,
+    Epoch, Pubkey, alpenglow,
     shred::{Gate, Gates},
 };
 
 /// The length of an activation slot in a gate's account: a tag and the slot.
 const ACTIVATION_BYTES: usize = 9;
+/// Like the gates of shreds, these count the ledger's epochs from their activation.
+const COUNTING_EPOCHS: [Pubkey; 5] = [
+    gates::reduce_stake_warmup_cooldown::ID,
+    gates::pico_inflation::ID,
+    gates::full_inflation::devnet_and_testnet::ID,
+    gates::full_inflation::mainnet::certusone::enable::ID,
+    gates::full_inflation::mainnet::certusone::vote::ID,
+];
 
 const fn feature_of(gate: Gate, rules: Rules) -> Pubkey {
     match gate {
@@ -51,21 +63,32 @@ pub(super) fn final_slot_time(state: &BankState) -> SlotTime {
     state.parameters.slot_times(&Features::new(state.features.rules, active)).at(u64::MAX)
 }
 
-/// Activates the gates that somebody has asked for, and changes what they change. Returns whether there were any.
-pub(super) fn activate_gates(state: &mut BankState) -> bool {
-    let mut new: Vec<Pubkey> = pending_gates(state).collect();
+/// Activates the pending gates whose time has come, and changes what they change. Returns whether there were any.
+/// `shown_slot` is the block's number.
+pub(super) fn activate_gates(state: &mut BankState, is_new_epoch: bool, shown_slot: u64) -> bool {
+    let slot = state.position.slot;
+    let mut new = due_gates(state, slot, is_new_epoch);
     if new.is_empty() {
         return false;
     }
+
     // In the order of addresses, so that every node stores them alike.
     new.sort_unstable();
-    let mut activation = vec![1];
-    activation.extend(state.position.slot.to_le_bytes());
+    let mut schedule = state.parameters.gate_schedule.clone();
     for gate in &new {
+        // Clients derive the epoch of a gate's activation from its account.
+        let since = if schedule.note_activation(gate, slot) { shown_slot } else { slot };
         let mut account = state.account(gate).expect("a gate that is pending has an account");
-        account.data_as_mut_slice()[..ACTIVATION_BYTES].copy_from_slice(&activation);
+        let data = account.data_as_mut_slice();
+        data[0] = 1;
+        data[1..ACTIVATION_BYTES].copy_from_slice(&since.to_le_bytes());
         state.store(*gate, account);
     }
+    if schedule != state.parameters.gate_schedule {
+        state.store_minted(GATE_SCHEDULE, schedule.to_account());
+        Arc::make_mut(&mut state.parameters).gate_schedule = schedule;
+    }
+
     let rules = state.features.rules;
     state.features = Arc::new(Features::new(rules, Features::active(rules, &|id| feature_activation(state, id))));
     state.slot_times = state.parameters.slot_times(&state.features);
@@ -81,18 +104,51 @@ fn pending_gates(state: &BankState) -> impl Iterator<Item = Pubkey> {
     state.features.rules.gates().iter().map(|gate| gate.id).filter(|id| is_pending(state, id))
 }
 
-fn is_pending(state: &BankState, gate: &Pubkey) -> bool {
+pub(super) fn is_pending(state: &BankState, gate: &Pubkey) -> bool {
     let account = state.account(gate).filter(|account| feature::check_id(account.owner()));
     account.is_some_and(|account| account.data().len() >= ACTIVATION_BYTES && account.data()[0] == 0)
 }
 
-/// In the last block of an epoch, the gates of the next one, if any becomes active then.
+/// The pending gates that a block in `slot` activates.
+fn due_gates(state: &BankState, slot: u64, is_new_epoch: bool) -> Vec<Pubkey> {
+    let schedule = &state.parameters.gate_schedule;
+    let scheduled = schedule.iter().filter(|entry| entry.activates_at <= slot && !state.features.has(&entry.gate));
+    let mut due = Vec::from_iter(scheduled.map(|entry| entry.gate));
+    if is_new_epoch {
+        due.extend(pending_gates(state).filter(|gate| schedule.get(gate).is_none()));
+    }
+    due
+}
+
+/// The gates of the next slot, if that activates any.
 pub(super) fn upcoming_gates(state: &BankState) -> Option<Active> {
     let next = state.position.slot + 1;
-    let is_last = state.parameters.epoch_schedule.get_epoch(next) > state.position.epoch;
-    let any = is_last && pending_gates(state).next().is_some();
-    let activated = |id: &Pubkey| if is_pending(state, id) { Some(next) } else { feature_activation(state, id) };
-    any.then(|| Features::active(state.features.rules, &activated))
+    let due = due_gates(state, next, state.parameters.epoch_schedule.get_epoch(next) > state.position.epoch);
+    let activated = |id: &Pubkey| if due.contains(id) { Some(next) } else { feature_activation(state, id) };
+    (!due.is_empty()).then(|| Features::active(state.features.rules, &activated))
+}
+
+/// Takes over the schedule that a cheat has written.
+pub(super) fn read_schedule(state: &mut BankState) {
+    let schedule = GateSchedule::read(state.account(&GATE_SCHEDULE).as_ref());
+    Arc::make_mut(&mut state.parameters).gate_schedule = schedule;
+    state.slot_times = state.parameters.slot_times(&state.features);
+}
+
+/// When a gate would take effect if a cheat requested it.
+pub(super) fn timing(state: &BankState, id: &Pubkey) -> Result<GateTiming, Refusal> {
+    let rules = state.features.rules;
+    let gate = rules.gate(id).ok_or(Refusal::UnknownGate(*id))?;
+    let counts_epochs =
+        COUNTING_EPOCHS.contains(id) || Gate::ALL.into_iter().any(|gate| feature_of(gate, rules) == *id);
+    match gate.support {
+        Support::Unsupported => Err(Refusal::UnsupportedGate(gate.name)),
+        Support::Permanent => Ok(GateTiming::Always),
+        Support::Gated if *id == alpenglow::GATE && !state.features.has(id) => Err(Refusal::Migration),
+        Support::Gated if counts_epochs => Ok(GateTiming::LedgerEpoch),
+        Support::Gated if rules::slot_time_gates().any(|(gate, _)| gate == *id) => Ok(GateTiming::SlotTime),
+        Support::Gated => Ok(GateTiming::NextEpoch),
+    }
 }
 
 fn change_parameters(state: &mut BankState, new: &[Pubkey]) {

@@ -180,13 +180,13 @@ impl Bank {
         let is_new_epoch = state.position.epoch != parent_epoch;
         self.consensus.begin(state);
 
+        let (supply, shown_slot) = (state.position.capitalization, self.cheats.clock.shown_slot(state));
+        if activate_gates(state, is_new_epoch, shown_slot) {
+            self.consensus = Consensus::new(state);
+            // Compiled programs may depend on the rules, so none is kept.
+            self.svm = self.cheats.clock.new_svm(state);
+        }
         if is_new_epoch {
-            let supply = state.position.capitalization;
-            if activate_gates(state) {
-                self.consensus = Consensus::new(state);
-                // Compiled programs may depend on the rules, so none is kept.
-                self.svm = self.cheats.clock.new_svm(state);
-            }
             state.stakes.enter(state.position.epoch);
             self.consensus.enter_epoch(state, &mut self.rewards, parent_epoch, supply);
         }

@@ -28,6 +28,7 @@ mod epoch_rewards;
 mod execute;
 mod fees;
 mod fields;
+mod gate_status;
 mod gates;
 mod groups;
 mod lifecycle;
@@ -54,6 +55,7 @@ pub use cheats::CheatState;
 pub use execute::{Executed, Simulation};
 pub use fees::Fees;
 pub use fields::RestoreError;
+pub use gate_status::{GateMoment, GateStatus};
 pub use lifecycle::BankError;
 
 use crate::{

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use solana_epoch_schedule::EpochSchedule;
 use solana_rent::Rent;
 use std::time::Duration;
+use sundog_cheats::gate_schedule::GateSchedule;
 use sundog_types::{HardForks, Hash, Pubkey};
 
 /// What the genesis and the operators set for all banks.
@@ -34,6 +35,9 @@ pub(crate) struct Parameters {
     /// Stored in an account, not here.
     #[serde(skip)]
     pub(crate) settings: ChainSettings,
+    /// Likewise.
+    #[serde(skip)]
+    pub(crate) gate_schedule: GateSchedule,
 }
 
 impl Parameters {
@@ -52,6 +56,7 @@ impl Parameters {
             inflation: config.inflation.clone(),
             // Building or decoding a genesis has already refused unknown settings.
             settings: ChainSettings::of(config).unwrap_or_default(),
+            gate_schedule: GateSchedule::default(),
         }
     }
 
@@ -60,7 +65,7 @@ impl Parameters {
         let duration = Duration::from_nanos(self.nanoseconds_per_slot);
         let slots_per_year = slots_per_year(self.nanoseconds_per_slot, self.ticks_per_slot);
         let genesis = SlotTime::of_genesis(duration, self.hashes_per_tick, slots_per_year);
-        SlotTimes::new(genesis, &features.active, &self.epoch_schedule)
+        SlotTimes::new(genesis, &features.active, &self.epoch_schedule, &self.gate_schedule)
     }
 
     /// How stake warms up and cools down under these gates.

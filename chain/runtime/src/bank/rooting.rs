@@ -25,6 +25,7 @@ use std::{
     collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
 };
+use sundog_cheats::gate_schedule::{GATE_SCHEDULE, GateSchedule};
 use sundog_types::{Pubkey, compact::CompactCollect, store::Batch};
 
 impl Bank {
@@ -137,7 +138,8 @@ impl Bank {
         let read = |key: &Pubkey| accounts.get(key).map(|(account, _)| account);
         let settings = ChainSettings::decode(read(&ChainSettings::ADDRESS).as_ref());
         let settings = settings.ok_or(RestoreError::Malformed("its chain settings"))?;
-        let parameters = Parameters { settings, ..fields.parameters };
+        let gate_schedule = GateSchedule::read(read(&GATE_SCHEDULE).as_ref());
+        let parameters = Parameters { settings, gate_schedule, ..fields.parameters };
         let features = Arc::new(Features::read(&|id| activation(&read(id)?)));
         let mut state = BankState::new(fields.position, Arc::new(parameters), features, accounts);
 

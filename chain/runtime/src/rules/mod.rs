@@ -16,6 +16,9 @@ use solana_sdk_ids::feature;
 use std::{collections::BTreeMap, fmt, str::FromStr};
 use sundog_types::Pubkey;
 
+/// The rest of a longer text is neither compared nor quoted.
+const GATE_NAME_CHARS_MAX: usize = 100;
+
 /// The active gates, each with its activation slot.
 pub(crate) type Active = BTreeMap<Pubkey, u64>;
 
@@ -85,6 +88,21 @@ impl Rules {
     pub fn gate(self, id: &Pubkey) -> Option<&'static KnownGate> {
         self.gates().iter().find(|gate| gate.id == *id)
     }
+}
+
+/// The address that a gate's name or address stands for. Some gates have moved, so the names of `rules` come first.
+///
+/// # Errors
+/// If the text is neither. The message suggests the most similar name.
+pub fn gate_address(text: &str, rules: Rules) -> Result<Pubkey, String> {
+    let text = text.trim();
+    let known = || [rules, Rules::V4_4, Rules::V3_1].into_iter().flat_map(Rules::gates);
+    known().find(|gate| gate.name == text).map(|gate| gate.id).or_else(|| text.parse().ok()).ok_or_else(|| {
+        let text: String = text.chars().take(GATE_NAME_CHARS_MAX).collect();
+        let likeness = |gate: &KnownGate| strsim::jaro_winkler(gate.name, &text);
+        let near = known().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
+        format!("`{text}` is not a feature gate; did you mean {}?", near.map_or("none", |gate| gate.name))
+    })
 }
 
 /// The `feature-set` number of Agave 3.1.12. [`Rules::feature_set`] gives that of any chain.

@@ -4,6 +4,7 @@
 use super::{Active, gates};
 use solana_epoch_schedule::EpochSchedule;
 use std::time::Duration;
+use sundog_cheats::gate_schedule::GateSchedule;
 use sundog_types::Pubkey;
 
 /// The slot time that the limits below are stated for, in milliseconds.
@@ -19,6 +20,8 @@ const DATA_SHREDS: u64 = 32_768;
 const STAKE_REWARDS: u64 = 4_096;
 const TICKET_LAMPORTS: u64 = 1_600_000_000;
 const HASHES_PER_TICK: u64 = 62_500;
+/// A tick needs one hash of its own, and one for an entry before it.
+const HASHES_PER_TICK_MIN: u64 = 2;
 
 /// Each gate with its slot time in milliseconds and its slots per year, shortest first. Rewards depend on the exact
 /// floating-point values, so they are listed and not computed.
@@ -68,6 +71,12 @@ impl SlotTime {
         Self { duration, hashes_per_tick, slots_per_year, limit_ms: FULL_MS }
     }
 
+    /// The hashes between two ticks of a shorter slot, at the same hash rate.
+    fn hashes_per_tick_in(&self, shorter: Duration) -> Option<u64> {
+        let hashes = u128::from(self.hashes_per_tick?) * shorter.as_nanos() / self.duration.as_nanos();
+        Some(u64::try_from(hashes).expect("the slot is no longer than before").max(HASHES_PER_TICK_MIN))
+    }
+
     /// The price of an epoch's admission ticket under Alpenglow, whatever the epoch's length.
     pub(crate) const fn ticket_lamports(&self) -> u64 {
         TICKET_LAMPORTS * self.limit_ms / FULL_MS
@@ -104,15 +113,22 @@ impl SlotTimes {
     }
 
     /// A gate applies from the epoch after its activation, even if the genesis has it, and never lengthens slots.
-    pub(crate) fn new(genesis: SlotTime, active: &Active, schedule: &EpochSchedule) -> Self {
+    /// One that a cheat has requested applies when `requested` says.
+    pub(crate) fn new(genesis: SlotTime, active: &Active, schedule: &EpochSchedule, requested: &GateSchedule) -> Self {
         let mut times = Self::constant(genesis);
         let mut shorter_from = u64::MAX;
         for (gate, ms, slots_per_year) in REDUCTIONS {
             let duration = Duration::from_millis(ms);
             let Some(slot) = active.get(&gate).filter(|_| duration <= genesis.duration) else { continue };
-            let from = schedule.get_first_slot_in_epoch(schedule.get_epoch(*slot).saturating_add(1));
+            let (from, hashes_per_tick) = match requested.get(&gate) {
+                // Mainnet keeps its hash rate through these gates. A localnet keeps its own, which a laptop can afford.
+                Some(entry) => (entry.effective_at(), genesis.hashes_per_tick_in(duration)),
+                None => (
+                    schedule.get_first_slot_in_epoch(schedule.get_epoch(*slot).saturating_add(1)),
+                    genesis.hashes_per_tick.map(|_| HASHES_PER_TICK * ms / FULL_MS),
+                ),
+            };
             if from < shorter_from {
-                let hashes_per_tick = genesis.hashes_per_tick.map(|_| HASHES_PER_TICK * ms / FULL_MS);
                 times.0.insert(1, (from, SlotTime { duration, hashes_per_tick, slots_per_year, limit_ms: ms }));
                 shorter_from = from;
             }
@@ -153,7 +169,7 @@ mod tests {
         let id = |ms: u64| REDUCTIONS.iter().find(|reduction| reduction.1 == ms).expect("a gate").0;
         let active = gates.iter().map(|(ms, slot)| (id(*ms), *slot)).collect();
         let genesis = SlotTime::of_genesis(Duration::from_millis(genesis_ms), Some(7), 1_000.0);
-        SlotTimes::new(genesis, &active, &EpochSchedule::custom(100, 100, false))
+        SlotTimes::new(genesis, &active, &EpochSchedule::custom(100, 100, false), &GateSchedule::default())
     }
 
     fn milliseconds(times: &SlotTimes) -> [u128; 5] {

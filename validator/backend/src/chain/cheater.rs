@@ -25,6 +25,10 @@ impl Cheater for NodeChain {
         network_reset::plan(genesis, &view.confirmed, &view.peers)
     }
 
+    fn gate_address(&self, text: &str) -> Result<Pubkey, String> {
+        sundog_runtime::rules::gate_address(text, self.view().processed.rules())
+    }
+
     fn is_protected(&self, address: &Pubkey, owner: &Pubkey) -> bool {
         sundog_cheats::is_protected(&self.view().processed.cheat_state(), address, Some(owner))
     }

@@ -7,6 +7,7 @@ mod account;
 mod block;
 mod bundles;
 mod executions;
+mod features;
 mod feed;
 mod holdings;
 mod row;
@@ -64,6 +65,7 @@ impl Explorer {
             Subject::Holdings(address) => {
                 holdings::describe(&BankFacts::numbered(bank_at(view, commitment)), address).to_json()
             }
+            Subject::Features => features::describe(bank_at(view, commitment)).to_json(),
             Subject::Executions(signature) => executions::of_transaction(&forks, signature).to_json(),
             Subject::ExecutionsFrom(next) => executions::since(&forks, *next).to_json(),
             Subject::Recording(id) => {

@@ -213,3 +213,13 @@ export interface DebugReport {
   profile: Profile | null;
   divergence: Divergence | null;
 }
+
+export interface GateMoment { slot: number; epoch: number; remaining_ms: number }
+export interface FeatureGate {
+  name: string;
+  address: string;
+  state: 'inactive' | 'pending' | 'active';
+  activation: GateMoment | null;
+  slot_time: { slot_ms: number; from: GateMoment } | null;
+}
+export interface FeatureReport { rules: string; slot: number; slot_ms: number; gates: FeatureGate[] }

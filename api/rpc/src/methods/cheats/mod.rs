@@ -28,12 +28,18 @@ use solana_sdk_ids::sysvar;
 use sundog_cheats::{AccountChange, Cheat, TokenChange, token};
 use sundog_types::Pubkey;
 
-/// How the names of these methods begin.
-pub(crate) const PREFIX: &str = "surfnet_";
+/// How the names of Surfpool's methods begin.
+const PREFIX: &str = "surfnet_";
+/// The one cheatcode that Surfpool lacks.
+const ACTIVATE_FEATURE: &str = "sundog_activateFeature";
 /// The most accounts that one `resetAccount` removes.
 const RESETS_MAX: usize = 100_000;
 /// The block height at which every node of a new cluster has voted.
 const STARTED_HEIGHT: u64 = 2;
+
+pub(crate) fn is_cheatcode(method: &str) -> bool {
+    method.starts_with(PREFIX) || method == ACTIVATE_FEATURE
+}
 
 fn cheater(chain: &dyn Chain) -> Result<&dyn Cheater, RpcError> {
     let hint = "Method not found: cheatcodes need a chain created with `sundog localnet --cheatcodes --reset`";
@@ -211,6 +217,21 @@ pub(super) fn set_program_authority(chain: &dyn Chain, mut params: Params) -> Re
     let program = take_address(&mut params, 0)?;
     let authority = optional_address(params.take(1)?)?;
     apply(chain, &[program], vec![Cheat::SetProgramAuthority { program, authority }])
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ActivationConfig {
+    travel: bool,
+}
+
+/// `sundog_activateFeature`
+pub(super) fn activate_feature(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
+    let cheater = cheater(chain)?;
+    params.arity(1, 2)?;
+    let gate = cheater.gate_address(&params.take::<String>(0)?).map_err(RpcError::invalid_params)?;
+    let ActivationConfig { travel } = params.config(1)?;
+    apply(chain, &[], vec![Cheat::ActivateFeature { gate, travel }])
 }
 
 /// `surfnet_resetNetwork`

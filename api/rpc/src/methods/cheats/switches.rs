@@ -1,6 +1,6 @@
 //! The methods that turn cheatcodes off and on. They configure the node that is called, and are not chain state.
 
-use super::{PREFIX, cheater};
+use super::{cheater, is_cheatcode};
 use crate::{
     Chain, Commitment, RpcError,
     methods::{METHODS, with_context},
@@ -33,7 +33,7 @@ struct Config {
 }
 
 fn cheatcodes() -> impl Iterator<Item = &'static str> {
-    METHODS.iter().map(|(name, _)| *name).filter(|name| name.starts_with(PREFIX)).chain(UNSUPPORTED)
+    METHODS.iter().map(|(name, _)| *name).filter(|name| is_cheatcode(name)).chain(UNSUPPORTED)
 }
 
 fn find(name: &str) -> Result<&'static str, &'static str> {
@@ -53,7 +53,7 @@ impl Switches {
 
     /// Refuses a method that is disabled.
     pub(crate) fn check(&self, method: &str) -> Result<(), RpcError> {
-        if method.starts_with(PREFIX) && self.disabled().contains(method) {
+        if is_cheatcode(method) && self.disabled().contains(method) {
             return Err(RpcError::invalid_request(format!("Cheatcode rpc method: {method} is currently disabled")));
         }
         Ok(())

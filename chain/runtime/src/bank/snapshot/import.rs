@@ -205,6 +205,7 @@ fn rooted(bank: BankFile, block_id: Option<Hash>, statuses: &[u8], genesis_hash:
         inflation: bank.inflation,
         // Restoring the bank reads them from the imported accounts.
         settings: crate::genesis::ChainSettings::default(),
+        gate_schedule: sundog_cheats::gate_schedule::GateSchedule::default(),
     };
     let is_usable = |hash: &Hash| queue.age(hash).is_some_and(|age| age <= PROCESSING_AGE_MAX);
     let (mut slots, landed) = status_file::decode(statuses, &is_usable)?;

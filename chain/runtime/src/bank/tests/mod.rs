@@ -1,5 +1,6 @@
 //! Tests with banks made by hand, for cases that no ledger of the vectors contains.
 
+mod activation;
 mod behaviour;
 mod cheats;
 mod collectors;

@@ -291,6 +291,10 @@ impl Alpenglow {
         let block = chain.frozen_block(bank.slot()).expect("it was just frozen");
         let parent = chain.frozen_block(bank.parent_slot()).expect("a frozen block has its parent");
         self.check_history(bank, chain, out);
+        // After time travel, a feature gate can shorten the slots in the middle of an epoch.
+        if bank.cheat_authority().is_some() {
+            self.votor.shorten_slots(chain.forks.root_bank().slot_time(chain.root).duration);
+        }
         // A node that is catching up learns of finality only from footers.
         if let Some(finality) = bank.footer().and_then(|footer| footer.finality.as_ref()) {
             self.blocks.add_final(finality.block);

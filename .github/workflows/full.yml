@@ -19,6 +19,7 @@ jobs:
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v6
+        with: { fetch-depth: 0 } # The slow tests upgrade from an earlier commit.
       - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
       - if: matrix.part == 'deny'
         run: cargo install --locked cargo-deny@^0.19

@@ -81,7 +81,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ("validator/telemetry", Io::No, "chain/types validator/queries"),
     ("validator/faults", Io::No, "chain/types validator/telemetry"),
     ("validator/watch", Io::No, "validator/telemetry"),
-    ("tools/scenario", Io::No, "chain/types chain/cheats validator/telemetry validator/faults"),
+    ("tools/scenario", Io::No, "chain/types chain/cheats chain/runtime validator/telemetry validator/faults"),
     (
         "tools/sim",
         Io::No,

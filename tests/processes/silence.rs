@@ -54,6 +54,8 @@ const READERS: &[&str] = &[
     "localnet time-travel --slot 9000",
     "localnet pause-clock",
     "localnet resume-clock",
+    "localnet activate-feature enable_sha512_syscall",
+    "features",
     "validator exit --force --ledger LEDGER",
     "validator monitor --ledger LEDGER",
     "validator ready --ledger LEDGER",
@@ -67,7 +69,7 @@ const REPORTERS: &[&str] =
 
 /// These read only files, start nodes of their own, or give the supervisor an order. Each includes its subcommands.
 const OTHERS: &[(&str, &str)] = &[
-    ("", "anchor bench compare completions coverage features genesis keygen merge relay replay scenario sim"),
+    ("", "anchor bench compare completions coverage genesis keygen merge relay replay scenario sim"),
     ("", "console stake surfpool test"),
     ("ledger ", "accounts block list renew repair verify"),
     (
@@ -85,6 +87,8 @@ const ORDERS: &[&str] = &[
     "localnet dashboard",
     "localnet kill 0",
     "localnet restart --hard-fork",
+    "localnet restart --rolling",
+    "localnet restart 0 --set workers=1",
     "localnet save a",
     "localnet set-identity 0 KEYPAIR",
     "localnet stop",
@@ -227,7 +231,9 @@ fn leave_killed_localnet(directory: &Path) {
     let localnet = start(directory, &["--cheatcodes", "--validators", "1"]);
     let node = integer(&localnet.cluster()["nodes"][0]["pid"]) as u32;
     drop(localnet);
-    until("its node has ended too", || !process::is_running(node));
+    // A process counts as ended once its first thread has, but the others keep its files open a little longer.
+    let lock = fs::File::open(directory.join("lock")).unwrap();
+    until("its node has ended too", || !process::is_running(node) && lock.try_lock_shared().is_ok());
     assert!(directory.join("cluster.json").exists());
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Every test names its seed, so that a failure can be replayed, also with `sundog sim --seed`.
 
+mod activation;
 mod agreement;
 mod alpenglow;
 mod bundles;

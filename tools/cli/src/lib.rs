@@ -17,6 +17,7 @@ mod entrypoints;
 mod heartbeat;
 mod help;
 mod hints;
+mod node_settings;
 mod printer;
 pub mod query;
 mod spellings;

@@ -40,13 +40,13 @@ impl Default for Setup {
 
 /// Whether a call is a cheat or an airdrop.
 pub(crate) fn is_setup(call: &Call) -> bool {
-    call.method == "requestAirdrop" || call.method.starts_with("surfnet_")
+    ["requestAirdrop", "sundog_activateFeature"].contains(&call.method.as_str()) || call.method.starts_with("surfnet_")
 }
 
 /// Whether a request may make the chain forget or renumber its blocks.
 pub(crate) fn rewrites_history(request: &[u8]) -> bool {
-    str::from_utf8(request)
-        .is_ok_and(|text| text.contains("surfnet_resetNetwork") || text.contains("surfnet_timeTravel"))
+    let methods = ["surfnet_resetNetwork", "surfnet_timeTravel", "sundog_activateFeature"];
+    str::from_utf8(request).is_ok_and(|text| methods.iter().any(|method| text.contains(method)))
 }
 
 impl Setup {

@@ -35,6 +35,7 @@ pub mod genesis;
 pub mod nodes;
 pub mod ports;
 pub mod predecessor;
+pub mod process_group;
 pub mod recording;
 pub mod spec;
 pub mod staking;

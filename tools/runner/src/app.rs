@@ -3,15 +3,12 @@
 use anyhow::{Context as _, bail};
 use std::{
     fs::File,
-    hash::{BuildHasher as _, RandomState},
     io::{Read as _, Seek as _, SeekFrom, Write},
-    os::unix::{fs::FileExt as _, process::CommandExt as _},
-    path::Path,
-    process::{Child, Command, ExitStatus, Stdio},
+    os::unix::fs::FileExt as _,
+    process::{Child, Command, ExitStatus},
     time::{Duration, Instant},
 };
-use sundog_localnet::Interrupt;
-use sundog_terminal::invocation::meant;
+use sundog_localnet::{Interrupt, process_group::ProcessGroup};
 
 /// How much of the end of the app's output is kept.
 const OUTPUT_BYTES_MAX: u64 = 16 * 1024;
@@ -23,28 +20,6 @@ const STOP_WAIT: Duration = Duration::from_millis(500);
 
 /// The failure of an app that its caller stopped.
 pub(crate) const STOPPED: &str = "stopped";
-
-/// Marks the processes of one run, so that those which start a group of their own are found too.
-pub(crate) const MARKER: &str = "_SUNDOG_RUN";
-
-/// Lets a guard survive a signal that is sent to a whole process tree.
-pub(crate) const IGNORE_SIGNALS: &str = "trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE";
-
-/// Kills every process whose environment has the script's argument. It does nothing without `/proc`.
-pub(crate) const KILL_MARKED: &str = r#"
-    for file in $(grep -lsxzF "$1" /proc/[0-9]*/environ); do
-        process=${file%/environ}
-        kill -s KILL "${process#/proc/}"
-    done
-"#;
-
-/// The script of a group's leader. Its argument is the run's marker.
-const GUARD: [&str; 4] = [
-    IGNORE_SIGNALS,
-    r#"while read -r line && [ "$line" != end ]; do kill -s INT 0; done"#,
-    KILL_MARKED,
-    "kill -s KILL 0",
-];
 
 /// What to run, and for how long at most.
 pub(crate) struct Launch<'a> {
@@ -61,42 +36,6 @@ pub(crate) struct Ending {
     pub code: Option<u8>,
     /// The end of its standard output and error.
     pub output: String,
-}
-
-/// A process group that is killed when this is dropped, or when this process dies in any way.
-///
-/// Its leader is a shell that reads a pipe: an empty line interrupts the group, and `end` or a closed pipe kills it.
-struct Group(Child);
-
-impl Group {
-    fn start(run_id: &str) -> std::io::Result<Self> {
-        let mut shell = Command::new("/bin/sh");
-        shell.args(["-c", &GUARD.join("\n"), "sh", &format!("{MARKER}={run_id}")]).process_group(0);
-        shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map(Self)
-    }
-
-    /// Does what Ctrl-C does in a terminal.
-    fn interrupt(&mut self) {
-        if let Some(pipe) = &mut self.0.stdin {
-            // If this fails, the group is killed a little later anyway.
-            let _ = pipe.write_all(b"\n");
-        }
-    }
-}
-
-impl Drop for Group {
-    fn drop(&mut self) {
-        end_guard(&mut self.0);
-    }
-}
-
-/// Tells a guard to clean up, and waits until it has. Closing its pipe is not enough: on macOS, a process that another
-/// thread starts can inherit the pipe.
-pub(crate) fn end_guard(guard: &mut Child) {
-    if let Some(pipe) = &mut guard.stdin {
-        let _ = pipe.write_all(b"end\n");
-    }
-    let _ = guard.wait();
 }
 
 /// Runs a command until it exits, its time is up, or `stop` returns true.
@@ -119,15 +58,10 @@ pub(crate) fn run_with_echo(
 ) -> anyhow::Result<Ending> {
     let (program, arguments) = words.split_first().context("there is no command")?;
     let mut log = tempfile::tempfile().context("cannot create a temporary file")?;
-    let run_id = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
-    let mut group = Group::start(&run_id).context("cannot start /bin/sh")?;
     let mut command = Command::new(program);
-    command.args(arguments).envs(environment.iter().cloned()).current_dir(meant(Path::new(".")));
-    // If this command itself runs inside a test, the app must not take itself for a part of that test.
-    command.env_remove("NODE_TEST_CONTEXT").env_remove("_SUNDOG_RUNNING").env_remove("_SUNDOG_VITEST_WORKER");
-    command.env(MARKER, run_id).process_group(i32::try_from(group.0.id())?);
-    command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log.try_clone()?);
-    let mut child = command.spawn().with_context(|| format!("cannot run `{program}`; check the command after `--`"))?;
+    command.args(arguments).envs(environment.iter().cloned());
+    command.stdout(log.try_clone()?).stderr(log.try_clone()?);
+    let (mut group, mut child) = ProcessGroup::spawn(&mut command)?;
 
     let mut echoed = 0;
     let mut catch_up = || {
@@ -251,17 +185,5 @@ mod tests {
         let reader = std::thread::spawn(move || std::fs::read(pipe).expect("a pipe"));
         assert_eq!(shell(&script, Duration::from_secs(600)).failure, None);
         assert!(reader.join().expect("no panic").is_empty());
-    }
-
-    #[test]
-    fn a_group_ends_even_if_another_process_has_inherited_its_pipe() {
-        use std::os::{fd::AsFd as _, unix::process::ExitStatusExt as _};
-
-        let group = Group::start("inherited-pipe").unwrap();
-        let mut member = Command::new("sleep").arg("600").process_group(group.0.id().cast_signed()).spawn().unwrap();
-        let _inherited = group.0.stdin.as_ref().unwrap().as_fd().try_clone_to_owned().unwrap();
-
-        drop(group);
-        assert_eq!(member.wait().unwrap().signal(), Some(9));
     }
 }

@@ -1,6 +1,5 @@
 //! The one temporary directory of a command. It is removed however the command ends.
 
-use crate::app::{IGNORE_SIGNALS, KILL_MARKED, end_guard};
 use anyhow::Context as _;
 use std::{
     ffi::OsString,
@@ -10,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };
+use sundog_localnet::process_group::{IGNORE_SIGNALS, KILL_MARKED, end_guard};
 use sundog_terminal::invocation::quoted;
 use tempfile::TempDir;
 

@@ -1,9 +1,14 @@
 //! Cheatcodes in words, as scenario steps and `sundog localnet` take them.
 
-use clap::{ArgGroup, Subcommand};
+use crate::CommandStep;
+use clap::{ArgGroup, Args, Subcommand};
 use std::fmt::{self, Display};
 use sundog_cheats::{AccountChange, Cheat, Destination, Payload, TokenChange, token};
 use sundog_faults::{Refusal, refuse};
+use sundog_runtime::{
+    Rules,
+    rules::{Support, gate_address},
+};
 use sundog_types::Pubkey;
 
 /// What rules call the last cheat's transaction.
@@ -94,6 +99,51 @@ pub enum Cheating {
         /// The new upgrade authority.
         authority: Option<Pubkey>,
     },
+    /// Cheatcode: make a feature gate pending, so that the next epoch activates it.
+    ActivateFeature(Activation),
+    /// No cheatcode, but a step that runs the user's command. [`Deed`](crate::Deed) is released, and cannot gain a variant.
+    #[command(skip)]
+    Command(CommandStep),
+}
+
+/// The arguments of `activate-feature`.
+#[derive(Clone, Debug, PartialEq, Eq, Args)]
+#[non_exhaustive]
+pub struct Activation {
+    /// The gate's name or address. `sundog features` lists them.
+    pub gate: String,
+    /// Wait until the gate has taken effect.
+    #[arg(long)]
+    pub wait: bool,
+    /// Move the clock to the epoch in which it takes effect, and wait until it has.
+    #[arg(long)]
+    pub travel: bool,
+}
+
+impl Activation {
+    /// Whether the command ends only once the gate is in effect.
+    #[must_use]
+    pub const fn waits(&self) -> bool {
+        self.wait || self.travel
+    }
+
+    /// The gate's address under the rules of a chain with cheatcodes.
+    pub(crate) fn address(&self) -> Result<Pubkey, Refusal> {
+        let address = known_gate(&self.gate)?;
+        match Rules::default().gate(&address) {
+            Some(gate) if gate.support == Support::Unsupported => {
+                Err(Refusal(sundog_cheats::Refusal::UnsupportedGate(gate.name).to_string()))
+            }
+            _ => Ok(address),
+        }
+    }
+}
+
+/// The address of a gate that a scenario's chain knows.
+pub(crate) fn known_gate(text: &str) -> Result<Pubkey, Refusal> {
+    let address = gate_address(text, Rules::default()).map_err(Refusal)?;
+    let unknown = || Refusal(sundog_cheats::Refusal::UnknownGate(address).to_string());
+    Rules::default().gate(&address).map(|gate| gate.id).ok_or_else(unknown)
 }
 
 fn hex(text: &str) -> Result<Vec<u8>, Refusal> {
@@ -105,7 +155,7 @@ impl Cheating {
     /// The cheat that these words ask for.
     ///
     /// # Errors
-    /// If data is not hex.
+    /// If data is not hex, or a feature gate is unknown.
     pub fn cheat(&self) -> Result<Cheat, Refusal> {
         Ok(match self.clone() {
             Self::SetAccount { address, lamports, owner, data, executable } => {
@@ -137,6 +187,10 @@ impl Cheating {
                 Cheat::WriteProgram { program, offset, bytes: hex(&code)?, authority }
             }
             Self::SetProgramAuthority { program, authority } => Cheat::SetProgramAuthority { program, authority },
+            Self::ActivateFeature(activation) => {
+                Cheat::ActivateFeature { gate: activation.address()?, travel: activation.travel }
+            }
+            Self::Command(step) => refuse!("`{step}` is not a cheatcode"),
         })
     }
 
@@ -191,6 +245,11 @@ impl Display for Cheating {
                     authority.map(|key| format!(" {key}")).unwrap_or_default(),
                 ]
             }
+            Self::ActivateFeature(Activation { gate, wait, travel }) => {
+                let switch = |is_set, name: &str| if is_set { format!(" --{name}") } else { String::new() };
+                vec![format!("activate-feature {gate}"), switch(wait, "wait"), switch(travel, "travel")]
+            }
+            Self::Command(step) => vec![step.to_string()],
         };
         f.write_str(&parts.concat())
     }

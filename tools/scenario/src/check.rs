@@ -1,7 +1,7 @@
 //! What can be found wrong in a scenario without playing it.
 
 use crate::{
-    Consensus, Deed, Rule, Scenario, Step,
+    Cheating, CommandStep, Consensus, Deed, Rule, Scenario, Step,
     deed::Signing,
     rule::{Fact, When},
 };
@@ -33,6 +33,8 @@ struct SoFar<'a> {
     nodes: usize,
     down: BTreeSet<usize>,
     transfers: BTreeSet<&'a str>,
+    /// The names under which the user's command has been started.
+    runs: BTreeSet<&'a str>,
     has_load: bool,
 }
 
@@ -63,6 +65,13 @@ impl Scenario {
             within(&format!("{path}.at"), next, 0..=SLOTS_MAX)?;
             so_far.step(&path, step)?;
             slot = next;
+        }
+        for node in self.node_settings().keys() {
+            at(&format!("cluster.settings.node-{node}"), so_far.exists(*node))?;
+        }
+        if let (Some(real), Some(simulated)) = (self.needs_processes(), self.simulated()) {
+            let why = format!("only the simulator supports `{simulated}`, and it cannot {real}; remove one of the two");
+            demand("step", false, &why)?;
         }
         if let Some(load) = &self.load {
             within("load.rate", load.rate, 1..=1_000)?;
@@ -132,10 +141,18 @@ impl<'a> SoFar<'a> {
         Network::default().apply(&Verb::Act(node, Act::Kill), self.nodes)
     }
 
+    fn has_run(&self, name: &str) -> Result<(), Refusal> {
+        if !self.runs.contains(name) {
+            refuse!("no run of your command is named `{name}` yet; add a `start {name}` step before this one");
+        }
+        Ok(())
+    }
+
     fn step(&mut self, path: &str, step: &'a Step) -> Result<(), Wrong> {
         at(&format!("{path}.when"), step.when.iter().try_for_each(|rule| self.rule(rule, "when")))?;
         at(&format!("{path}.do"), step.deed.iter().try_for_each(|deed| self.deed(deed)))?;
-        let lasts = step.span.is_none() || step.verb().is_some_and(Verb::lasts);
+        let starts_command = step.command().is_some_and(|command| !matches!(command, CommandStep::Stop { .. }));
+        let lasts = step.span.is_none() || step.verb().is_some_and(Verb::lasts) || starts_command;
         demand(
             &format!("{path}.for"),
             lasts,
@@ -148,6 +165,11 @@ impl<'a> SoFar<'a> {
         let verb = match deed {
             Deed::Order(order) if order.span.is_some() => refuse!("the duration is set twice; remove --for or `for`"),
             Deed::Order(order) => &order.verb,
+            Deed::Cheat(Cheating::Command(CommandStep::Stop { name })) => return self.has_run(name),
+            Deed::Cheat(Cheating::Command(step)) => {
+                self.runs.insert(step.name());
+                return Ok(());
+            }
             Deed::Cheat(cheating) => {
                 self.transfers.insert(crate::cheating::NAME);
                 return cheating.payload().map(drop);
@@ -181,6 +203,8 @@ impl<'a> SoFar<'a> {
             (Fact::Transfer(name, _), _) if !self.transfers.contains(&**name) => {
                 refuse!("there is no transfer named `{name}` yet; add a `send {name}` step before this one")
             }
+            (Fact::Run(name, _), _) if !self.runs.contains(&**name) => self.has_run(name),
+            (Fact::Run(..), _) if rule.node.is_some() => refuse!("your command runs on no node; remove `on`"),
             (Fact::LoadLands { .. } | Fact::ScansConsistent, _) if !self.has_load => {
                 refuse!("there are no transfers; add [load] with a `rate`")
             }

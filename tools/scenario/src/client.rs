@@ -171,9 +171,13 @@ impl Client {
     ) -> Result<String, Refusal> {
         let (blockhash, last_valid) = blockhash(stage, node)?;
         let transaction = cheating.payload()?.sign(&self.payer, blockhash, nonce);
-        stage.send(node, &transaction, Sending::default()).map_err(|why| {
-            Refusal(format!("{why}; cheats cannot change accounts that consensus depends on, or a missing program"))
-        })?;
+        let limits = match cheating {
+            Cheating::ActivateFeature(_) => {
+                "a chain cannot migrate to Alpenglow, and --travel does not reach gates of Turbine, inflation or stake warmup"
+            }
+            _ => "cheats cannot change accounts that consensus depends on, or a missing program",
+        };
+        stage.send(node, &transaction, Sending::default()).map_err(|why| Refusal(format!("{why}; {limits}")))?;
         let signature = transaction.signatures[0];
         let named = Named { payee: Pubkey::default(), transaction, last_valid, refusal: None };
         self.named.insert(cheating::NAME.to_owned(), named);

@@ -1,8 +1,8 @@
 //! What a step does: something to the cluster, or something that an app would.
 
-use crate::Cheating;
+use crate::{Cheating, CommandStep};
 use std::{fmt, str::FromStr};
-use sundog_faults::{Order, Refusal, in_words, notation};
+use sundog_faults::{Order, Refusal, in_words, notation, refuse};
 
 /// The `do` of a step.
 #[derive(Clone, Debug, PartialEq, clap::Subcommand)]
@@ -53,10 +53,17 @@ impl FromStr for Deed {
     type Err = Refusal;
 
     fn from_str(line: &str) -> Result<Self, Refusal> {
+        if CommandStep::is_meant_by(line) {
+            return Ok(Self::Cheat(Cheating::Command(line.parse()?)));
+        }
         // Addresses are case-sensitive.
         let exact = line.trim().trim_start_matches("sundog localnet");
         if exact.split_whitespace().next().is_some_and(<Cheating as clap::Subcommand>::has_subcommand) {
             return Order::read(exact);
+        }
+        let is_setup = |word: &str| ["--binary", "--set"].contains(&word.split('=').next().unwrap_or_default());
+        if line.split_whitespace().any(is_setup) {
+            refuse!("a step cannot change a node's binary or settings; put settings under [cluster.settings.node-N]");
         }
         Order::read(line.to_lowercase().trim().trim_start_matches("sundog localnet"))
     }

@@ -1,15 +1,17 @@
 //! Whether a rule's fact is true at this moment.
 
 use crate::{
-    Broken, Level, Life, Rule, Stage, Transfers,
+    Broken, Level, Life, Rule, Stage, Transfers, balance,
     client::Client,
     compat::wording,
     picture::{Picture, Seen},
-    rule::{Fact, Fate, Finding},
+    rule::{Fact, Fate, Finding, RunFact},
+    runs::Runs,
     scan,
 };
 use std::collections::BTreeSet;
 use sundog_faults::{Fault, Network, notation::word};
+use sundog_types::Pubkey;
 
 /// The moment at which a rule began to be checked.
 #[derive(Clone)]
@@ -27,6 +29,7 @@ pub struct Facts<'a> {
     pub client: Client,
     /// The nodes that lag on purpose. Without blocks their clocks follow the time, and so outrun a slow chain.
     pub lagging: BTreeSet<usize>,
+    pub runs: Runs,
 }
 
 fn furthest(nodes: &[Seen], level: Level) -> u64 {
@@ -79,6 +82,11 @@ impl Facts<'_> {
         let asked = self.asked(rule);
         match rule.fact {
             Fact::Transfer(_, Fate::Refused) => None,
+            Fact::Run(ref name, ref fact) => self.runs.missing_evidence(name, fact, rule.is_denied),
+            Fact::Balance(balance::Balance { address, .. }) | Fact::Feature { gate: address, .. } => {
+                let node = rule.node.unwrap_or_else(|| self.best());
+                self.stage.balance(node, &address).is_none().then_some("the node to query does not respond")
+            }
             Fact::Transfer(..) | Fact::Counts(..) if rule.is_denied => {
                 let can_answer = asked.iter().any(|node| self.stage.life(*node) == Life::Runs);
                 (!can_answer).then_some("the node to query is not running")
@@ -114,21 +122,12 @@ impl Facts<'_> {
                 beyond(*level, rule.node.map_or(furthest(&since.nodes, *level), |node| since.nodes[node].at(*level)))
             }
             Fact::NewBlock(level) => beyond(*level, furthest(&since.nodes, Level::Processed)),
-            Fact::Counts(least, metric, label) => {
-                let counts: Vec<_> =
-                    asked.iter().filter_map(|node| self.stage.count(*node, metric, label.as_deref())).collect();
-                if counts.is_empty() && asked.iter().any(|node| self.stage.life(*node) == Life::Runs) {
-                    return Err(Broken::new(
-                        rule,
-                        "there is no such counter or label here; docs/reference/metrics.md lists them",
-                    ));
-                }
-                (counts.iter().any(|count| count >= least), format!("the counts are {counts:?}"))
-            }
+            Fact::Counts(least, metric, label) => self.counts(rule, *least, metric, label.as_deref())?,
             Fact::Transfer(name, fate) => {
                 let node = rule.node.unwrap_or_else(|| self.best());
                 self.client.has_met(self.stage, name, node, *fate)
             }
+            Fact::Run(..) | Fact::Balance(_) | Fact::Feature { .. } => return self.of_app(rule),
             Fact::Forks(least) => {
                 let tips = self.picture.voted_forks(&asked);
                 (tips.len() >= *least, format!("the voted forks end in slots {tips:?}"))
@@ -160,6 +159,52 @@ impl Facts<'_> {
                     .max_by_key(|((is_true, _), _)| *is_true);
                 found.map(|((is_true, found), node)| (is_true, format!("node-{node} {found}"))).unwrap_or_default()
             }
+        };
+        Ok((is_true != rule.is_denied, found))
+    }
+
+    fn counts(&mut self, rule: &Rule, least: u64, metric: &str, label: Option<&str>) -> Result<Finding, Broken> {
+        let asked = self.asked(rule);
+        let counts = Vec::from_iter(asked.iter().filter_map(|node| self.stage.count(*node, metric, label)));
+        if counts.is_empty() && asked.iter().any(|node| self.stage.life(*node) == Life::Runs) {
+            return Err(Broken::new(
+                rule,
+                "there is no such counter or label here; docs/reference/metrics.md lists them",
+            ));
+        }
+        Ok((counts.iter().any(|count| *count >= least), format!("the counts are {counts:?}")))
+    }
+
+    /// Whether a gate is active in a node's confirmed block. `None` unless it is active or pending.
+    pub fn is_gate_active(&mut self, node: usize, gate: &Pubkey) -> Option<bool> {
+        let (_, data) = self.stage.account(node, gate)?;
+        Some(*data.first()? == 1)
+    }
+
+    /// The rules about what an app does and sees.
+    fn of_app(&mut self, rule: &Rule) -> Result<Finding, Broken> {
+        let node = rule.node.unwrap_or_else(|| self.best());
+        let (is_true, found) = match &rule.fact {
+            Fact::Run(name, fact) => {
+                let (is_true, found) = self.runs.find(name, fact);
+                // A run that has ended changes no more, so waiting is pointless.
+                if is_true == rule.is_denied && *fact != RunFact::Running && !self.runs.is_running(name) {
+                    return Err(Broken::new(rule, found));
+                }
+                (is_true, found)
+            }
+            Fact::Balance(balance) => match self.stage.balance(node, &balance.address) {
+                Some(lamports) => {
+                    (balance.allows(lamports), format!("it is {} on node-{node}", balance::in_sol(lamports)))
+                }
+                None => return Ok((false, format!("node-{node} does not respond"))),
+            },
+            Fact::Feature { gate, is_active } => {
+                let state = self.is_gate_active(node, gate);
+                let word = state.map_or("inactive", |is_active| if is_active { "active" } else { "pending" });
+                (state == Some(*is_active), format!("it is {word} on node-{node}"))
+            }
+            fact => unreachable!("{fact:?} is not about an app"),
         };
         Ok((is_true != rule.is_denied, found))
     }

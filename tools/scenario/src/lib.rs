@@ -11,15 +11,18 @@
 //! # Invariants
 //! - Steps and rules are the same code on every stage.
 //! - A rule that was not checked is never reported as held.
+//! - A file names no program. It can only add arguments to a command that its user supplies.
 //! - A run that ends with a halted cluster fails, unless its file allows that.
 //!
 //! # What this crate does not know
 //! Nodes, processes and clocks.
 
 mod always;
+mod balance;
 mod cheating;
 mod check;
 mod client;
+mod command;
 mod compat;
 mod consensus;
 mod deed;
@@ -34,13 +37,15 @@ mod protocol;
 mod read;
 mod report;
 mod rule;
+mod runs;
 mod scan;
 mod settings;
 mod shrink;
 mod stage;
 mod story;
 
-pub use cheating::Cheating;
+pub use cheating::{Activation, Cheating};
+pub use command::{CommandEvent, CommandStep};
 pub use consensus::{Consensus, Without};
 pub use deed::Deed;
 pub use file::{At, Cluster, Load, Rules, Scenario, Sim, Step};
@@ -51,6 +56,7 @@ pub use protocol::Protocol;
 pub use read::FileError;
 pub use report::{Broken, Check, Report, Transfers, Verdict, junit};
 pub use rule::{NO_BROKEN_LOCKOUT, NO_NODE_FAILS, NO_TWO_ROOTS, RECOVERS, Rule};
-pub use settings::Settings;
+pub use runs::NO_COMMAND_FAILS;
+pub use settings::{NodeSettings, Settings};
 pub use shrink::shrink;
 pub use stage::{Level, Life, Sending, Stage};

@@ -1,9 +1,10 @@
 //! Rules, read from short sentences: a fact, where it holds, and when.
 
-use crate::{Level, Settings, cheating};
+use crate::{Level, NodeSettings, Settings, balance::Balance, cheating};
 use std::{fmt, str::FromStr};
 use sundog_faults::{Refusal, Span, in_words, notation, refuse};
 use sundog_telemetry::event::Code;
+use sundog_types::Pubkey;
 
 /// All roots are on one chain. This and the next two are checked in every scenario.
 pub const NO_TWO_ROOTS: &str = "no two roots";
@@ -19,7 +20,8 @@ const EXAMPLES: &str = "finalized within 20 slots; a new block is confirmed on n
     node-2 is leader, leads next, is down, is 10 slots behind, votes, makes a block, reports fork_switch, says 'words'; \
     node-2 counts METRIC, last voted for a duplicate, builds on a duplicate; a duplicate is finalized; there are 2 forks; \
     NAME is processed, confirmed, finalized, refused, expired, paid once; all accepted transfers land or are refused; \
-    account scans are consistent; rpc p99 < 200 ms; no two roots; the cluster recovers";
+    the balance of ADDRESS is at least 2 SOL; feature GATE is pending, active; \
+    NAME is running, exits with 0, fails, prints 'words'; account scans are consistent; rpc p99 < 200 ms; no two roots; the cluster recovers";
 
 /// Whether something is true, and what was found.
 pub type Finding = (bool, String);
@@ -48,6 +50,8 @@ pub(crate) enum Fact {
     Invariant,
     /// Not a fact: see [`crate::compat`].
     Settings(Settings),
+    /// Likewise.
+    NodeSettings(NodeSettings),
     Recovers,
     /// All nodes are beyond the slot that the furthest had at this level.
     Advances(Level),
@@ -79,6 +83,23 @@ pub(crate) enum Fact {
         may_expire: bool,
     },
     RpcBelow(u64),
+    Balance(Balance),
+    /// A feature gate is active, or else pending.
+    Feature {
+        gate: Pubkey,
+        is_active: bool,
+    },
+    /// About the latest run of the user's command with this name.
+    Run(String, RunFact),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum RunFact {
+    Running,
+    Exits(i32),
+    /// It has exited by itself, with a status other than 0 or by a signal.
+    Fails,
+    Prints(String),
 }
 
 /// What has become of a transfer with a name.
@@ -132,6 +153,33 @@ impl Fact {
                 },
             ),
             _ => return None,
+        })
+    }
+
+    /// The facts in which case matters. `text` is the rule as it was written, and `quoted` is taken from that.
+    fn of_exact_words(words: &[&str], text: &str, quoted: &str) -> Result<Option<Self>, Refusal> {
+        let as_written =
+            |word: &str| text.split(' ').find(|written| written.eq_ignore_ascii_case(word)).unwrap_or_default();
+        let run = |name: &str, fact| Some(Self::Run(name.to_owned(), fact));
+        Ok(match words {
+            ["the", "balance", "of", address, "is", amount @ ..] | ["balance", "of", address, "is", amount @ ..] => {
+                let address = as_written(address);
+                let Ok(address) = address.parse() else { refuse!("`{address}` is not an address in base58") };
+                let Some(balance) = Balance::read(address, amount) else {
+                    refuse!("write the balance as `2.5 SOL` or `5000 lamports`, perhaps after `at least` or `at most`")
+                };
+                Some(Self::Balance(balance))
+            }
+            ["feature", gate, "is", state @ ("pending" | "active")] => {
+                Some(Self::Feature { gate: cheating::known_gate(as_written(gate))?, is_active: *state == "active" })
+            }
+            [name, "is", "running"] => run(name, RunFact::Running),
+            [name, "exits" | "exit", "with", status] => {
+                status.parse::<u8>().ok().and_then(|status| run(name, RunFact::Exits(status.into())))
+            }
+            [name, "fails" | "fail"] => run(name, RunFact::Fails),
+            [name, "prints" | "print"] if !quoted.is_empty() => run(name, RunFact::Prints(quoted.to_owned())),
+            _ => None,
         })
     }
 
@@ -189,10 +237,11 @@ impl FromStr for Rule {
 
     fn from_str(text: &str) -> Result<Self, Refusal> {
         let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-        let (lower, quotes) = (text.to_lowercase(), ['\'', '"', '‘', '’', '“', '”']);
-        let (before, rest) = lower.split_once(quotes).unwrap_or((&lower, ""));
-        let (quoted, after) = rest.rsplit_once(quotes).unwrap_or(("", rest));
-        let plain = format!("{before} {after}").replace('<', " < ");
+        let quotes = ['\'', '"', '‘', '’', '“', '”'];
+        let (before, rest) = text.split_once(quotes).unwrap_or((&text, ""));
+        let (exact, after) = rest.rsplit_once(quotes).unwrap_or(("", rest));
+        let quoted = &exact.to_lowercase();
+        let plain = format!("{before} {after}").to_lowercase().replace('<', " < ");
         let plain =
             ('0'..='9').fold(plain, |plain, digit| plain.replace(&format!("node {digit}"), &format!("node-{digit}")));
         let mut words: Vec<&str> = plain.split_whitespace().collect();
@@ -219,7 +268,7 @@ impl FromStr for Rule {
         let (node, fact) = match (words.first().map(|first| notation::node(first)), &words[..]) {
             (_, ["a" | "no", "node", rest @ ..]) => (on, Fact::of_node(rest, quoted)),
             (Some(Ok(node)), [_, rest @ ..]) => (Some(node), Fact::of_node(rest, quoted)),
-            _ => (on, Fact::of_cluster(&words)),
+            _ => (on, Fact::of_exact_words(&words, &text, exact)?.or_else(|| Fact::of_cluster(&words))),
         };
         if let (None, [.., "reports" | "report", name]) = (&fact, &words[..])
             && Code::from_name(name).is_none()

@@ -1,6 +1,6 @@
 //! What a scenario is played on.
 
-use crate::Broken;
+use crate::{Broken, CommandEvent};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
@@ -104,6 +104,12 @@ pub trait Stage {
     /// The lamports and the data of an account, if it exists.
     fn account(&mut self, node: usize, address: &Pubkey) -> Option<(u64, Vec<u8>)>;
 
+    /// The lamports of an account, which are 0 if it does not exist. `None` if the node does not answer.
+    fn balance(&mut self, node: usize, address: &Pubkey) -> Option<u64> {
+        self.height(node)?;
+        Some(self.account(node, address).map_or(0, |(lamports, _)| lamports))
+    }
+
     /// The addresses and balances of the finalized accounts that a program owns. `None` if the stage cannot scan.
     fn scan(&mut self, _node: usize, _owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
         None
@@ -117,4 +123,20 @@ pub trait Stage {
     /// # Errors
     /// If the node does not accept it.
     fn send(&mut self, node: usize, transaction: &VersionedTransaction, how: Sending) -> Result<(), Refusal>;
+
+    /// Starts the user's command with more arguments. No other run with this name is under way.
+    ///
+    /// # Errors
+    /// If the stage has no command, or it cannot be started.
+    fn start_command(&mut self, _name: &str, _arguments: &[String]) -> Result<(), Refusal> {
+        Err(Refusal("this stage cannot run your command; use a localnet".to_owned()))
+    }
+
+    /// Asks a run to exit. It must report [`CommandEvent::Exited`] soon, whether it cooperates or not.
+    fn stop_command(&mut self, _name: &str) {}
+
+    /// What the runs have done since the last call, by name and in order.
+    fn command_events(&mut self) -> Vec<(String, CommandEvent)> {
+        Vec::new()
+    }
 }

@@ -1,38 +1,46 @@
 //! `sundog features`.
 
-use anyhow::anyhow;
+use crate::query::{member, nodes::Target};
+use anyhow::{Context as _, anyhow};
 use clap::Args;
 use serde::Serialize;
 use std::path::PathBuf;
-use sundog_localnet::flags::feature_choice::gate_address;
+use sundog_localnet::{Cluster, Layout};
+use sundog_queries::{
+    features::{FeatureReport, GateState, Moment, SlotTimeChange},
+    query,
+};
 use sundog_runtime::{
     GenesisConfig, Rules,
     genesis::{MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE},
-    rules::{KnownGate, MAINNET_DATE, Support, activation},
+    rules::{KnownGate, MAINNET_DATE, Support, activation, gate_address},
 };
 use sundog_storage::files;
 use sundog_terminal::{say, say_json, tell};
 
 /// Arguments of `sundog features`.
 #[derive(Args)]
-#[command(after_help = "Examples:
+#[command(after_help = "\
+It shows the gates of the nearest running localnet, or else the defaults of a new chain.
+
+Examples:
   sundog features
   sundog features sbpf enable_tx_v1
   sundog features --genesis localnet/genesis.bin
-  sundog localnet --reset --activate-feature enable_sha512_syscall")]
+  sundog localnet --reset --activate-feature enable_sha512_syscall
+  sundog localnet activate-feature enable_sha512_syscall --travel")]
 pub struct FeaturesArgs {
     /// Show only these gates: addresses, names or parts of names.
     #[arg(value_name = "GATE")]
     wanted: Vec<String>,
-    /// The Agave release whose gates to list: 4.4 or 3.1.
-    #[arg(long, value_name = "VERSION", default_value_t, conflicts_with = "genesis")]
-    rules: Rules,
-    /// Show what this genesis activates, instead of the defaults of a new one.
-    #[arg(long, value_name = "FILE")]
+    /// Show the defaults of a new chain under this Agave release: 4.4 or 3.1.
+    #[arg(long, value_name = "VERSION", conflicts_with_all = ["genesis", "dir", "url"])]
+    rules: Option<Rules>,
+    /// Show what this genesis activates.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["dir", "url"])]
     genesis: Option<PathBuf>,
-    /// Print JSON.
-    #[arg(long)]
-    json: bool,
+    #[command(flatten)]
+    target: Target,
 }
 
 #[derive(Debug, Serialize)]
@@ -43,13 +51,27 @@ struct Row {
     support: Support,
     /// The slot in which mainnet activated it.
     mainnet_slot: Option<u64>,
+    /// Whether a running chain activates it with its next epoch.
+    pending: bool,
+    /// When a running chain activated it, or will.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    activation: Option<Moment>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    slot_time: Option<SlotTimeChange>,
 }
 
 pub fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
     let genesis = args.genesis.as_deref().map(files::read_genesis).transpose()?;
-    let rules = genesis.as_ref().map_or(args.rules, Rules::of);
-    let rows = rows(rules, genesis.as_ref(), &args.wanted)?;
-    if args.json {
+    let running = args.running_chain()?;
+    let rules = match (&running, &genesis) {
+        (Some(report), _) => report.rules.parse()?,
+        (None, Some(genesis)) => Rules::of(genesis),
+        (None, None) => args.rules.unwrap_or_default(),
+    };
+    let mut rows = rows(rules, genesis.as_ref(), &args.wanted)?;
+    running.iter().for_each(|report| rows.iter_mut().for_each(|row| row.follow(report)));
+
+    if args.target.json {
         let rent = serde_json::json!({ "lamports_per_byte": MAINNET_LAMPORTS_PER_BYTE, "date": MAINNET_RENT_DATE });
         say_json(
             &serde_json::json!({ "rules": rules, "mainnet_date": MAINNET_DATE, "mainnet_rent": rent, "features": rows }),
@@ -62,14 +84,55 @@ pub fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
             Support::Permanent => "permanent",
             Support::Unsupported => "unsupported",
             Support::Gated if row.active => "active",
+            Support::Gated if row.pending => "pending",
             Support::Gated => "inactive",
         };
         let mainnet = row.mainnet_slot.map_or_else(|| "-".to_owned(), |slot| slot.to_string());
         say(format_args!("{:44}  {state:11}  {mainnet:>12}  {}", row.address, row.name));
     }
-    tell(format_args!("gates of Agave {rules}; mainnet as of {MAINNET_DATE}"));
+    if let Some(report) = &running {
+        let is_shown = |address: &str| rows.iter().any(|row| row.address == address);
+        report.changes().filter(|gate| is_shown(&gate.address)).for_each(|gate| tell(gate.sentence()));
+    }
+    let chain = running.map(|report| format!(" on the running chain, at slot {}", report.slot)).unwrap_or_default();
+    tell(format_args!("gates of Agave {rules}{chain}; mainnet as of {MAINNET_DATE}"));
     tell(format_args!("mainnet's rent is {MAINNET_LAMPORTS_PER_BYTE} lamports per byte as of {MAINNET_RENT_DATE}"));
     Ok(())
+}
+
+impl FeaturesArgs {
+    /// The gates of the cluster that the options name, or of a localnet that runs nearby.
+    fn running_chain(&self) -> anyhow::Result<Option<FeatureReport>> {
+        let is_named = self.target.dir.is_some() || self.target.url.is_some();
+        let runs_nearby = || Cluster::read(&Layout::new(&member::directory(None)).cluster()).is_ok();
+        if self.rules.is_some() || self.genesis.is_some() || !is_named && !runs_nearby() {
+            return Ok(None);
+        }
+
+        let mut newest = None;
+        let asked = self.target.show(|nodes| {
+            newest =
+                query::features().ask(nodes)?.into_iter().map(|reply| reply.facts).max_by_key(|report| report.slot);
+            Ok(())
+        });
+        match asked {
+            // Scripts have always been able to list the defaults beside any localnet.
+            Err(error) if !is_named => {
+                tell(format_args!("warning: these are the defaults of a new chain, because {error}"));
+                Ok(None)
+            }
+            asked => asked.and(newest.context("no node has reported its feature gates")).map(Some),
+        }
+    }
+}
+
+impl Row {
+    /// Takes over the state that a running chain reports.
+    fn follow(&mut self, report: &FeatureReport) {
+        let Some(gate) = report.gate(&self.address) else { return };
+        (self.active, self.pending) = (gate.state == GateState::Active, gate.state == GateState::Pending);
+        (self.activation, self.slot_time) = (gate.activation, gate.slot_time);
+    }
 }
 
 fn rows(rules: Rules, genesis: Option<&GenesisConfig>, wanted: &[String]) -> anyhow::Result<Vec<Row>> {
@@ -87,6 +150,9 @@ fn rows(rules: Rules, genesis: Option<&GenesisConfig>, wanted: &[String]) -> any
         active: genesis.map_or(gate.is_default, |genesis| in_genesis(gate, genesis)),
         support: gate.support,
         mainnet_slot: gate.mainnet_slot,
+        pending: false,
+        activation: None,
+        slot_time: None,
     };
     let shown = rules.gates().iter().filter(|gate| wanted.is_empty() || wanted.iter().any(|text| matches(gate, text)));
     let mut rows: Vec<Row> = shown.map(row).collect();

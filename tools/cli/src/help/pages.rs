@@ -69,7 +69,7 @@ const LOCALNET: &[Group] = &[
             ("Nodes", "kill restart pause resume add set-identity"),
             ("Faults", "partition link lag skip equivocate flood heal"),
             ("State", "save restore export-snapshot save-dashboard"),
-            ("Cheatcodes", "set-account set-token-account write-program time-travel"),
+            ("Cheatcodes", "set-account set-token-account write-program time-travel activate-feature"),
         ],
     ),
 ];
@@ -83,7 +83,7 @@ pub const LOCALNET_COMMANDS: &[Group] = &[
     rows(
         "Cheatcodes",
         "set-account set-token-account reset-account write-program set-program-authority time-travel pause-clock \
-         resume-clock export-snapshot",
+         resume-clock activate-feature export-snapshot",
     ),
 ];
 
@@ -136,7 +136,7 @@ const SIM_NETWORK: &[Group] = &[
 ];
 
 const SCENARIO_RUN: &[Group] = &[
-    rows("What to run, and where", "scenarios --on --seed --jobs"),
+    rows("What to run, and where", "scenarios command --on --seed --jobs"),
     rows("Consensus", "--alpenglow --compare"),
     rows("Results", "--report --json"),
 ];
@@ -175,9 +175,12 @@ sundog localnet pause 2 --for 20 slots
 sundog localnet resume 2
 sundog localnet lose 2 tower
 sundog localnet restart 2
+sundog localnet restart 2 --binary ./sundog-old --set ledger-slots=512
+sundog localnet restart --rolling --binary ./sundog-new
 sundog localnet restart --hard-fork
 sundog localnet add
 sundog localnet add --stake 100
+sundog localnet add --set ledger-slots=512
 sundog localnet heal
 sundog localnet partition 0,1 2 --for 30s
 sundog localnet equivocate 2 --to 1
@@ -199,6 +202,7 @@ sundog localnet downgrade 2
 sundog localnet set-account ADDRESS --lamports 1000000000
 sundog localnet set-token-account OWNER MINT --amount 5000000
 sundog localnet time-travel --epoch 10
+sundog localnet activate-feature reduce_slot_time_to_200ms --travel
 sundog localnet pause-clock
 sundog localnet resume-clock
 sundog localnet reset-account ADDRESS

@@ -1,6 +1,6 @@
 //! `cluster.json`: what other programs need to know about a localnet.
 
-use super::{gateway::GatewayInfo, hosts::ConsoleInfo, overview::Overview};
+use super::{builds::NodeBuild, gateway::GatewayInfo, hosts::ConsoleInfo, overview::Overview};
 use crate::{Layout, console::control};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
@@ -79,6 +79,9 @@ pub(crate) struct ClusterFile<'a> {
     /// The nodes that exited without being asked to.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub failed: &'a BTreeSet<usize>,
+    /// By node. Only a supervisor knows them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub builds: Option<&'a [NodeBuild]>,
 }
 
 #[derive(Deserialize)]

@@ -1,5 +1,6 @@
 //! Prepares a localnet's directory for a start, whatever an earlier start has left in it.
 
+pub mod builds;
 pub(crate) mod cluster;
 pub mod gateway;
 pub mod hosts;
@@ -8,6 +9,7 @@ pub mod overview;
 pub mod roster;
 pub mod saves;
 pub mod search;
+pub mod setups;
 pub mod urls;
 
 use crate::{
@@ -223,8 +225,9 @@ fn abandon(layout: &Layout) -> Vec<PathBuf> {
     let added = (founders..).take_while(|node| layout.node(*node).is_dir()).count();
     let nodes = (0..founders + added).rev().map(|node| layout.node(node)).filter(|path| path.is_dir());
     // The plan goes last: until then it says what the other files belong to.
-    let files = [layout.cluster(), layout.genesis(), layout.saves(), layout.dir.join(PROJECTS_FILE)];
-    files.into_iter().chain(nodes).chain([layout.plan()]).collect()
+    let remembered = [PROJECTS_FILE, setups::FILE].map(|name| layout.dir.join(name));
+    let files = [layout.cluster(), layout.genesis(), layout.saves()];
+    files.into_iter().chain(remembered).chain(nodes).chain([layout.plan()]).collect()
 }
 
 #[cfg(test)]

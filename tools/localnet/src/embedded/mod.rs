@@ -1,5 +1,6 @@
 //! Localnets that a benchmark, a scenario or `sundog test` runs for itself.
 
+mod commands;
 pub(crate) mod conditions;
 mod history;
 pub mod hosted;

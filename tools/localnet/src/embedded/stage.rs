@@ -3,8 +3,12 @@
 use crate::{
     Cluster, Interrupt, Layout, OwnLocalnet,
     console::control::{self, Request},
-    directory::hosts::ConsoleInfo,
-    embedded::history::History,
+    directory::{
+        self,
+        hosts::ConsoleInfo,
+        setups::{NodeSetup, Setups, check_is_free},
+    },
+    embedded::{commands::Commands, history::History},
     recording,
 };
 use solana_keypair::Keypair;
@@ -19,7 +23,7 @@ use sundog_net::{
     page::Remote,
     scrape,
 };
-use sundog_scenario::{Broken, Level, Life, Scenario, Sending, Stage};
+use sundog_scenario::{Broken, CommandEvent, Level, Life, Scenario, Sending, Stage};
 use sundog_storage::files;
 use sundog_types::{Hash, Pubkey, Signature};
 use sundog_watch::{Batch, Member, Recording};
@@ -36,6 +40,8 @@ enum Owner {
 
 /// A localnet that plays a scenario.
 pub struct LocalStage {
+    /// Dropped first, so that the user's processes end before the cluster that they use.
+    commands: Commands,
     layout: Layout,
     owner: Owner,
     pub cluster: Cluster,
@@ -59,11 +65,11 @@ impl LocalStage {
         interrupt: &Interrupt,
     ) -> anyhow::Result<Self> {
         let sundog_scenario::Cluster { stakes, slot_ms, slots_per_epoch, .. } = &scenario.cluster;
-        let flags = format!(
-            "--reset --faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}",
-            listed(stakes)
-        );
+        let flags =
+            format!("--faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}", listed(stakes));
+        let has_settings = write_node_settings(&localnet.layout, scenario)?;
         let more = [
+            (!has_settings).then_some("--reset"),
             records.then_some("--record"),
             scenario.cheats().then_some("--cheatcodes"),
             scenario.is_alpenglow().then_some("--alpenglow"),
@@ -89,6 +95,7 @@ impl LocalStage {
     ) -> anyhow::Result<Self> {
         let (nodes, calls) = Default::default();
         let mut stage = Self {
+            commands: Commands::default(),
             layout,
             owner,
             cluster,
@@ -101,6 +108,11 @@ impl LocalStage {
         };
         stage.read_cluster()?;
         Ok(stage)
+    }
+
+    /// Supplies the command that the scenario's steps run: a program and its first arguments.
+    pub fn set_command(&mut self, words: Vec<String>) {
+        self.commands.words = words;
     }
 
     /// The last minutes for the page, ending with the rule that was broken if one was.
@@ -163,6 +175,23 @@ impl LocalStage {
         *self.calls.entry(began.elapsed().as_millis() as u64).or_default() += 1;
         answer.map_err(|error| Refusal(error.to_string()))
     }
+}
+
+/// Prepares an empty directory with the settings of single nodes, if the scenario has any. `--reset` would forget them.
+fn write_node_settings(layout: &Layout, scenario: &Scenario) -> anyhow::Result<bool> {
+    let mut setups = Setups::default();
+    for (node, settings) in scenario.node_settings() {
+        settings.keys().try_for_each(|setting| check_is_free(setting))?;
+        setups.set(node, NodeSetup { binary: None, settings });
+    }
+    if setups == Setups::default() {
+        return Ok(false);
+    }
+
+    directory::reset(layout)?;
+    files::make_directory(&layout.dir)?;
+    setups.write(layout)?;
+    Ok(true)
 }
 
 impl Drop for LocalStage {
@@ -265,6 +294,10 @@ impl Stage for LocalStage {
         Some((account.lamports, account.data))
     }
 
+    fn balance(&mut self, node: usize, address: &Pubkey) -> Option<u64> {
+        self.call(node, |client| client.balance(address, Commitment::Confirmed)).ok()
+    }
+
     fn scan(&mut self, node: usize, owner: &Pubkey) -> Option<Vec<(Pubkey, u64)>> {
         let accounts = self.call(node, |client| client.program_accounts(owner, Commitment::Finalized, None)).ok()?;
         Some(accounts.into_iter().map(|(address, account)| (address, account.lamports)).collect())
@@ -289,5 +322,26 @@ impl Stage for LocalStage {
         let bytes = sundog_types::transaction::encode_transaction(transaction);
         let preflight = if how.skip_preflight { Preflight::Skip } else { Preflight::Confirmed };
         self.call(node, |client| client.send_transaction(&bytes, preflight, how.retries)).map(drop)
+    }
+
+    fn start_command(&mut self, name: &str, arguments: &[String]) -> Result<(), Refusal> {
+        let node = &self.cluster.nodes[0];
+        let cluster_file = std::path::absolute(self.layout.cluster()).unwrap_or_else(|_| self.layout.cluster());
+        let environment = [
+            ("SOLANA_RPC_URL", node.rpc.clone()),
+            ("SOLANA_WS_URL", node.websocket.clone()),
+            ("SOLANA_GRPC_URL", node.grpc.clone()),
+            ("ANCHOR_PROVIDER_URL", node.rpc.clone()),
+            ("SUNDOG_CLUSTER", cluster_file.display().to_string()),
+        ];
+        self.commands.start(name, arguments, &environment).map_err(|error| Refusal(format!("{error:#}")))
+    }
+
+    fn stop_command(&mut self, name: &str) {
+        self.commands.stop(name);
+    }
+
+    fn command_events(&mut self) -> Vec<(String, CommandEvent)> {
+        self.commands.events()
     }
 }

@@ -13,7 +13,7 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use sundog_runtime::{
     GenesisConfig, Rules,
     genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE},
-    rules::{KnownGate, MAINNET_DATE, Support, slot_time_gates},
+    rules::{MAINNET_DATE, Support, gate_address, slot_time_gates},
 };
 use sundog_types::ConsensusKind;
 
@@ -72,17 +72,6 @@ pub struct FeatureChoice {
 
 const fn first_rules() -> Rules {
     Rules::V3_1
-}
-
-/// The address that a name or an address stands for. Some gates have moved, so these rules' names come first.
-pub fn gate_address(text: &str, rules: Rules) -> Result<Address, String> {
-    let text = text.trim();
-    let known = || [rules, Rules::V4_4, Rules::V3_1].into_iter().flat_map(Rules::gates);
-    known().find(|gate| gate.name == text).map(|gate| gate.id).or_else(|| text.parse().ok()).ok_or_else(|| {
-        let likeness = |gate: &KnownGate| strsim::jaro_winkler(gate.name, text);
-        let near = known().max_by(|a, b| likeness(a).total_cmp(&likeness(b)));
-        format!("`{text}` is not a feature gate; did you mean {}?", near.map_or("none", |gate| gate.name))
-    })
 }
 
 /// Checks a flag's value. Its address depends on the rules, which are not known yet.

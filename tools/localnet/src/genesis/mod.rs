@@ -81,7 +81,7 @@ pub fn epoch_slots(text: &str) -> Result<u64, String> {
 
 /// Parses a feature gate's address or name. A gate that has moved has its address under the 3.1 rules.
 pub fn feature_gate(text: &str) -> Result<Address, String> {
-    crate::flags::feature_choice::gate_address(text, Rules::V3_1)
+    sundog_runtime::rules::gate_address(text, Rules::V3_1)
 }
 
 /// Parses an amount of SOL as people write it: `1000`, `1_000`, `1.5`.

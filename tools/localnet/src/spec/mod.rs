@@ -14,7 +14,10 @@ pub mod unmet;
 use crate::{
     Interrupt, Layout, StartArgs,
     console::control,
-    directory::{self, ChainSpec},
+    directory::{
+        self, ChainSpec,
+        setups::{BINARY_VARIABLE, binary_path},
+    },
     events::{self, Problem},
     flags::{Flag, Persona, environment::Environment, line::Fingerprints, no_op, table::Resume},
     genesis::{
@@ -65,6 +68,8 @@ pub(crate) struct RunSpec {
     /// How many unstaked nodes serve stale reads.
     pub lagging_nodes: usize,
     pub record_mib: Option<u32>,
+    /// Another `sundog` for all nodes.
+    pub node_binary: Option<PathBuf>,
     /// The programs of `--watch`.
     pub watched: Option<Builds>,
     /// The files of `--bpf-program` and `--upgradeable-program`.
@@ -157,6 +162,11 @@ impl RunSpec {
             time_limit: args.seconds.map(Duration::from_secs),
             output,
             streams_log: args.log && !args.awaited,
+            node_binary: environment
+                .variables
+                .get(BINARY_VARIABLE)
+                .map(|file| binary_path(Path::new(file)))
+                .transpose()?,
             ports,
             has_faults,
             hides_forks: args.persona != Persona::Sundog && !settings.faults && conditions.is_none(),

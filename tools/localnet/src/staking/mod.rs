@@ -19,6 +19,7 @@ pub(crate) use registration::Registration;
 use crate::{
     Cluster, ClusterNode, Layout,
     console::control::{self, Request},
+    directory::setups::SetupChange,
     genesis::{self, LAMPORTS_PER_SOL},
     nodes::none_awake,
 };
@@ -44,9 +45,11 @@ pub fn whole_sol(text: &str) -> Result<u64, String> {
 }
 
 /// Adds the validator, waits for its delegation, and says when it will vote and lead.
-pub fn add(layout: &Layout, called: &Invocation, sol: u64) -> anyhow::Result<()> {
-    let node: usize =
-        progress::during("adding a node", || control::ask(layout, &Request::AddStaked { sol }))?.parse()?;
+pub fn add(layout: &Layout, called: &Invocation, sol: u64, change: SetupChange) -> anyhow::Result<()> {
+    // The supervisor of an earlier release knows only the first.
+    let request =
+        if change.is_empty() { Request::AddStaked { sol } } else { Request::AddWith { sol: Some(sol), change } };
+    let node: usize = progress::during("adding a node", || control::ask(layout, &request))?.parse()?;
     let cluster = Cluster::read(&layout.cluster())?;
     say(format_args!("node-{node} was added; its RPC is {}", cluster.nodes[node].rpc));
 

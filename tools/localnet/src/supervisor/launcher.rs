@@ -1,10 +1,12 @@
 //! Gives a node its ports and its command line, and starts its process.
 
-use super::{agave_node, damage, node_process::NodeProcess, registry::Registry};
+use super::{agave_node, binary, damage, node_process::NodeProcess, registry::Registry};
 use crate::{
     directory::{
         Claim,
+        builds::NodeBuild,
         roster::{self, Roster},
+        setups::NodeSetup,
     },
     events::{self, Code, Problem},
     flags::{Flag, environment::variable_of},
@@ -17,8 +19,9 @@ use std::{
     collections::BTreeSet,
     fs::{self, File},
     net::IpAddr,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::Command,
+    time::SystemTime,
 };
 use sundog_net::bound::Bound;
 use sundog_platform::{kernel::priority, systemd};
@@ -56,6 +59,8 @@ pub struct Launcher {
     /// The program's file, looked up at the start: once another build has replaced it, the system reports a path that
     /// does not exist.
     program: PathBuf,
+    /// That file's version, and when it was last modified.
+    own_version: Option<(SystemTime, Option<String>)>,
     /// A share of the directory's claim, for each node to hold.
     lock: File,
     pub ports: Ports,
@@ -79,6 +84,7 @@ impl Launcher {
     pub fn new(run: &RunSpec, claim: &Claim<'_>, ports: Ports, fork: Option<Fork>) -> anyhow::Result<Self> {
         Ok(Self {
             program: std::env::current_exe().context("cannot locate this executable")?,
+            own_version: None,
             lock: claim.share()?,
             ports,
             ip: run.ports.ip,
@@ -91,6 +97,11 @@ impl Launcher {
             overridden: BTreeSet::new(),
             is_lowered: None,
         })
+    }
+
+    /// The `sundog` that nodes run unless they have another.
+    pub fn program(&self) -> &Path {
+        &self.program
     }
 
     /// Starts a node, with these fault rules from its first packet on.
@@ -119,12 +130,24 @@ impl Launcher {
         }
 
         let mut command = self.command(registry, node, boot)?;
-        self.report_overridden_variables(&command);
+        let setup = registry.setups.of(node);
+        registry.builds[node] = NodeBuild { version: self.version_of(&setup), setup };
+        self.report_overridden_variables(&command, &registry.builds[node].setup);
         if let Some(rules) = rules {
             command.args(["--faults", "true", "--fault-rules", &rules]);
         }
         self.yield_if_many(&mut command, registry);
         NodeProcess::start(&mut command, &log, self.lock.try_clone()?)
+    }
+
+    /// A new build may have replaced the program's file since the last start.
+    fn version_of(&mut self, setup: &NodeSetup) -> Option<String> {
+        if let Some(file) = &setup.binary {
+            return binary::version(file).ok();
+        }
+        let modified = fs::metadata(&self.program).and_then(|file| file.modified()).ok()?;
+        self.own_version.take_if(|(known, _)| *known != modified);
+        self.own_version.get_or_insert_with(|| (modified, binary::version(&self.program).ok())).1.clone()
     }
 
     /// Among the threads of very many busy nodes, the supervisor, `status` and a browser would get a few percent of a CPU.
@@ -138,7 +161,8 @@ impl Launcher {
     /// The command line of a node that has its ports. It names one entrypoint and no other peer.
     pub fn command(&self, registry: &Registry, node: usize, boot: Boot) -> anyhow::Result<Command> {
         let Registry { layout, cluster, .. } = registry;
-        let mut command = Command::new(&self.program);
+        let setup = registry.setups.of(node);
+        let mut command = Command::new(setup.binary.as_ref().unwrap_or(&self.program));
         // The localnet outlives a failed node, whose error must not read as its own. It has also resolved its options.
         for variable in
             Flag::all().filter_map(|flag| flag.row().variable).chain([events::VARIABLE, systemd::SOCKET_VARIABLE])
@@ -172,21 +196,21 @@ impl Launcher {
         for (service, flag) in Service::ALL {
             command.arg(flag).arg(self.ports.port(node, service).to_string());
         }
-        command.arg("--sync-connections-per-address").arg(SYNC_CONNECTIONS.to_string());
 
-        // The nodes share one machine, so data that survives the end of a process is as safe as the cluster itself.
-        command.args(["--wait-for-disk", "false"]).args(chain_flags(registry));
-        command.args(self.record_mib.map(|mib| format!("--record-mib={mib}")));
-        // The user's variable reaches the nodes by itself.
-        if std::env::var_os(variable_of("shared-machine")).is_none() {
-            command.arg(format!("--shared-machine={}", !registry.plan.features.is_like_mainnet()));
+        for flag in self.default_flags(registry) {
+            let name = flag.trim_start_matches('-').split('=').next().unwrap_or_default();
+            // An older build has no use for a flag that it does not know.
+            let is_known = setup.binary.as_ref().map_or(Ok(true), |file| binary::takes(file, &flag))?;
+            if is_known && !setup.settings.contains_key(name) {
+                command.arg(&flag);
+            }
         }
+        command.args(setup.flags());
+
         let stranded = if matches!(boot, Boot::Rejoin) { STILL_STRANDED } else { STRANDED };
         command.arg("--stranded-file").arg(layout.of_node(node, stranded));
         command.arg("--port-taken-file").arg(layout.of_node(node, PORT_TAKEN));
         command.arg("--pause-file").arg(layout.of_node(node, WAS_PAUSED));
-        command.args(self.hides_forks.then_some("--hide-forks"));
-        command.args(self.signs_any_airdrop.then_some("--sign-any-airdrop"));
         command.args(match boot {
             Boot::Normal => Vec::new(),
             Boot::VoteWithoutTower => vec!["--vote-without-tower=true".to_owned()],
@@ -200,10 +224,27 @@ impl Launcher {
         Ok(command)
     }
 
+    /// The flags that a node gets unless its own settings replace them. Each is one word.
+    fn default_flags(&self, registry: &Registry) -> Vec<String> {
+        let mut flags = vec![format!("--sync-connections-per-address={SYNC_CONNECTIONS}")];
+        // The nodes share one machine, so data that survives the end of a process is as safe as the cluster itself.
+        flags.push("--wait-for-disk=false".to_owned());
+        flags.extend(chain_flags(registry));
+        flags.extend(self.record_mib.map(|mib| format!("--record-mib={mib}")));
+
+        // The user's variable reaches the nodes by itself.
+        if std::env::var_os(variable_of("shared-machine")).is_none() {
+            flags.push(format!("--shared-machine={}", !registry.plan.features.is_like_mainnet()));
+        }
+        flags.extend(self.hides_forks.then(|| "--hide-forks".to_owned()));
+        flags.extend(self.signs_any_airdrop.then(|| "--sign-any-airdrop".to_owned()));
+        flags
+    }
+
     /// Nodes inherit the user's variables, but their flags take precedence.
-    fn report_overridden_variables(&mut self, command: &Command) {
+    fn report_overridden_variables(&mut self, command: &Command, setup: &NodeSetup) {
         let flags = command.get_args().filter_map(|word| word.to_str()?.strip_prefix("--")?.split('=').next());
-        for variable in flags.map(variable_of) {
+        for variable in flags.filter(|flag| !setup.settings.contains_key(*flag)).map(variable_of) {
             let is_inherited =
                 std::env::var_os(&variable).is_some() && command.get_envs().all(|(name, _)| *name != *variable);
             if is_inherited && self.overridden.insert(variable.clone()) {

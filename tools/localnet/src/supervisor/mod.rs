@@ -4,7 +4,7 @@
 //!   Session     the loop: commands in, reports out through the Frontend
 //!    `- Localnet
 //!        |- Registry    the plan and the list of nodes, as in plan.json and cluster.json
-//!        |- Launcher    each node's ports and command line
+//!        |- Launcher    each node's ports, binary and command line
 //!        |- Processes   the nodes that run, and those that failed
 //!        |- Faults      fault rules
 //!        `- Damage      files that were corrupted or lost on purpose
@@ -13,6 +13,7 @@
 mod advisories;
 pub mod agave;
 mod agave_node;
+mod binary;
 pub(crate) mod clock_wait;
 mod compat;
 mod damage;
@@ -36,6 +37,7 @@ mod rejoins;
 mod reload;
 mod rollback;
 pub(crate) mod session;
+mod setups;
 mod slow_stake;
 pub mod terminal;
 mod ticker;

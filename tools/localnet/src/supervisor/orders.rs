@@ -1,9 +1,10 @@
 //! Carries out the verbs on a localnet, and undoes them when their time is over.
 
-use super::{faults, hard_fork, launcher::Boot, localnet::Localnet};
+use super::{faults, hard_fork, launcher::Boot, localnet::Localnet, setups};
 use crate::{
     Ledgers,
     console::orders,
+    directory::setups::SetupChange,
     events::{Code, Problem},
 };
 use anyhow::{bail, ensure};
@@ -34,6 +35,20 @@ impl Localnet {
             return Ok(format!("{done}; the gateway's profile still applies"));
         }
         Ok(orders::with_ending(done, order))
+    }
+
+    /// Carries out `restart` with another build or other settings.
+    pub fn restart_with(
+        &mut self,
+        node: usize,
+        vote_without_tower: bool,
+        change: &SetupChange,
+    ) -> anyhow::Result<String> {
+        let boot = if vote_without_tower { Boot::VoteWithoutTower } else { Boot::Normal };
+        let done = setups::restart(self, node, boot, change)?;
+        // As after any restart, an earlier `kill --for` has nothing left to undo.
+        self.timers.set(&mut self.registry.cluster, &Order { verb: Verb::Act(node, Act::RESTART), span: None })?;
+        Ok(done)
     }
 
     fn can_do(&self, verb: &Verb) -> anyhow::Result<()> {

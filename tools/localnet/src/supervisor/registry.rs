@@ -4,10 +4,12 @@ use super::agave;
 use crate::{
     Cluster, ClusterNode, Layout,
     directory::{
+        builds::NodeBuild,
         cluster::ClusterFile,
         gateway::{self, GatewayInfo},
         overview::{History, Overview},
         roster::Roster,
+        setups::{NodeSetup, Setups},
     },
     events::{Code, Problem},
     flags::Flag,
@@ -39,6 +41,9 @@ pub struct Registry {
     pub added_stakes: BTreeMap<usize, u64>,
     /// The addresses that each node sends packets from, or sent them from when it last ran.
     pub senders: Vec<Vec<SocketAddr>>,
+    /// What each node starts with next, and what it last started with.
+    pub setups: Setups,
+    pub builds: Vec<NodeBuild>,
 }
 
 impl Registry {
@@ -71,6 +76,8 @@ impl Registry {
             gateway: None,
             added_stakes: BTreeMap::new(),
             senders: Vec::new(),
+            setups: Setups::read(layout)?,
+            builds: Vec::new(),
         };
 
         let founders = registry.plan.stakes.len();
@@ -101,6 +108,18 @@ impl Registry {
             ..ClusterNode::default()
         });
         self.senders.push(Vec::new());
+        self.builds.push(NodeBuild::default());
+    }
+
+    /// Gives a node the setup for its next start, in this run and in later ones.
+    pub fn write_setup(&mut self, node: usize, setup: NodeSetup) -> anyhow::Result<()> {
+        let mut setups = self.setups.clone();
+        setups.set(node, setup);
+        if setups != self.setups {
+            setups.write(&self.layout)?;
+            self.setups = setups;
+        }
+        Ok(())
     }
 
     /// Lists each node with the identity that its directory gives it, and with that identity's vote account and stake.
@@ -153,6 +172,7 @@ impl Registry {
             gateway: self.gateway.as_ref(),
             console: None,
             failed: &self.failed,
+            builds: Some(&self.builds),
         };
         Ok(unflushed::write_json(&self.layout.cluster(), &file)?)
     }

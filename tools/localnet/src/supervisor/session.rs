@@ -2,7 +2,7 @@
 
 use super::{
     advisories::Advisories, agave_node, disk_guard::DiskGuard, frontend::Frontend, hard_fork, interrupt::Interrupt,
-    launcher::Boot, localnet::Localnet, log_stream::LogStream, rejoins::Rejoins, reload::Reloads, rollback,
+    launcher::Boot, localnet::Localnet, log_stream::LogStream, rejoins::Rejoins, reload::Reloads, rollback, setups,
     terminal::Terminal, ticker::Ticker, watch::Watch,
 };
 use crate::{
@@ -13,7 +13,7 @@ use crate::{
         faucet,
         hub::Hub,
     },
-    directory::{self, urls::Urls},
+    directory::{self, builds::NodeBuild, urls::Urls},
     embedded::conditions::Conditions,
     events::{self, Event},
     flags::Flag,
@@ -156,10 +156,12 @@ impl<'a> Session<'a> {
         }
 
         self.terminal.waits_for("starting the validators");
+        setups::prepare(self.localnet, self.run.node_binary.as_deref())?;
         // Node 0 may respond, and a script may search by its port, before the other nodes are up.
         self.localnet.launcher.ports.hand_over();
         self.localnet.start(self.localnet.registry.nodes(), Boot::Normal)?;
         self.localnet.registry.write_cluster()?;
+        NodeBuild::differences(&self.localnet.registry.builds).iter().for_each(|line| self.terminal.warn(line));
         self.terminal.waits_for("waiting for the first confirmed block");
 
         while !self.localnet.interrupt.is_asked() {
@@ -263,6 +265,12 @@ impl<'a> Session<'a> {
                 localnet.faults.divert(&mut localnet.registry, &mut localnet.processes, *node, *diversion)
             }
             (None, Request::AddStaked { sol }) => localnet.add(Some(*sol)).map(|node| node.to_string()),
+            (None, Request::AddWith { sol, change }) => {
+                setups::add(localnet, *sol, change).map(|node| node.to_string())
+            }
+            (None, Request::RestartWith { node, vote_without_tower, change }) => {
+                localnet.restart_with(*node, *vote_without_tower, change)
+            }
             (None, Request::SetIdentity { node, request }) => localnet.set_identity(*node, request),
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),

@@ -4,7 +4,7 @@ use super::{
     cloning::{Response, lookup, provider},
     *,
 };
-use crate::{Layout, flags::feature_choice::gate_address, supervisor::registry::Registry};
+use crate::{Layout, supervisor::registry::Registry};
 use solana_sdk_ids::{feature, system_program};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -13,6 +13,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 use sundog_platform::lock;
+use sundog_runtime::rules::gate_address;
 use sundog_runtime::{
     Rules,
     genesis::GenesisConfig,

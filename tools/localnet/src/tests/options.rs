@@ -7,7 +7,6 @@ use super::{
 use crate::{
     flags::{
         Flag, conceal,
-        feature_choice::gate_address,
         table::{Resume, Value as Kind},
     },
     genesis::accounts::table,
@@ -181,7 +180,7 @@ impl Rig {
         });
 
         let ports = PortClaim::take(u16::from_le_bytes([key.as_array()[0], key.as_array()[1]])).unwrap();
-        let gate = |name| gate_address(name, Rules::default()).unwrap().to_string();
+        let gate = |name| sundog_runtime::rules::gate_address(name, Rules::default()).unwrap().to_string();
         let placeholders = vec![
             ("$DIR", directory.path().display().to_string()),
             ("$KEY", key.to_string()),

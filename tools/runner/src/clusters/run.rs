@@ -8,7 +8,7 @@ use super::{
     shortcuts::{self, Speed},
 };
 use crate::{
-    app::{self, Ending},
+    app::Ending,
     pace::{Meter, StallWatch},
     scratch,
     warnings::{self, Warning},
@@ -336,7 +336,7 @@ impl<'a> Run<'a> {
     ) -> anyhow::Result<HostedLocalnet> {
         let mut command = HostedLocalnet::command(flags, self.plan.lags().len(), spawn)?;
         // It must outlive the app's processes, but not the scratch directory.
-        command.env_remove(app::MARKER).env(scratch::MARKER, &self.clusters.scratch);
+        command.env_remove(sundog_localnet::process_group::MARKER).env(scratch::MARKER, &self.clusters.scratch);
         // It is killed at the end, and would lose its last traces, so this process writes them.
         if std::env::var_os(TRACE_VARIABLE).is_some() {
             command.env_remove(TRACE_VARIABLE);

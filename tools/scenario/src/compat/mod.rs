@@ -1,16 +1,16 @@
 //! What keeps released programs and scenario files working.
 //!
 //! Programs build [`Rules`] with a literal and call its setters, so its two lists are the only place for [`Settings`].
-//! They are one entry of `always`, which no other module sees.
+//! They are entries of `always`, which no other module sees. So are [`NodeSettings`].
 
 pub(crate) mod wording;
 
-use crate::{Protocol, Rule, Rules, Scenario, Settings, rule::Fact};
+use crate::{NodeSettings, Protocol, Rule, Rules, Scenario, Settings, rule::Fact};
 
 impl Rules {
     /// The rules under `always`.
     pub(crate) fn always_rules(&self) -> impl Iterator<Item = &Rule> + Clone {
-        self.always.iter().filter(|rule| !matches!(rule.fact, Fact::Settings(_)))
+        self.always.iter().filter(|rule| !matches!(rule.fact, Fact::Settings(_) | Fact::NodeSettings(_)))
     }
 
     pub(crate) fn settings(&self) -> Settings {
@@ -19,7 +19,7 @@ impl Rules {
     }
 
     pub(crate) fn set_settings(&mut self, settings: Settings) {
-        self.always = self.always_rules().cloned().collect();
+        self.always.retain(|rule| !matches!(rule.fact, Fact::Settings(_)));
         if settings != Settings::default() {
             self.always.push(Rule::unchecked("settings", Fact::Settings(settings)));
         }
@@ -58,6 +58,24 @@ impl Scenario {
     /// Replaces its settings.
     pub fn set_settings(&mut self, settings: Settings) {
         self.rules.set_settings(settings);
+    }
+
+    /// The validator settings of single nodes.
+    #[must_use]
+    pub fn node_settings(&self) -> NodeSettings {
+        let stored = |rule: &Rule| if let Fact::NodeSettings(all) = &rule.fact { Some(all.clone()) } else { None };
+        self.rules.always.iter().find_map(stored).unwrap_or_default()
+    }
+
+    /// Replaces them.
+    pub fn set_node_settings(&mut self, settings: NodeSettings) {
+        let always = &mut self.rules.always;
+        always.retain(|rule| !matches!(rule.fact, Fact::NodeSettings(_)));
+        if !settings.is_empty() {
+            // `Settings` stays last, so that equal scenarios compare equal whatever was set first.
+            let at = always.iter().position(|rule| matches!(rule.fact, Fact::Settings(_))).unwrap_or(always.len());
+            always.insert(at, Rule::unchecked("node settings", Fact::NodeSettings(settings)));
+        }
     }
 
     /// Reads [`Settings::instant`].

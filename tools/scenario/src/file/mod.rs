@@ -2,7 +2,7 @@
 
 mod tables;
 
-use crate::{Consensus, Deed, Protocol, Rule};
+use crate::{Cheating, CommandStep, Consensus, Deed, Protocol, Rule};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
 use sundog_faults::{Order, Refusal, Span, Verb, in_words};
@@ -129,6 +129,12 @@ impl Step {
     pub const fn verb(&self) -> Option<&Verb> {
         if let Some(Deed::Order(order)) = &self.deed { Some(&order.verb) } else { None }
     }
+
+    /// What it does with the user's command.
+    #[must_use]
+    pub const fn command(&self) -> Option<&CommandStep> {
+        if let Some(Deed::Cheat(Cheating::Command(step))) = &self.deed { Some(step) } else { None }
+    }
 }
 
 impl Scenario {
@@ -164,7 +170,20 @@ impl Scenario {
     /// Whether its chain needs cheatcodes.
     #[must_use]
     pub fn cheats(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step.deed, Some(Deed::Cheat(_))))
+        self.steps.iter().any(|step| matches!(step.deed, Some(Deed::Cheat(_))) && step.command().is_none())
+    }
+
+    /// Whether any of its steps runs the user's command.
+    #[must_use]
+    pub fn runs_command(&self) -> bool {
+        self.steps.iter().any(|step| step.command().is_some())
+    }
+
+    /// What in it the simulator cannot do, if anything. The words follow "cannot".
+    #[must_use]
+    pub fn needs_processes(&self) -> Option<&'static str> {
+        let has_settings = !self.node_settings().is_empty();
+        self.runs_command().then_some("run your command").or(has_settings.then_some("give settings to single nodes"))
     }
 
     /// The stake of all nodes that equivocate or make invalid blocks at some point, in the unit of `cluster.stakes`.

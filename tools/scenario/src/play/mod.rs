@@ -1,11 +1,12 @@
 //! Takes the steps of a scenario, and checks its rules four times a slot.
 
+mod commands;
 mod diagnosis;
 mod ending;
 
 use crate::{
-    Broken, Check, Deed, Life, NO_BROKEN_LOCKOUT, NO_NODE_FAILS, NO_TWO_ROOTS, Report, Rule, Scenario, Sending, Stage,
-    Step, Verdict,
+    Broken, Cheating, Check, Deed, Life, NO_BROKEN_LOCKOUT, NO_COMMAND_FAILS, NO_NODE_FAILS, NO_TWO_ROOTS, Report,
+    Rule, Scenario, Sending, Stage, Step, Verdict,
     always::Always,
     check::SLOTS_MAX,
     client::Client,
@@ -13,6 +14,7 @@ use crate::{
     measures::{Gauge, Measures},
     picture::{Picture, Seen},
     rule::{Fact, When},
+    runs::Runs,
 };
 use std::{collections::BTreeSet, time::Duration};
 use sundog_faults::{Act, Fault, Network, Refusal, Timers, Verb};
@@ -101,7 +103,13 @@ fn play_for(
 ) -> (Report, Measures) {
     let client = Client::new(stage.faucet());
     let clock = Clock { slot: 0, mark: (stage.first_slot(), Duration::ZERO, 0) };
-    let facts = Facts { picture: Picture::new(scenario.nodes()), client, stage, lagging: BTreeSet::new() };
+    let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
+    let rules = of_steps
+        .chain(&scenario.rules.end)
+        .chain(scenario.rules.always_rules())
+        .filter(|rule| rule.fact != Fact::Invariant);
+    let runs = Runs::new(rules.clone());
+    let facts = Facts { picture: Picture::new(scenario.nodes()), client, stage, lagging: BTreeSet::new(), runs };
     let mut run = Run {
         scenario,
         facts,
@@ -119,14 +127,10 @@ fn play_for(
         glance: Glance::default(),
         gauge: Gauge::default(),
     };
-    let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
-    let rules = of_steps
-        .chain(&scenario.rules.end)
-        .chain(scenario.rules.always_rules())
-        .filter(|rule| rule.fact != Fact::Invariant);
     run.facts.client.pays_both = rules.clone().any(|rule| rule.fact == Fact::ScansConsistent);
     let invariants = [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS];
-    let rules = rules.map(Rule::to_string).chain(invariants.map(str::to_owned));
+    let implied = scenario.runs_command().then_some(NO_COMMAND_FAILS).into_iter().chain(invariants);
+    let rules = rules.map(Rule::to_string).chain(implied.map(str::to_owned));
     run.report.rules = rules.map(|rule| Check { rule, verdict: Verdict::Unchecked }).collect();
     let period_ms = match run.all().and_then(|()| run.finish_period(period_min_ms)) {
         Ok(period_ms) => {
@@ -151,6 +155,9 @@ fn play_for(
 impl Run<'_> {
     fn all(&mut self) -> Result<(), Broken> {
         let Scenario { steps, slots, rules, .. } = self.scenario;
+        if let Some(what) = self.scenario.needs_processes().filter(|_| !self.facts.stage.runs_in_real_time()) {
+            return Err(Broken::new("the scenario starts", format!("the simulator cannot {what}; use a localnet")));
+        }
         let named = |broken: Broken| {
             if broken.rule == "confirmed" { Broken::new("the cluster starts", broken.why) } else { broken }
         };
@@ -164,8 +171,12 @@ impl Run<'_> {
         steps.iter().try_for_each(|step| self.step(step))?;
         let last_timer = self.timers.waiting().iter().map(|(end, _)| *end).max();
         self.pass_to(slots.map(u64::from).or(last_timer).unwrap_or_default())?;
+        if slots.is_none() {
+            self.finish_timed_commands()?;
+        }
         (self.loaded, self.event) = (None, 0);
         rules.end.iter().chain(sums).try_for_each(|rule| self.expect(rule))?;
+        self.finish_commands()?;
         self.settle_always()?;
         if rules.end.iter().any(|rule| rule.fact == Fact::Recovers) { Ok(()) } else { self.check_progress() }
     }
@@ -195,10 +206,15 @@ impl Run<'_> {
         let refused = |why: Refusal| Broken::new(deed, why);
         match deed {
             Deed::Order(order) => self.act(&order.verb, slots),
+            Deed::Cheat(Cheating::Command(step)) => self.command(step, slots),
             Deed::Cheat(cheating) => {
                 let node = self.facts.best();
                 let sent = self.facts.client.cheat(self.facts.stage, node, cheating, self.report.log.len() as u64);
-                sent.map(|answer| self.log(answer)).map_err(refused)
+                sent.map(|answer| self.log(answer)).map_err(refused)?;
+                match cheating {
+                    Cheating::ActivateFeature(activation) if activation.waits() => self.await_gate(activation),
+                    _ => Ok(()),
+                }
             }
             Deed::Sign(how) => {
                 if how.nonce && self.facts.client.nonce.is_none() {
@@ -327,6 +343,7 @@ impl Run<'_> {
             ));
         }
         self.note_failures()?;
+        self.follow_commands()?;
         for verb in self.timers.due(self.clock.slot) {
             self.log(format!("ended: {verb}"));
             self.undo(&verb)?;

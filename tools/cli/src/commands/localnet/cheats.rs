@@ -10,8 +10,9 @@ use std::{
     time::Duration,
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenChange, to_hex, token};
-use sundog_localnet::{Layout, genesis::accounts::program};
+use sundog_localnet::{Layout, genesis::accounts::program, nodes::Nodes};
 use sundog_net::client::{Client, WithContext};
+use sundog_queries::{features::GateState, query};
 use sundog_runtime::genesis::check_program_for;
 use sundog_scenario::Cheating;
 use sundog_storage::files;
@@ -35,7 +36,7 @@ pub struct ExportArgs {
     programs: bool,
 }
 
-fn client(layout: &Layout) -> anyhow::Result<Client> {
+pub(super) fn client(layout: &Layout) -> anyhow::Result<Client> {
     Ok(Client::patient(&member::any_rpc(layout)?, TIMEOUT).as_app())
 }
 
@@ -94,8 +95,12 @@ fn read_code(code: &str, offset: u64) -> anyhow::Result<Vec<u8>> {
 
 /// This is not an error, because the code may be the first of several chunks.
 fn warn_unless_loadable(layout: &Layout, code: &[u8]) {
+    let reports = Nodes::read(layout).ok().and_then(|nodes| query::features().ask(&nodes).ok()).unwrap_or_default();
+    let was_requested = |gate: &Pubkey| {
+        reports.iter().any(|report| report.gate(&gate.to_string()).is_some_and(|gate| gate.state == GateState::Active))
+    };
     if let Ok(genesis) = files::read_genesis(&layout.genesis())
-        && let Err(why) = check_program_for(code, &|gate| genesis.accounts.contains_key(gate))
+        && let Err(why) = check_program_for(code, &|gate| genesis.accounts.contains_key(gate) || was_requested(gate))
     {
         tell(format_args!("warning: calls to this program will fail unless you write the rest with --offset: {why}"));
     }

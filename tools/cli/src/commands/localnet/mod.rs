@@ -1,11 +1,14 @@
 //! `sundog localnet` and its subcommands.
 
+mod activation;
 mod cheats;
 mod dashboard;
 mod hard_fork;
+mod node_order;
+mod restart;
+mod setup;
 pub mod shortcuts;
 mod start;
-mod stop;
 
 use super::{
     airdrop::{self, AirdropArgs},
@@ -14,14 +17,14 @@ use super::{
 };
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
+use node_order::NodeOrder;
 use std::{
     collections::VecDeque,
     path::{Path, PathBuf},
 };
-use stop::OrderOrStop;
 use sundog_faults::Order;
 use sundog_localnet::{
-    Layout, Ledgers, StartArgs,
+    Cluster, Layout, Ledgers, StartArgs,
     console::{
         control::{self, Request},
         orders,
@@ -37,6 +40,7 @@ use sundog_localnet::{
     flags::{Persona, environment::Environment, no_op, test_validator},
     staking,
 };
+use sundog_scenario::Cheating;
 use sundog_storage::log_file::LogFile;
 use sundog_terminal::{
     invocation::{self, Invocation},
@@ -136,9 +140,9 @@ enum Verb {
     #[command(hide = true)]
     Down,
     #[command(flatten)]
-    Order(OrderOrStop),
+    Order(NodeOrder),
     #[command(flatten)]
-    Cheat(sundog_scenario::Cheating),
+    Cheat(Cheating),
     /// Cheatcode: write the chain's accounts to a file that --snapshot loads.
     ExportSnapshot(cheats::ExportArgs),
 }
@@ -151,7 +155,7 @@ pub fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: &dyn Le
         let ledger = invocation::meant(args.dir.as_deref().unwrap_or(default_dir));
         return match verb {
             None | Some(Verb::Start) => stand_in::start(args, Some(&ledger), is_start),
-            Some(Verb::Down | Verb::Order(OrderOrStop::StopAll)) => stand_in::stop(Some(&ledger), None),
+            Some(Verb::Down | Verb::Order(NodeOrder::StopAll)) => stand_in::stop(Some(&ledger), None),
             Some(_) => anyhow::bail!("under `sundog test`, a suite can only start and stop its validator"),
         };
     }
@@ -191,7 +195,9 @@ impl Verb {
         match self {
             Self::Logs { .. } => Some("logs".to_owned()),
             Self::SetIdentity { .. } => Some("set-identity".to_owned()),
-            Self::Order(OrderOrStop::Order(Order { verb, .. })) => {
+            Self::Order(NodeOrder::Add { .. }) => Some("add".to_owned()),
+            Self::Order(NodeOrder::Restart { .. }) => Some("restart".to_owned()),
+            Self::Order(NodeOrder::Order(Order { verb, .. })) => {
                 orders::needs_processes(verb).then(|| verb.to_string())
             }
             _ => None,
@@ -223,27 +229,50 @@ impl Verb {
             Self::Save { name } => ask(format!("saving {name}"), Request::Save { name: name.clone() }),
             Self::Restore { name } => ask(format!("restoring {name}"), Request::Restore { name: name.clone() }),
             Self::SetIdentity { node, args } => args.apply_to_node(layout, *node).map(say),
-            Self::Order(OrderOrStop::AddStaked { sol }) => staking::add(layout, called, *sol),
-            Self::Down | Self::Order(OrderOrStop::StopAll) => {
+            Self::Order(NodeOrder::Add { sol, setup }) => add(layout, called, *sol, setup),
+            Self::Order(NodeOrder::Restart { node, vote_without_tower, resets, setup }) => {
+                // Without a localnet, this says so before any option is judged.
+                Cluster::read(&layout.cluster())?;
+                let change = setup.change(layout, *resets)?;
+                let Some(node) = node else { return restart::rolling(layout, called, &change) };
+                restart::one(layout, *node, *vote_without_tower, &change).map(|done| say(called.reworded(&done)))
+            }
+            Self::Down | Self::Order(NodeOrder::StopAll) => {
                 ask("stopping the nodes".to_owned(), Request::Down)?;
                 if let Some(notice) = directory::ledger_notice(layout) {
                     say(called.reworded(&notice));
                 }
                 Ok(())
             }
-            Self::Order(OrderOrStop::Order(Order { verb: sundog_faults::Verb::HardFork(slot), .. })) => {
+            Self::Order(NodeOrder::Order(Order { verb: sundog_faults::Verb::HardFork(slot), .. })) => {
                 hard_fork::ask(layout, called, *slot)
             }
-            Self::Order(OrderOrStop::Order(order)) => {
+            Self::Order(NodeOrder::Order(order)) => {
                 if let Some(warning) = diagnosis::warning(layout, &order.verb) {
                     tell(called.reworded(&warning));
                 }
                 ask(order.to_string(), Request::Order { line: order.to_string() })
             }
+            Self::Cheat(Cheating::ActivateFeature(request)) => activation::run(layout, called, request),
             Self::Cheat(cheating) => cheats::run(layout, cheating),
             Self::ExportSnapshot(args) => cheats::export(layout, args),
         }
     }
+}
+
+/// Adds a node with a stake, a build or settings.
+fn add(layout: &Layout, called: &Invocation, sol: Option<u64>, setup: &setup::SetupArgs) -> anyhow::Result<()> {
+    Cluster::read(&layout.cluster())?;
+    let change = setup.change(layout, false)?;
+    if let Some(sol) = sol {
+        return staking::add(layout, called, sol, change);
+    }
+
+    let request = Request::AddWith { sol: None, change };
+    let node: usize = progress::during("adding a node", || control::ask(layout, &request))?.parse()?;
+    let rpc = &Cluster::read(&layout.cluster())?.nodes[node].rpc;
+    say(format_args!("node-{node} was added as an unstaked node; its RPC is {rpc}"));
+    Ok(())
 }
 
 /// Prints the last lines of a node's log.
@@ -272,9 +301,9 @@ mod tests {
 
     #[test]
     fn stop_means_the_whole_localnet_only_without_a_node() {
-        assert!(matches!(verb("stop --dir other"), Ok(Some(Verb::Order(OrderOrStop::StopAll)))));
+        assert!(matches!(verb("stop --dir other"), Ok(Some(Verb::Order(NodeOrder::StopAll)))));
         for line in ["stop 0", "stop 2 --for 3 slots"] {
-            let Ok(Some(Verb::Order(OrderOrStop::Order(order)))) = verb(line) else { panic!("{line}") };
+            let Ok(Some(Verb::Order(NodeOrder::Order(order)))) = verb(line) else { panic!("{line}") };
             assert_eq!(order.to_string(), line);
         }
         assert!(verb("stop --for 3s").is_err() && verb("kill").is_err() && verb("stop ").is_err());

@@ -1,5 +1,6 @@
 //! Finds scenarios: in files, or among those that come with the program.
 
+use crate::node_settings::{self, Origin};
 use anyhow::{anyhow, bail, ensure};
 use std::path::Path;
 use sundog_scenario::Scenario;
@@ -70,6 +71,18 @@ fn in_files(path: &Path, found: &mut Vec<Found>) -> anyhow::Result<()> {
         bail!("{}: line {} is not UTF-8; save the file as UTF-8", path.display(), text.place(unread.at).line);
     }
     found.push(read(&path.to_string_lossy(), &text.text)?);
+    Ok(())
+}
+
+/// Checks the settings of single nodes, and gives them the names of their flags.
+pub fn resolve_settings(scenario: &mut Scenario) -> anyhow::Result<()> {
+    let mut by_node = scenario.node_settings();
+    for (node, settings) in &mut by_node {
+        let given = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
+        let resolved = node_settings::resolve(given, Origin::Scenario);
+        *settings = resolved.map_err(|error| error.context(format!("[cluster.settings.node-{node}]")))?;
+    }
+    scenario.set_node_settings(by_node);
     Ok(())
 }
 

@@ -7,7 +7,7 @@ mod run;
 mod story;
 
 use clap::Subcommand;
-use library::{Found, find};
+use library::{Found, find, resolve_settings};
 use serde_json::json;
 use sundog_terminal::{say, say_json, text::counted};
 
@@ -19,6 +19,7 @@ Examples:
   sundog scenario run rpc-node-behind --on localnet
   sundog scenario run sent-twice --on cluster
   sundog scenario run faults/power-cuts --compare
+  sundog scenario run upgrade.toml -- node service.mjs
   sundog scenario show fee-spike > mine.toml
   sundog scenario run mine.toml --seed 7 --report reports";
 
@@ -72,10 +73,13 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
             find(std::slice::from_ref(scenario))?.iter().for_each(|one| say(one.text.trim_end()))
         }
         Command::Check { scenarios } => {
-            for Found { name, scenario, .. } in find(scenarios)? {
-                let on = scenario.simulated().map_or("in the simulator and on a localnet".to_owned(), |what| {
-                    format!("only in the simulator, because of {what}")
-                });
+            for Found { name, mut scenario, .. } in find(scenarios)? {
+                resolve_settings(&mut scenario).map_err(|error| error.context(name.clone()))?;
+                let on = match (scenario.simulated(), scenario.needs_processes()) {
+                    (Some(what), _) => format!("only in the simulator, because of {what}"),
+                    (None, Some(what)) => format!("only on a localnet, because the simulator cannot {what}"),
+                    (None, None) => "in the simulator and on a localnet".to_owned(),
+                };
                 let nodes = counted(scenario.nodes(), "node");
                 say(format_args!("{name}: {nodes}, {}; it runs {on}", counted(scenario.steps.len(), "step")));
             }

@@ -3,7 +3,7 @@
 use super::{
     cluster::RunningCluster,
     compare,
-    library::{Found, find},
+    library::{Found, find, resolve_settings},
     story,
 };
 use crate::{commands::sim::page, query::member};
@@ -39,9 +39,12 @@ pub struct RunArgs {
     /// Files, directories, or names from `sundog scenario list`.
     #[arg(required = true)]
     scenarios: Vec<String>,
-    /// Where to run the scenarios.
-    #[arg(long, default_value = "sim")]
-    on: On,
+    /// Your command, for the steps `run` and `start`. It gets SOLANA_RPC_URL and SOLANA_WS_URL.
+    #[arg(last = true, value_name = "COMMAND")]
+    command: Vec<String>,
+    /// Where to run the scenarios. Default: sim, or localnet if there is a command.
+    #[arg(long)]
+    on: Option<On>,
     /// The console's directory. Default: the nearest one, here or above.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -94,7 +97,7 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
     let cluster = args.fit_to_cluster(&mut found)?;
     let dir = args.report.as_deref().map(meant);
     dir.as_deref().map(files::make_directory).transpose()?;
-    let interrupt = if args.on == On::Sim { Interrupt::default() } else { Interrupt::listen(|| {})? };
+    let interrupt = if args.on() == On::Sim { Interrupt::default() } else { Interrupt::listen(|| {})? };
     let is_one_scenario = found.iter().all(|one| one.name == found[0].name);
     let player =
         Player { args, interrupt, cluster, tells: found.len() == 1 && !args.json, names_titles: !is_one_scenario };
@@ -110,8 +113,9 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
     let placed: Vec<_> = placed.collect();
     let groups: Vec<_> = placed.chunk_by(|(one, _), (other, _)| args.compare && one.name == other.name).collect();
     let runs = groups.into_par_iter().with_max_len(1).map(|group| player.play_group(group));
-    let pool =
-        rayon::ThreadPoolBuilder::new().num_threads(args.jobs.unwrap_or((args.on != On::Sim).into()).into()).build()?;
+    let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(args.jobs.unwrap_or((args.on() != On::Sim).into()).into())
+        .build()?;
     let played: Vec<_> = pool.install(|| runs.collect::<anyhow::Result<_>>())?;
     let (reports, measures): (Vec<Report>, Vec<Measures>) = played.into_iter().flatten().unzip();
     let compared = args.compare.then(|| compare::rows(&found, &reports, measures));
@@ -147,13 +151,33 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
 }
 
 impl RunArgs {
+    fn on(&self) -> On {
+        self.on.unwrap_or(if self.command.is_empty() { On::Sim } else { On::Localnet })
+    }
+
+    /// Refuses a scenario that needs processes, or a command, that this run does not have.
+    fn check_needs(&self, scenario: &Scenario) -> anyhow::Result<()> {
+        if let Some(what) = scenario.needs_processes().filter(|_| self.on == Some(On::Sim)) {
+            bail!("the simulator cannot {what}; pass --on localnet");
+        }
+        ensure!(
+            !scenario.runs_command() || !self.command.is_empty(),
+            "its steps run your command; add that after `--`, as in `sundog scenario run FILE -- node app.js`"
+        );
+        ensure!(
+            scenario.node_settings().is_empty() || self.on() == On::Localnet,
+            "only a localnet can give settings to single nodes; pass --on localnet"
+        );
+        Ok(())
+    }
+
     /// The scenarios as the flags change them. All are checked before any is played.
     fn find(&self) -> anyhow::Result<Vec<Found>> {
         ensure!(
-            self.on == On::Localnet || self.rpc_port.is_none() && !self.record,
+            self.on() == On::Localnet || self.rpc_port.is_none() && !self.record,
             "--rpc-port and --record only apply to a localnet; add --on localnet"
         );
-        if self.on == On::Localnet && self.seed.is_some() {
+        if self.on() == On::Localnet && self.seed.is_some() {
             tell("--seed has no effect on a localnet, which runs in real time");
         }
         let mut found = find(&self.scenarios)?;
@@ -164,10 +188,15 @@ impl RunArgs {
                 scenario.set_instant(true);
             }
             scenario.check().or_else(|(_, why)| bail!("--slot-ms: {why}"))?;
-            if let Some(what) = scenario.simulated().filter(|_| self.on != On::Sim) {
+            if let Some(what) = scenario.simulated().filter(|_| self.on() != On::Sim) {
                 bail!("{name}: only the simulator supports `{what}`; pass --on sim");
             }
+            self.check_needs(scenario).and_then(|()| resolve_settings(scenario)).with_context(|| name.clone())?;
         }
+        ensure!(
+            self.command.is_empty() || found.iter().any(|one| one.scenario.runs_command()),
+            "no step runs your command; add one such as `do = \"run app\"`, or omit the command"
+        );
         let runs: Vec<Found> = found.into_iter().flat_map(|one| self.under_protocols(one)).collect();
         ensure!(!runs.is_empty(), "no scenario applies to Alpenglow; omit --alpenglow");
         Ok(runs)
@@ -175,7 +204,7 @@ impl RunArgs {
 
     /// Finds the cluster of `--on cluster`, and refuses before any scenario starts if one cannot run there.
     fn fit_to_cluster(&self, found: &mut [Found]) -> anyhow::Result<Option<RunningCluster>> {
-        if self.on != On::Cluster {
+        if self.on() != On::Cluster {
             ensure!(self.dir.is_none(), "--dir only applies to a console's cluster; add --on cluster");
             return Ok(None);
         }
@@ -233,7 +262,7 @@ impl Player<'_> {
         }
         // A seed repeats its history, so an earlier and shorter run can be extended. A localnet's cannot.
         for ((one, _), (report, measures)) in runs.iter().zip(&mut played) {
-            if self.args.on == On::Sim && report.broken.is_none() && (1..period_ms).contains(&measures.period_ms) {
+            if self.args.on() == On::Sim && report.broken.is_none() && (1..period_ms).contains(&measures.period_ms) {
                 let (longer, longer_measures) =
                     SimStage::new(&one.scenario).play_compared(&one.scenario, &|_, _| {}, period_ms);
                 *report = Report { name: report.name.clone(), ..longer };
@@ -256,8 +285,9 @@ impl Player<'_> {
         });
         let mut report;
         let mut measures = Measures::default();
-        if self.args.on != On::Sim {
+        if self.args.on() != On::Sim {
             let mut stage = self.open_stage(scenario, place)?;
+            stage.set_command(self.args.command.clone());
             tell(
                 0,
                 &format!(

@@ -1,5 +1,6 @@
 //! `sundog localnet status`: the figures of every node.
 
+mod changes;
 pub(crate) mod diagnosis;
 pub(crate) mod divergence;
 mod health;
@@ -14,6 +15,7 @@ use sundog_faults::{Network, NodeFault};
 use sundog_localnet::{
     Cluster, Layout,
     directory::{
+        builds::NodeBuild,
         gateway::GatewayInfo,
         hosts::{ConsoleInfo, Host},
         overview::Overview,
@@ -58,6 +60,9 @@ struct NodeStatus {
     /// Where it runs, if a console has found it.
     #[serde(skip_serializing_if = "Option::is_none")]
     host: Option<Host>,
+    /// What its supervisor last started it from.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    build: Option<NodeBuild>,
     /// Why it is not running, if it ended.
     ended: Option<String>,
     rpc: String,
@@ -152,7 +157,8 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     compare(&mut nodes);
 
     let gateway = GatewayInfo::read(layout);
-    let chain = Overview::read(layout);
+    let features = changes::features(layout);
+    let chain = Overview::read(layout).map(|chain| changes::with_slot_time(chain, features.as_ref()));
     let console = ConsoleInfo::read(layout);
     let low_disk_space_mib = disk_guard::low_space_mib(layout).filter(|_| console.is_none());
     let low_disk = low_disk_space_mib
@@ -175,13 +181,20 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     if args.json {
         say_json(&nodes);
     } else {
-        print(layout, called, &cluster, &nodes, low_disk);
+        let notices = [stake_notices(layout, &cluster), changes::lines(layout, features.as_ref())].concat();
+        print(layout, called, &cluster, &nodes, Remarks { notices, low_disk });
     }
     Ok(())
 }
 
+/// What only the text has.
+struct Remarks {
+    notices: Vec<String>,
+    low_disk: Option<String>,
+}
+
 /// Prints the table and what follows it. Each node has the same facts about the whole cluster.
-fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeStatus], low_disk: Option<String>) {
+fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeStatus], remarks: Remarks) {
     let Some(NodeStatus { cluster: diagnosis, gateway, chain, host, .. }) = nodes.first() else {
         return say("the cluster has no nodes");
     };
@@ -192,7 +205,7 @@ fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeS
             end.saturating_sub(sundog_platform::clock::unix_ms()).div_ceil(1_000)
         ));
     }
-    stake_notices(layout, cluster).iter().for_each(|line| say(called.reworded(line)));
+    remarks.notices.iter().for_each(|line| say(called.reworded(line)));
     let (rpc, dashboard) = (Urls::new(cluster, gateway.as_ref()).rpc, urls::dashboard(layout, cluster));
     say(called.reworded(&format!("RPC: {rpc}   dashboard: {dashboard}")));
     if let Some(gateway) = gateway {
@@ -207,7 +220,7 @@ fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeS
         chain.iter().flat_map(Overview::lines).for_each(say);
         clock_ahead(cluster).into_iter().for_each(say);
     }
-    if let Some(text) = low_disk.filter(|_| diagnosis.is_none()) {
+    if let Some(text) = remarks.low_disk.filter(|_| diagnosis.is_none()) {
         say(format_args!("{}: {text}", Cause::LowDiskSpace));
     }
     match diagnosis {
@@ -266,6 +279,7 @@ impl NodeStatus {
             stake: node.stake,
             pid: node.pid,
             host: None,
+            build: NodeBuild::read_all(layout).and_then(|builds| builds.into_iter().nth(at)),
             ended: node.ended.clone(),
             rpc: node.rpc.clone(),
             processed: slot(Commitment::Processed),
@@ -461,6 +475,7 @@ mod tests {
             stake: 1_000,
             pid: Some(7),
             host: None,
+            build: None,
             ended: None,
             rpc: String::new(),
             health: match health {

@@ -7,12 +7,9 @@ use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
 };
-use sundog_localnet::{
-    flags::feature_choice::gate_address,
-    genesis::{
-        accounts::address,
-        workspace::{Fixtures, Workspace},
-    },
+use sundog_localnet::genesis::{
+    accounts::address,
+    workspace::{Fixtures, Workspace},
 };
 use sundog_runtime::{
     Rules,
@@ -239,7 +236,9 @@ impl Start {
         let mut gates = |flag: &str, names: &[String]| {
             let mut found = BTreeSet::new();
             for name in names {
-                let gate = gate_address(&name.replace('-', "_"), rules).ok().and_then(|id| rules.gate(&id));
+                let gate = sundog_runtime::rules::gate_address(&name.replace('-', "_"), rules)
+                    .ok()
+                    .and_then(|id| rules.gate(&id));
                 match gate.filter(|gate| gate.support != Support::Unsupported) {
                     Some(gate) => drop(found.insert(gate.id)),
                     None if flag == "--feature" || gate.is_none() => {

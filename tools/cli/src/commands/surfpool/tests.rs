@@ -2,8 +2,9 @@
 
 use super::*;
 use std::{ffi::OsString, fs};
-use sundog_localnet::{flags::feature_choice::gate_address, genesis::plan::Plan};
+use sundog_localnet::genesis::plan::Plan;
 use sundog_runtime::Rules;
+use sundog_runtime::rules::gate_address;
 
 const WALLET: &str = "9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY";
 

@@ -4,6 +4,7 @@ pub(crate) mod compat;
 
 use crate::{
     Layout,
+    directory::setups::SetupChange,
     events::{Code, Problem},
     flags::line::Fingerprints,
 };
@@ -23,8 +24,8 @@ use sundog_net::{
 };
 use sundog_platform::kernel::process;
 
-/// Maximum length of a request line: ours are short, so a longer one comes from another program.
-const LINE_BYTES_MAX: u64 = 4_096;
+/// Maximum length of a request line: ours have at most a path and some settings, so a longer one comes from another program.
+const LINE_BYTES_MAX: u64 = 64 << 10;
 /// Maximum length of an answer, which may list every link.
 const ANSWER_BYTES_MAX: u64 = 1 << 20;
 /// Requests that can wait for the localnet; further ones wait until there is room.
@@ -76,6 +77,10 @@ pub enum Request {
     Add,
     /// Add a validator, and delegate to it. The answer is the node's number.
     AddStaked { sol: u64 },
+    /// Add a node with a build or settings of its own, and with a stake or without. The answer is its number.
+    AddWith { sol: Option<u64>, change: SetupChange },
+    /// Start a node again with another build or other settings.
+    RestartWith { node: usize, vote_without_tower: bool, change: SetupChange },
     /// Give a running node another identity.
     SetIdentity { node: usize, request: SetIdentity },
     /// Save the state of all nodes.
@@ -92,6 +97,7 @@ impl Request {
         let verb = match self.clone() {
             Self::Hello | Self::Down | Self::Save { .. } | Self::Restore { .. } => return Ok(None),
             Self::Divert { .. } | Self::AddStaked { .. } | Self::SetIdentity { .. } => return Ok(None),
+            Self::AddWith { .. } | Self::RestartWith { .. } => return Ok(None),
             Self::Order { line } | Self::Undo { line } => return Ok(Some(line.parse()?)),
             Self::Kill { node } => Verb::Act(node, Act::Kill),
             Self::Stop { node } => Verb::Act(node, Act::Stop),

@@ -175,7 +175,8 @@ impl<'a> Session<'a> {
             let has_faults = self.members.0.iter().any(|member| member.operator().is_ok());
             let (cluster, console) = &current;
             let chain = &Overview::reported(chain, has_faults);
-            let file = ClusterFile { cluster, chain, gateway: None, console: Some(console), failed: &BTreeSet::new() };
+            let failed = &BTreeSet::new();
+            let file = ClusterFile { cluster, chain, gateway: None, console: Some(console), failed, builds: None };
             unflushed::write_json(&self.layout.cluster(), &file)?;
             self.written = Some(current);
         }
@@ -190,7 +191,8 @@ impl<'a> Session<'a> {
             (None, Request::Down) => "stop".to_owned(),
             (None, Request::Save { .. }) => "save".to_owned(),
             (None, Request::Restore { .. }) => "restore".to_owned(),
-            (None, Request::AddStaked { .. }) => "add".to_owned(),
+            (None, Request::AddStaked { .. } | Request::AddWith { .. }) => "add".to_owned(),
+            (None, Request::RestartWith { .. }) => "restart".to_owned(),
             (None, Request::SetIdentity { .. }) => "set-identity".to_owned(),
             (None, _) => bail!("only a localnet can do that"),
         };

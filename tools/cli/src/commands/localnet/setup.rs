@@ -1,0 +1,49 @@
+//! The options of `restart` and `add` that give a node its own build and settings.
+
+use crate::node_settings::{self, Origin};
+use anyhow::ensure;
+use clap::Args;
+use std::path::PathBuf;
+use sundog_localnet::{
+    Layout,
+    directory::{
+        builds::NodeBuild,
+        setups::{NodeSetup, SetupChange, binary_path},
+    },
+};
+
+// A doc comment here would replace the help of the commands that take these options.
+#[derive(Args, Clone, Default, PartialEq, Eq)]
+pub struct SetupArgs {
+    /// Run the node with this `sundog` binary, until it is given another. A resume keeps it.
+    #[arg(long, value_name = "FILE")]
+    binary: Option<PathBuf>,
+    /// Give the node a setting of `sundog validator`, such as ledger-slots=512. A resume keeps it. Can be repeated.
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = key_and_value)]
+    settings: Vec<(String, String)>,
+}
+
+fn key_and_value(text: &str) -> Result<(String, String), String> {
+    let (key, value) = text.split_once('=').ok_or("write KEY=VALUE, such as ledger-slots=512")?;
+    Ok((key.to_owned(), value.to_owned()))
+}
+
+impl SetupArgs {
+    /// What the options ask of the localnet in a directory. `resets` is `--defaults`.
+    pub(super) fn change(&self, layout: &Layout, resets: bool) -> anyhow::Result<SetupChange> {
+        let builds = NodeBuild::read_all(layout);
+        let has_other_build = builds.iter().flatten().any(|build| build.setup.binary.is_some()) && !resets;
+        let origin =
+            if self.binary.is_some() || has_other_build { Origin::CommandForOtherBuild } else { Origin::Command };
+        let settings = node_settings::resolve(self.settings.iter().map(|(key, value)| (&**key, &**value)), origin)?;
+        let binary = self.binary.as_deref().map(binary_path).transpose()?;
+
+        let change = SetupChange { resets, new: NodeSetup { binary, settings } };
+        ensure!(
+            change.is_empty() || builds.is_some(),
+            "an earlier release started this localnet, and cannot give a node its own build or settings; run \
+             `sundog localnet stop`, and then `sundog localnet start`"
+        );
+        Ok(change)
+    }
+}

@@ -1,0 +1,183 @@
+//! The build and the settings that single nodes have of their own. A resume keeps them, and a reset forgets them.
+
+use crate::Layout;
+use anyhow::{Context as _, ensure};
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::BTreeMap,
+    path::{Path, PathBuf},
+};
+use sundog_storage::files;
+use sundog_terminal::invocation::meant;
+
+pub(crate) const FILE: &str = "node-setups.json";
+/// The variable that starts all nodes with another `sundog`.
+pub const BINARY_VARIABLE: &str = "SUNDOG_NODE_BINARY";
+const FILE_BYTES_MAX: u64 = 1 << 20;
+/// More than a validator has. A change that would exceed it is refused.
+const SETTINGS_MAX: usize = 128;
+
+/// What a localnet decides for each node, beside its ports: who it is, where its files are, and how it reaches the others.
+const OWNED_SETTINGS: [&str; 19] = [
+    "identity",
+    "vote-account",
+    "ledger",
+    "log",
+    "config",
+    "genesis",
+    "faucet",
+    "fork-source",
+    "faults",
+    "entrypoint",
+    "bind-address",
+    "public-address",
+    "port-check",
+    "fanout",
+    "hard-fork",
+    "vote-without-tower",
+    "wait-for-supermajority",
+    "expected-bank-hash",
+    "expected-genesis-hash",
+];
+
+/// Validator settings by the name of their flag, without its dashes.
+pub type Settings = BTreeMap<String, String>;
+
+/// How one node differs from the others.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NodeSetup {
+    /// The `sundog` that it runs instead of the supervisor's, as an absolute path.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub binary: Option<PathBuf>,
+    #[serde(skip_serializing_if = "Settings::is_empty")]
+    pub settings: Settings,
+}
+
+/// What `restart` or `add` changes in a node's setup. What it does not name stays.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct SetupChange {
+    /// Whether the node first returns to the supervisor's build, without settings.
+    pub resets: bool,
+    pub new: NodeSetup,
+}
+
+/// The setups of a localnet, by node. A node that has not been added yet may have one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Setups(BTreeMap<usize, NodeSetup>);
+
+/// Refuses a setting that a localnet must decide itself.
+pub fn check_is_free(setting: &str) -> anyhow::Result<()> {
+    let is_owned = OWNED_SETTINGS.contains(&setting) || setting.ends_with("-port") && setting != "operator-port";
+    ensure!(
+        !is_owned,
+        "a localnet sets `{setting}` for its nodes itself; see `sundog localnet --help` for its options"
+    );
+    Ok(())
+}
+
+/// The absolute path of a binary that the user has named. Links stay, so that a restart follows one that was changed.
+pub fn binary_path(given: &Path) -> anyhow::Result<PathBuf> {
+    let path = std::path::absolute(meant(given))?;
+    ensure!(path.is_file(), "{} is not a file; give the path of a `sundog` binary", given.display());
+    ensure!(path.to_str().is_some(), "the path of {} is not UTF-8; move the file", given.display());
+    Ok(path)
+}
+
+impl NodeSetup {
+    /// This setup after a change.
+    pub(crate) fn changed(&self, change: &SetupChange) -> anyhow::Result<Self> {
+        change.new.settings.keys().try_for_each(|setting| check_is_free(setting))?;
+
+        let mut setup = if change.resets { Self::default() } else { self.clone() };
+        setup.binary = change.new.binary.clone().or(setup.binary);
+        setup.settings.extend(change.new.settings.clone());
+        ensure!(setup.settings.len() <= SETTINGS_MAX, "a node can have {SETTINGS_MAX} settings; add --defaults");
+        Ok(setup)
+    }
+
+    /// The settings as flags of `sundog validator`.
+    pub(crate) fn flags(&self) -> impl Iterator<Item = String> {
+        self.settings.iter().map(|(name, value)| format!("--{name}={value}"))
+    }
+}
+
+impl SetupChange {
+    /// Whether it asks for nothing.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl Setups {
+    pub fn read(layout: &Layout) -> anyhow::Result<Self> {
+        let path = layout.dir.join(FILE);
+        let Some(bytes) = files::read_if_there(&path, FILE_BYTES_MAX)? else { return Ok(Self::default()) };
+        serde_json::from_slice(&bytes).with_context(|| {
+            format!("{} is damaged; delete it, and every node runs this build without settings", path.display())
+        })
+    }
+
+    pub fn write(&self, layout: &Layout) -> anyhow::Result<()> {
+        Ok(files::write_json(&layout.dir.join(FILE), self)?)
+    }
+
+    pub fn of(&self, node: usize) -> NodeSetup {
+        self.0.get(&node).cloned().unwrap_or_default()
+    }
+
+    pub fn set(&mut self, node: usize, setup: NodeSetup) {
+        self.0.insert(node, setup);
+        self.0.retain(|_, setup| *setup != NodeSetup::default());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn change(resets: bool, binary: Option<&str>, settings: &[(&str, &str)]) -> SetupChange {
+        let settings = settings.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
+        SetupChange { resets, new: NodeSetup { binary: binary.map(PathBuf::from), settings } }
+    }
+
+    #[test]
+    fn a_change_keeps_what_it_does_not_name_unless_it_resets() {
+        let first = change(false, Some("/old"), &[("workers", "1"), ("ledger-slots", "600")]).new;
+        let second = first.changed(&change(false, None, &[("workers", "2")])).unwrap();
+        assert_eq!(second, change(false, Some("/old"), &[("workers", "2"), ("ledger-slots", "600")]).new);
+        assert_eq!(Vec::from_iter(second.flags()), ["--ledger-slots=600", "--workers=2"]);
+
+        let reset = change(true, None, &[("workers", "3")]);
+        assert_eq!(second.changed(&reset).unwrap(), reset.new);
+    }
+
+    #[test]
+    fn settings_of_the_localnet_itself_and_too_many_settings_are_refused() {
+        for setting in ["identity", "rpc-port", "fanout"] {
+            let refused = NodeSetup::default().changed(&change(false, None, &[(setting, "1")])).unwrap_err();
+            assert!(refused.to_string().contains(&format!("sets `{setting}`")), "{refused}");
+        }
+
+        let settings = (0..SETTINGS_MAX).map(|number| (number.to_string(), String::new())).collect();
+        let full = NodeSetup { binary: None, settings };
+        assert!(full.changed(&change(false, None, &[("one-more", "1")])).is_err());
+        assert!(full.changed(&change(true, None, &[("one-more", "1")])).is_ok());
+    }
+
+    #[test]
+    fn setups_survive_their_file_and_a_damaged_one_names_its_remedy() {
+        let directory = tempfile::tempdir().unwrap();
+        let layout = Layout::new(directory.path());
+        let mut setups = Setups::read(&layout).unwrap();
+        setups.set(2, change(false, Some("/old"), &[("workers", "1")]).new);
+        setups.write(&layout).unwrap();
+        assert_eq!(Setups::read(&layout).unwrap(), setups);
+
+        setups.set(2, NodeSetup::default());
+        assert_eq!(setups, Setups::default());
+        std::fs::write(directory.path().join(FILE), "{").unwrap();
+        assert!(Setups::read(&layout).unwrap_err().to_string().contains("delete it"));
+    }
+}

@@ -1,0 +1,188 @@
+//! The runs of the user's command that a scenario has started.
+
+use crate::process_group::ProcessGroup;
+use anyhow::Context as _;
+use std::{
+    collections::BTreeMap,
+    io::{BufRead as _, BufReader, PipeReader, Read as _},
+    process::{Child, Command},
+    sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel},
+    time::{Duration, Instant},
+};
+use sundog_scenario::CommandEvent;
+
+/// Lines that can wait for the scenario. When they are full, the command's writes block.
+const WAITING_LINES_MAX: usize = 4_096;
+/// A longer line is reported in parts.
+const LINE_BYTES_MAX: u64 = 4_096;
+/// How long a run may take to exit once it is asked to, before it is killed.
+const STOP_WAIT: Duration = Duration::from_secs(5);
+/// How long output is awaited after an exit. A process that has escaped the group may keep the pipe open.
+const OUTPUT_WAIT: Duration = Duration::from_secs(2);
+
+/// The user's command, and its runs by name. Dropping this kills them.
+#[derive(Default)]
+pub(super) struct Commands {
+    /// The program and its first arguments. Empty if the user gave none.
+    pub words: Vec<String>,
+    runs: BTreeMap<String, Run>,
+}
+
+struct Run {
+    /// `None` once the command has exited, and its other processes were killed.
+    group: Option<ProcessGroup>,
+    child: Child,
+    lines: Receiver<String>,
+    /// When it is killed, or, once it has exited, when its output is given up.
+    deadline: Option<Instant>,
+}
+
+impl Commands {
+    pub fn start(&mut self, name: &str, arguments: &[String], environment: &[(&str, String)]) -> anyhow::Result<()> {
+        let (program, first) = self.words.split_first().context("there is no command; add it after `--`")?;
+        let (reader, writer) = std::io::pipe()?;
+        let mut command = Command::new(program);
+        command.args(first).args(arguments).envs(environment.iter().cloned());
+        // Python holds its output back when that goes to a pipe, and a rule may be waiting for it.
+        command.env("PYTHONUNBUFFERED", "1").stdout(writer.try_clone()?).stderr(writer);
+        let (group, child) = ProcessGroup::spawn(&mut command)?;
+
+        let (sender, lines) = sync_channel(WAITING_LINES_MAX);
+        let run = Run { group: Some(group), child, lines, deadline: None };
+        assert!(self.runs.insert(name.to_owned(), run).is_none(), "{name} runs twice");
+        std::thread::Builder::new().name("output".into()).spawn(move || read_lines(reader, &sender))?;
+        Ok(())
+    }
+
+    pub fn stop(&mut self, name: &str) {
+        if let Some(Run { group: Some(group), deadline, .. }) = self.runs.get_mut(name) {
+            group.terminate();
+            deadline.get_or_insert(Instant::now() + STOP_WAIT);
+        }
+    }
+
+    pub fn events(&mut self) -> Vec<(String, CommandEvent)> {
+        let mut events = Vec::new();
+        self.runs.retain(|name, run| {
+            let new = run.poll();
+            let has_exited = matches!(new.last(), Some(CommandEvent::Exited(_)));
+            events.extend(new.into_iter().map(|event| (name.clone(), event)));
+            !has_exited
+        });
+        events
+    }
+}
+
+impl Run {
+    fn poll(&mut self) -> Vec<CommandEvent> {
+        let is_due = self.deadline.is_some_and(|deadline| Instant::now() > deadline);
+        let status = self.child.try_wait().ok().flatten();
+        if self.group.is_some() && (status.is_some() || is_due) {
+            self.kill();
+            self.deadline = Some(Instant::now() + OUTPUT_WAIT);
+            return Vec::new();
+        }
+
+        let mut events = Vec::new();
+        while events.len() < WAITING_LINES_MAX {
+            match self.lines.try_recv() {
+                Ok(line) => events.push(CommandEvent::Printed(line)),
+                Err(TryRecvError::Empty) if !is_due => break,
+                Err(_) => {
+                    events.extend(status.map(|status| CommandEvent::Exited(status.code())));
+                    break;
+                }
+            }
+        }
+        events
+    }
+
+    fn kill(&mut self) {
+        self.group = None;
+        // It may have left the group.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+impl Drop for Run {
+    fn drop(&mut self) {
+        self.kill();
+    }
+}
+
+/// Ends when the last writer has closed the pipe, or nobody listens any more.
+fn read_lines(pipe: PipeReader, lines: &SyncSender<String>) {
+    let mut reader = BufReader::new(pipe);
+    let mut bytes = Vec::new();
+    while reader.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes).is_ok_and(|count| count > 0) {
+        let line = String::from_utf8_lossy(&bytes).trim_end_matches(['\n', '\r']).to_owned();
+        if lines.send(line).is_err() {
+            return;
+        }
+        bytes.clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shell(script: &str, arguments: &[&str]) -> Commands {
+        let words = ["/bin/sh", "-c", script, "sh"].map(str::to_owned).to_vec();
+        let mut commands = Commands { words, ..Commands::default() };
+        let arguments = Vec::from_iter(arguments.iter().map(|word| (*word).to_owned()));
+        commands.start("app", &arguments, &[("SOLANA_RPC_URL", "url".to_owned())]).unwrap();
+        commands
+    }
+
+    /// Collects the lines until the run has exited or has printed `last`.
+    fn follow(commands: &mut Commands, last: &str) -> (Vec<String>, Option<Option<i32>>) {
+        let mut lines = Vec::new();
+        while lines.last().is_none_or(|line| line != last) {
+            for (_, event) in commands.events() {
+                match event {
+                    CommandEvent::Printed(line) => lines.push(line),
+                    CommandEvent::Exited(status) => return (lines, Some(status)),
+                    _ => unreachable!("there are no other events"),
+                }
+            }
+            std::thread::yield_now();
+        }
+        (lines, None)
+    }
+
+    #[test]
+    fn all_output_comes_before_the_exit_and_a_child_that_stays_is_killed() {
+        let mut commands =
+            shell(r#"sleep 600 & echo "$SOLANA_RPC_URL $1"; printf 'no\377end' >&2; exit 3"#, &["$HOME *"]);
+        assert_eq!(
+            follow(&mut commands, ""),
+            (vec!["url $HOME *".to_owned(), "no\u{fffd}end".to_owned()], Some(Some(3)))
+        );
+        assert!(commands.runs.is_empty());
+    }
+
+    #[test]
+    fn output_beyond_the_queue_waits_and_a_long_line_is_split() {
+        let count = 3 * WAITING_LINES_MAX;
+        let mut commands = shell(&format!("seq {count}; head -c {} /dev/zero | tr '\\0' x", LINE_BYTES_MAX + 1), &[]);
+        let (lines, status) = follow(&mut commands, "");
+        assert_eq!((lines.len(), status), (count + 2, Some(Some(0))));
+        assert_eq!((lines[count].len() as u64, &*lines[count + 1]), (LINE_BYTES_MAX, "x"));
+    }
+
+    #[test]
+    fn a_stopped_run_may_clean_up_and_is_killed_if_it_does_not_exit() {
+        let mut polite = shell("trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 600 & wait; done", &[]);
+        follow(&mut polite, "up");
+        polite.stop("app");
+        assert_eq!(follow(&mut polite, ""), (vec!["bye".to_owned()], Some(Some(0))));
+
+        let mut stubborn = shell("trap '' TERM; echo up; sleep 600", &[]);
+        follow(&mut stubborn, "up");
+        stubborn.stop("app");
+        stubborn.runs.get_mut("app").unwrap().deadline = Some(Instant::now());
+        assert_eq!(follow(&mut stubborn, ""), (Vec::new(), Some(None)));
+    }
+}

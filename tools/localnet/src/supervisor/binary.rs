@@ -1,0 +1,80 @@
+//! Asks a `sundog` binary what it is, and which flags its validator takes.
+
+use anyhow::{Context as _, bail, ensure};
+use std::{
+    io::{Read as _, Seek as _},
+    path::Path,
+    process::{Command, Stdio},
+    time::{Duration, Instant},
+};
+
+/// Sundog answers within milliseconds, but the file may be another program that never ends.
+const ANSWER_WAIT: Duration = Duration::from_secs(20);
+const POLL_EVERY: Duration = Duration::from_millis(1);
+/// The rest of an answer is not read.
+const ANSWER_BYTES_MAX: u64 = 4_096;
+/// A flag that the supervisor cannot do without. The oldest builds lack it.
+const REQUIRED_FLAG: &str = "--supervisor-rpc";
+
+/// How a run of the binary ended.
+struct Answer {
+    is_success: bool,
+    first_line: String,
+}
+
+/// What `binary` prints for `--version`, such as `sundog 0.1.0 (80887be0)`.
+pub(super) fn version(binary: &Path) -> anyhow::Result<String> {
+    let answer = ask(binary, &["--version"])?;
+    ensure!(answer.is_success, "{} is not a `sundog` binary", binary.display());
+    Ok(answer.first_line)
+}
+
+/// Checks that `binary` can run a node of this localnet with these further flags.
+pub(super) fn check(binary: &Path, flags: &[String]) -> anyhow::Result<()> {
+    let shown = binary.display();
+    ensure!(version(binary)?.starts_with("sundog "), "{shown} is not a `sundog` binary");
+    ensure!(takes(binary, REQUIRED_FLAG)?, "{shown} is too old to run under this supervisor; use a newer build");
+
+    let mut words = vec!["validator", "--print-config"];
+    words.extend(flags.iter().map(String::as_str));
+    match ask(binary, &words)? {
+        Answer { is_success: true, .. } => Ok(()),
+        Answer { first_line, .. } => {
+            bail!("{shown} refuses the settings: {}", first_line.trim_start_matches("error: "))
+        }
+    }
+}
+
+/// Whether the validator of `binary` knows a flag. An unknown one is an error before `--help` is reached.
+pub(super) fn takes(binary: &Path, flag: &str) -> anyhow::Result<bool> {
+    Ok(ask(binary, &["validator", flag, "--help"])?.is_success)
+}
+
+fn ask(binary: &Path, words: &[&str]) -> anyhow::Result<Answer> {
+    let mut output = tempfile::tempfile().context("cannot create a temporary file")?;
+    let mut command = Command::new(binary);
+    // Under the name of another program, Sundog would report that program's version.
+    std::os::unix::process::CommandExt::arg0(&mut command, "sundog");
+    command.args(words).env_remove(crate::events::VARIABLE);
+    command.stdin(Stdio::null()).stdout(output.try_clone()?).stderr(output.try_clone()?);
+    let mut child = command.spawn().with_context(|| format!("cannot run {}", binary.display()))?;
+
+    let deadline = Instant::now() + ANSWER_WAIT;
+    let status = loop {
+        if let Some(status) = child.try_wait()? {
+            break status;
+        }
+        if Instant::now() > deadline {
+            child.kill()?;
+            child.wait()?;
+            bail!("{} did not answer within {} s; is it a `sundog` binary?", binary.display(), ANSWER_WAIT.as_secs());
+        }
+        std::thread::sleep(POLL_EVERY);
+    };
+
+    let mut bytes = Vec::new();
+    output.rewind()?;
+    output.take(ANSWER_BYTES_MAX).read_to_end(&mut bytes)?;
+    let first_line = String::from_utf8_lossy(&bytes).lines().next().unwrap_or_default().replace(char::is_control, " ");
+    Ok(Answer { is_success: status.success(), first_line })
+}

@@ -8,6 +8,8 @@ const { warnUnknown } = require('./warnings.js');
 
 /** The option that most faults share, with its flag. */
 const TIMED = { duration: 'for' };
+/** The options that change a node's build and settings. `settingFlags` writes a flag for each of the latter. */
+const SETUP = { binary: 'binary', settings: 'set', defaults: 'defaults' };
 
 /** Builds command lines, which a subclass runs. */
 class FaultCommands {
@@ -28,7 +30,17 @@ class FaultCommands {
 
   /** @type {Api['restart']} */
   async restart(node, options) {
-    await this.#run('restart', [node], options, { voteWithoutTower: 'vote-without-tower' });
+    await this.#run('restart', [node, ...settingFlags(options)], options, { ...SETUP, voteWithoutTower: 'vote-without-tower' });
+  }
+
+  /** @type {Api['rollingRestart']} */
+  async rollingRestart(options) {
+    await this.#run('restart', ['--rolling', ...settingFlags(options)], options, SETUP);
+  }
+
+  /** @type {Api['activateFeature']} */
+  async activateFeature(gate, options) {
+    await this.#run('activate-feature', [gate], options, { wait: 'wait', travel: 'travel' });
   }
 
   /** @type {Api['hardFork']} */
@@ -172,7 +184,7 @@ class FaultCommands {
     warnUnknown(options, Object.keys(flagNames));
     const words = positionals.filter((word) => word !== undefined).map(String);
     try {
-      await this.order(command, ...words, ...toFlags(options, flagNames));
+      await this.order(command, ...words, ...toFlags({ ...options, settings: undefined }, flagNames));
     } catch (error) {
       const names = new Map(Object.entries(flagNames).map(([name, flag]) => [`--${flag}`, name]));
       throw methodError(/** @type {Error} */ (error), names);
@@ -196,4 +208,9 @@ function toFlags(options, flagNames) {
   return flags;
 }
 
-module.exports = { FaultCommands, toFlags };
+/** @param {import('./index.js').NodeSetup | undefined} setup */
+function settingFlags(setup) {
+  return Object.entries(setup?.settings ?? {}).map(([key, value]) => `--set=${key}=${value}`);
+}
+
+module.exports = { FaultCommands, settingFlags, toFlags };

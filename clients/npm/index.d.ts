@@ -189,6 +189,20 @@ export interface FloodOptions extends FaultOptions {
   price?: U64;
 }
 
+/** A node's own build and settings. It keeps them until they are changed, also through a resume. */
+export interface NodeSetup {
+  /** The path of another `sundog` binary. */
+  binary?: string;
+  /** Settings of `sundog validator`, such as `{ 'ledger-slots': 512 }`. */
+  settings?: Readonly<Record<string, string | number | boolean>>;
+}
+
+/** What a restart changes. */
+export interface RestartOptions extends NodeSetup {
+  /** Forgets the node's own binary and settings first. */
+  defaults?: boolean;
+}
+
 /** A localnet operation failed. The message says why, mostly in the words of the `sundog` program. */
 export class LocalnetError extends Error {
   /** The kind of error, such as `node-down`, if the program reported one. Codes never change. */
@@ -261,6 +275,12 @@ export class Localnet {
   /** Lets the timestamp advance again. */
   resumeClock(): Promise<EpochInfo>;
 
+  /**
+   * Makes a feature gate pending, by name or address, so that the next epoch activates it.
+   * `wait` returns only once it has taken effect, and `travel` also moves the clock there.
+   */
+  activateFeature(gate: string, options?: { wait?: boolean; travel?: boolean }): Promise<void>;
+
   /** Returns the cluster's accounts by address. */
   exportSnapshot(options?: SnapshotOptions): Promise<Record<string, Account>>;
 
@@ -271,7 +291,7 @@ export class Localnet {
   restore(name: string): Promise<void>;
 
   /** Adds an unstaked node, such as an RPC node, and returns it. It catches up by itself, which may take seconds. */
-  add(): Promise<LocalnetNode>;
+  add(options?: NodeSetup): Promise<LocalnetNode>;
 
   /** Kills a node at once, as in a crash. */
   kill(node: number, options?: FaultOptions): Promise<void>;
@@ -283,7 +303,10 @@ export class Localnet {
    * Starts a node that was killed, or restarts a running one. It catches up by itself, which may take seconds.
    * `voteWithoutTower` lets it vote although its tower file is missing or stale.
    */
-  restart(node: number, options?: { voteWithoutTower?: boolean }): Promise<void>;
+  restart(node: number, options?: RestartOptions & { voteWithoutTower?: boolean }): Promise<void>;
+
+  /** Restarts all nodes in turn, and waits for each to vote again. */
+  rollingRestart(options?: RestartOptions): Promise<void>;
 
   /** Restarts the whole cluster from a slot. Default: the latest confirmed one. */
   hardFork(slot?: U64): Promise<void>;

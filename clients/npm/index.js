@@ -11,7 +11,7 @@ const { setTimeout: sleep } = require('node:timers/promises');
 const { isOldAndReady } = require('./compat.js');
 const { LocalnetError, codedError, commandError } = require('./error.js');
 const { Events, Tail } = require('./events.js');
-const { FaultCommands } = require('./faults.js');
+const { FaultCommands, settingFlags, toFlags } = require('./faults.js');
 const { parse, stringify } = require('./json.js');
 const { startFlags } = require('./options.js');
 const { post } = require('./post.js');
@@ -170,9 +170,10 @@ class Localnet extends FaultCommands {
   }
 
   /** @type {Api['add']} */
-  async add() {
+  async add(options = {}) {
+    warnUnknown(options, ['binary', 'settings']);
     const index = this.nodes.length;
-    await this.order('add');
+    await this.order('add', ...toFlags(options, { binary: 'binary' }), ...settingFlags(options));
     return this.nodes[index];
   }
 

@@ -115,6 +115,15 @@ impl Localnet {
         }
     }
 
+    /// Activates a feature gate, by name or address, and moves the clock to the epoch in which it takes effect. The chain
+    /// needs cheatcodes. To leave the gate pending instead, give [`Self::order`] `["activate-feature", gate]`.
+    ///
+    /// # Errors
+    /// If the gate is unknown or unsupported, or time travel does not reach it.
+    pub fn activate_feature(&self, gate: impl Display) -> Result<(), Error> {
+        self.order(["activate-feature", &gate.to_string(), "--travel"]).map(drop)
+    }
+
     /// Runs any `sundog localnet` command, such as `["kill", "2"]`, and returns its output.
     ///
     /// # Errors

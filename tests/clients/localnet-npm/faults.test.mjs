@@ -63,3 +63,22 @@ test('every fault method gives its command the arguments that it was given', asy
   const methods = commands.map((command) => command.replace(/-(.)/g, (_, letter) => letter.toUpperCase()));
   assert.deepEqual(methods.filter((method) => !(method in localnet)), [], 'these commands have no method');
 });
+
+test('an upgrade is rehearsed with a feature gate, settings for one node and a rolling restart', async (t) => {
+  const localnet = await Localnet.start({ validators: 1, fast: true, alpenglow: true, cheatcodes: true });
+  t.after(() => localnet.stop());
+  const settings = async () => JSON.parse(await localnet.order('status', '--json', '--measure=1')).map(({ build }) => build.settings);
+  const gate = () => JSON.parse(execFileSync(process.env.SUNDOG_PROGRAM, ['features', 'sha512', '--json', '--dir', localnet.directory])).features[0];
+
+  await localnet.activateFeature('enable_sha512_syscall');
+  assert.equal(gate().pending, true);
+  await localnet.activateFeature('enable_sha512_syscall', { travel: true });
+  assert.equal(gate().active, true);
+  await assert.rejects(localnet.activateFeature('sha512'), /not a feature gate/);
+
+  await localnet.add({ binary: process.env.SUNDOG_PROGRAM, settings: { 'ledger-slots': 512, 'known-peers': false } });
+  await localnet.rollingRestart({ settings: { workers: 1 } });
+  assert.deepEqual(await settings(), [{ workers: '1' }, { workers: '1', 'ledger-slots': '512', 'known-peers': 'false' }]);
+  await localnet.restart(1, { defaults: true });
+  assert.deepEqual(await settings(), [{ workers: '1' }, undefined]);
+});

@@ -1,5 +1,6 @@
 """Every fault method of the Python package, checked against the binary's own description of what it did."""
 
+import json
 import os
 import re
 import subprocess
@@ -69,3 +70,17 @@ class Faults(unittest.TestCase):
         commands = [command for command in listed if command not in ("set-identity", "save-dashboard")]
         missing = [command for command in commands if not hasattr(Localnet, command.replace("-", "_"))]
         self.assertEqual(missing, [], "these commands have no method")
+
+    def test_an_upgrade_is_rehearsed_with_a_gate_settings_for_one_node_and_a_rolling_restart(self) -> None:
+        with Localnet(validators=1, fast=True, alpenglow=True, cheatcodes=True) as localnet:
+            localnet.activate_feature("enable_sha512_syscall")
+            self.assertIn("enable_sha512_syscall is pending", localnet.order("status", "--measure=1"))
+            localnet.activate_feature("enable_sha512_syscall", travel=True)
+            self.assertIn("has been active since epoch 1", localnet.order("activate-feature", "enable_sha512_syscall"))
+
+            localnet.add(binary=os.environ["SUNDOG_PROGRAM"], settings={"ledger-slots": 512, "known-peers": False})
+            localnet.rolling_restart(settings={"workers": 1})
+            localnet.restart(0, defaults=True)
+            builds = json.loads((localnet.directory / "cluster.json").read_text())["builds"]
+            expected = [None, {"ledger-slots": "512", "known-peers": "false", "workers": "1"}]
+            self.assertEqual([build.get("settings") for build in builds], expected)

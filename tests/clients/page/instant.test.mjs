@@ -90,3 +90,16 @@ test('after time travel, every view has the slot numbers of RPC', async () => {
   await button(page, 'Gossip').click();
   await holds('a vote', async () => isCurrent(String(await rowsOn(page, 'Messages received')).match(/vote for slot (\d+)/)?.[1]));
 });
+
+test('a requested feature gate is pending, and active after time travel', async () => {
+  const gate = 'set_lamports_per_byte_to_696';
+  const isListedAs = (state) => holds(state, async () => (await rowsOn(page, 'Since genesis')).some((row) => row[0] === gate && row[1] === state));
+  await button(page, 'Features').click();
+  await showsOn(page, 'No gate has changed since genesis');
+
+  await localnet.activateFeature(gate);
+  await isListedAs('pending');
+  await photograph('features');
+  await localnet.activateFeature(gate, { travel: true });
+  await isListedAs('active');
+});

@@ -28,7 +28,7 @@ from ._cheats import Account, Cheatcodes, EpochInfo
 from ._compat import is_old_and_ready
 from ._error import LocalnetError, LocalnetWarning, coded
 from ._events import Events, Tail
-from ._faults import FaultCommands, to_flags
+from ._faults import FaultCommands, Settings, setup_flags, to_flags
 from ._genesis import File, Program, account_flags, program_flags
 from ._program import find_program
 from ._status import Cause, NodeStatus, Status, parse_status
@@ -203,10 +203,13 @@ class Localnet(Cheatcodes, FaultCommands):
         subject = [] if signature is None else [str(signature)]
         return self._command("explain", *subject, *(f"--idl={os.fspath(file)}" for file in idls))
 
-    def add(self) -> Node:
-        """Adds an unstaked node, such as an RPC node, and returns it. It catches up by itself within seconds."""
+    def add(self, *, binary: File | None = None, settings: Settings | None = None) -> Node:
+        """Adds an unstaked node, such as an RPC node, and returns it. It catches up by itself within seconds.
+
+        The options are those of `restart`.
+        """
         index = len(self.nodes)
-        self.order("add")
+        self.order("add", *setup_flags(binary, settings))
         return self.nodes[index]
 
     def fund(self, address: object, lamports: int = LAMPORTS_PER_SOL) -> str:

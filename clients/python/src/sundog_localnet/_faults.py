@@ -1,16 +1,19 @@
 """A method for each fault command of `sundog localnet`."""
 
+import os
 from abc import ABC, abstractmethod
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Literal
 
 from ._error import LocalnetError, coded
+from ._genesis import File
 from ._wording import FAULT_OPTIONS, worded
 
 Endpoint = int | Literal["all"]
 Flaw = Literal["hash", "ticks", "transaction", "erasure"]
 Flood = Literal["transactions", "heavy", "programs", "duplicates", "votes", "gossip", "proofs", "repair", "shreds"]
 Protocol = Literal["gossip", "turbine", "repair", "votes", "transactions", "sync"]
+Settings = Mapping[str, str | int | bool]
 Withheld = Literal["shreds", "votes"]
 
 
@@ -33,12 +36,39 @@ class FaultCommands(ABC):
         """Stops one node cleanly."""
         self._run("stop", node, duration=duration)
 
-    def restart(self, node: int, *, vote_without_tower: bool = False) -> None:
+    def restart(
+        self,
+        node: int,
+        *,
+        vote_without_tower: bool = False,
+        binary: File | None = None,
+        settings: Settings | None = None,
+        defaults: bool = False,
+    ) -> None:
         """Starts a node that was killed, or restarts a running one. It catches up by itself, which may take seconds.
 
         vote_without_tower: lets it vote although its tower file is missing or stale.
+        binary: another `sundog` for this node. It keeps that and its settings, also through a resume.
+        settings: those of `sundog validator`, such as `{"ledger-slots": 512}`.
+        defaults: forgets the node's own binary and settings first.
         """
-        self._run("restart", node, vote_without_tower=vote_without_tower)
+        setup = setup_flags(binary, settings)
+        self._run("restart", node, *setup, vote_without_tower=vote_without_tower, defaults=defaults)
+
+    def rolling_restart(
+        self, *, binary: File | None = None, settings: Settings | None = None, defaults: bool = False
+    ) -> None:
+        """Restarts all nodes in turn, and waits for each to vote again. The options are those of `restart`."""
+        self._run("restart", *setup_flags(binary, settings), rolling=True, defaults=defaults)
+
+    def activate_feature(self, gate: object, *, wait: bool = False, travel: bool = False) -> None:
+        """Makes a feature gate pending, so that the next epoch activates it. It needs the option `cheatcodes` or `fork`.
+
+        gate: its name or address.
+        wait: returns only once it has taken effect.
+        travel: also moves the clock there.
+        """
+        self._run("activate-feature", str(gate), wait=wait, travel=travel)
 
     def hard_fork(self, slot: int | None = None) -> None:
         """Restarts the whole cluster from a slot; by default the latest confirmed one."""
@@ -202,6 +232,14 @@ def to_flags(**options: object) -> list[str]:
         for name, value in given.items()
         if value is not False
     ]
+
+
+def setup_flags(binary: File | None, settings: Settings | None) -> list[str]:
+    """The flags that give a node its own build and settings."""
+    flags = [] if binary is None else [f"--binary={os.fspath(binary)}"]
+    for key, value in (settings or {}).items():
+        flags.append(f"--set={key}={str(value).lower() if isinstance(value, bool) else value}")
+    return flags
 
 
 def _word(value: object) -> str:

@@ -27,6 +27,9 @@ class State:
     payments: tuple = ()
     # The destination of the last time travel.
     slot_min: int = 0
+    # The feature gates that were requested, and those of them that must be active. An epoch may have activated others.
+    requested_gates: frozenset = frozenset()
+    active_gates: frozenset = frozenset()
 
     def paid(self, payment):
         balances = dict(self.balances)

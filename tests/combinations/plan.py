@@ -31,6 +31,8 @@ INDEPENDENT_STEPS = {
 BUNDLE_SHARE = 0.3
 # These are inserted last, so that the other steps of a seed stay as they are.
 LOAD_STEPS = {"burst": 0.5, "starve together": 0.25, "starve apart": 0.25, "slow-cpu": 0.3}
+# And these after them.
+UPGRADE_STEPS = {"activate pending": 0.4, "activate travel": 0.5, "roll": 0.4}
 REBUILDS = 2
 STEPS = 16
 NODES = (0, 1, 2)
@@ -114,6 +116,8 @@ OPERATIONS = {
     "burst": Operation(0, lambda now, _: now.confirms),
     "starve": Operation(0, lambda now, _: now.whole, ("together", "apart")),
     "slow-cpu": Operation(0, lambda now, _: now.whole),
+    "activate": Operation(0, lambda now, _: now.cheats, ("pending", "travel")),
+    "roll": Operation(0, lambda now, _: now.whole, is_watched=False),
     "rebuild": Operation(0, lambda now, _: "watch" in now.features),
     "add-validator": Operation(0, lambda now, _: now.whole),
     "fail-over": Operation(0, lambda now, _: now.whole),
@@ -139,9 +143,10 @@ def insert_steps(shares: dict[str, float], steps: list[str], features: frozenset
     """Inserts each of these steps into its share of the plans, somewhere that it is possible."""
     for name, share in shares.items():
         dice = random.Random(f"{name}{seed}")
-        if dice.random() < share:
-            situations = accumulate(steps, after, initial=Situation(features))
-            steps.insert(dice.choice([at for at, then in enumerate(situations) if after(then, name)]), name)
+        situations = accumulate(steps, after, initial=Situation(features))
+        places = [at for at, then in enumerate(situations) if after(then, name)]
+        if dice.random() < share and places:
+            steps.insert(dice.choice(places), name)
 
 
 @dataclass(frozen=True)
@@ -194,6 +199,7 @@ class Plan:
             for _ in range(REBUILDS):
                 steps.insert(dice.randrange(len(steps)), "rebuild")
         insert_steps(LOAD_STEPS, steps, now.features | more, seed)
+        insert_steps(UPGRADE_STEPS, steps, now.features | more, seed)
         # Only a purge shows that such a limit has outlasted the plan's restarts.
         if more & ENVIRONMENT_LIMITS:
             steps.append("outgrow-limit")

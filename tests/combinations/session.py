@@ -22,6 +22,7 @@ from checks import (
 )
 from exports import Export, Follower
 from failure import TIMEOUT_S, Failure, require, until
+from gates import GATES, check_gates
 from indexer import Indexer
 from load import genesis_flags, send_burst, starve, wait_for_burst
 from localnet import BLOCK_ENGINE, CONFIRMED, Localnet, address, address_in, keypair
@@ -40,6 +41,8 @@ from views import Views
 PARTITION_S = 2.5
 TIP = 1_000
 ADDED_SOL = 50
+# A limit that no small cluster reaches.
+ROLLED_SETTING = "gossip-prunes-per-peer"
 # How far a leader may be from the slot that node 0 has confirmed. Every time travel goes further.
 LEAD_SLOTS_MAX = 128
 
@@ -58,6 +61,8 @@ class Session:
         self.program = WatchedProgram(folder) if "watch" in features else None
         self.steps_taken = 0
         self.first_slot = 0
+        # By node, the value of the setting that the last rolling restart gave it.
+        self.rolled: dict[int, str] = {}
         # When the localnet last ran, and whether the disk has since lost writes of that run.
         self.killed_at = None
         self.lost_writes = False
@@ -148,6 +153,7 @@ class Session:
     def check(self, lagging: int | None = None) -> None:
         for node in self.current_nodes():
             check_state(node, self.model.state, self.model.signatures)
+            check_gates(node, self.model.state)
             check_retention(node, self.first_slot, kept_slots(self.now.features))
             self.indexer.read(node)
         self.exported.check_unchanged()
@@ -175,6 +181,10 @@ class Session:
         if "conditions" in self.now.features:
             check_conditions(self.localnet)
         self.validators.check_moved_identity_votes(self.node)
+
+        builds = self.localnet.cluster()["builds"]
+        kept = {number: builds[number].get("settings", {}).get(ROLLED_SETTING) for number in self.rolled}
+        require(kept == self.rolled, "nodes keep their own settings", f"they have {kept}, not {self.rolled}")
 
     def wait_for(self, commitment, slot):
         nodes = self.current_nodes()
@@ -322,7 +332,25 @@ class Session:
     def reset(self, _):
         self.node.call("surfnet_resetNetwork")
         self.history_was_rewritten()
-        self.confirmed(self.model.genesis)
+        # No cheat takes a feature gate back.
+        state = self.model.state
+        self.confirmed(
+            replace(self.model.genesis, requested_gates=state.requested_gates, active_gates=state.active_gates)
+        )
+
+    def activate(self, how: str) -> None:
+        gate = list(GATES)[self.steps_taken % len(GATES)]
+        self.localnet.order("activate-feature", gate, *(["--travel"] if how == "travel" else []))
+        state = self.model.state
+        active = state.active_gates | {gate} if how == "travel" else state.active_gates
+        self.confirmed(replace(state, requested_gates=state.requested_gates | {gate}, active_gates=active))
+
+    def roll(self, _: str) -> None:
+        """Restarts all nodes in turn, with a setting that they must still have after any later restart."""
+        value = str(1_000 + self.steps_taken)
+        self.localnet.order("restart", "--rolling", "--set", f"{ROLLED_SETTING}={value}")
+        self.rolled = dict.fromkeys(range(len(self.localnet.cluster()["nodes"])), value)
+        self.wait_for_new_block("confirmed")
 
     def rebuild(self, _: str) -> None:
         self.program.build()
@@ -503,6 +531,7 @@ class Session:
         for state in self.model.survivors(self.killed_at):
             try:
                 check_state(self.node, state, self.model.signatures)
+                check_gates(self.node, state)
                 return state
             except Failure as mismatch:
                 mismatches.append(str(mismatch))

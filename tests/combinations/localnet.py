@@ -92,13 +92,17 @@ class Localnet:
 
     def run(self, *words, variables=None):
         """Returns a command's exit code and output."""
+        done = self.complete(*words, variables=variables)
+        return done.returncode, done.stdout + done.stderr
+
+    def complete(self, *words: object, variables: dict[str, str] | None = None) -> subprocess.CompletedProcess[str]:
+        """Runs a command, and keeps its result apart from its warnings, such as about a node that is down."""
         command = self.command_line(*words)
         environment = os.environ | (variables or {})
         try:
-            done = subprocess.run(command, env=environment, input="", capture_output=True, text=True, timeout=180)
+            return subprocess.run(command, env=environment, input="", capture_output=True, text=True, timeout=180)
         except subprocess.TimeoutExpired as late:
             raise Failure("commands end", f"{late}\n{late.stderr}") from None
-        return done.returncode, done.stdout + done.stderr
 
     def order(self, verb, *words, variables=None):
         code, output = self.run("localnet", verb, *words, variables=variables)

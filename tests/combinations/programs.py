@@ -54,6 +54,6 @@ class WatchedProgram:
         until("every node runs the newest build", lambda: all(self.call(node)[1] == expected for node in nodes))
 
         signature, _ = self.call(nodes[0])
-        code, output = localnet.run("explain", signature, "--folded")
-        units = sum(int(line.split()[-1]) for line in output.splitlines()) if code == 0 else None
-        require(units == 2, "`explain` profiles a rejected call", output)
+        done = localnet.complete("explain", signature, "--folded")
+        units = sum(int(line.split()[-1]) for line in done.stdout.splitlines()) if done.returncode == 0 else None
+        require(units == 2, "`explain` profiles a rejected call", done.stdout + done.stderr)

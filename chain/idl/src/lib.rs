@@ -10,6 +10,8 @@
 //! 64 bits are numbers, 128-bit integers and floats are decimal strings, `bytes` and 256-bit integers are hexadecimal,
 //! an enum is `{"Variant": fields}`, and tuple fields are named `field_0` and so on.
 //!
+//! The built-in and SPL programs have no IDL, so [`stock`] names their instructions and errors.
+//!
 //! # Invariants
 //! - Both the IDL and the data are untrusted. Neither can cause a panic, deep recursion or a long loop.
 //! - A decoded value takes memory in proportion to its data, and never more than [`VALUE_BYTES_MAX`].
@@ -19,6 +21,7 @@
 
 mod borsh;
 mod describe;
+pub mod stock;
 #[cfg(test)]
 mod tests;
 mod validate;

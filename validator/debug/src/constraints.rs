@@ -2,7 +2,7 @@
 //!
 //! Line tables cannot: Anchor generates the checks, and gives them all the line of `#[derive(Accounts)]`.
 
-use crate::report::LoggedError;
+use crate::{logged::ALREADY_IN_USE, report::LoggedError};
 use std::ops::{Range, RangeInclusive};
 
 /// What may follow `#[account(` or a comma there, for each of Anchor's errors without its prefix `Constraint`.
@@ -173,6 +173,9 @@ fn gives(clause: &str, error: &str) -> bool {
         return custom.split(|c| !is_in_word(c)).any(|name| name == error);
     }
     let keyword = clause.split('=').next().unwrap_or_default().trim();
+    if error == ALREADY_IN_USE {
+        return keyword == "init";
+    }
     KEYWORDS
         .iter()
         .any(|(name, keywords)| error.strip_prefix("Constraint") == Some(name) && keywords.contains(&keyword))

@@ -1,8 +1,10 @@
 //! Finds the invocation and the step at which a transaction failed.
 
 use crate::{
-    evidence, logged, origin,
-    report::{Failure, FailureKind, Locator},
+    Workspace, evidence,
+    fields::Idls,
+    logged, origin,
+    report::{Failure, FailureKind, Locator, LoggedError, Source},
     steps::{Effect, effect},
     traced::{Call, Traced, is_panic_handler},
 };
@@ -11,7 +13,7 @@ use crate::{
 const EXHAUSTED: [&str; 2] = ["exceeded CUs meter", "Computational budget exceeded"];
 
 /// `None` if no deployed program was running, although the transaction may have failed, for example for lack of rent.
-pub(crate) fn find(traced: &Traced) -> Option<Failure> {
+pub(crate) fn find(traced: &Traced, workspace: &Workspace) -> Option<Failure> {
     // A failed call fails all its callers, and nothing begins after it.
     let call = traced.call(traced.trace.invocations.iter().rposition(|invocation| invocation.error.is_some())?);
     let message = call.invocation.error.clone()?;
@@ -40,6 +42,11 @@ pub(crate) fn find(traced: &Traced) -> Option<Failure> {
     let mut failure = Failure { kind, message, place, located_by, function, panic: None };
     match (kind, last) {
         (FailureKind::Returned, Some(exit)) => add_logged_error(&mut failure, call, exit),
+        (FailureKind::Returned, None) => {
+            if let Some(source) = declaration_of_existing_account(&failure, call, workspace) {
+                (failure.place.source, failure.located_by) = (Some(source), Some(Locator::Constraint));
+            }
+        }
         (FailureKind::Panic, _) => add_logged_panic(&mut failure, call),
         _ => {}
     }
@@ -62,6 +69,31 @@ fn add_logged_error(failure: &mut Failure, call: Call<'_>, exit: usize) {
     if source.is_some() {
         (failure.place.source, failure.located_by) = (source, Some(locator));
     }
+}
+
+/// Where an Anchor program declares the account that its `init` could not create. Only the IDL has that account's name.
+fn declaration_of_existing_account(failure: &Failure, call: Call<'_>, workspace: &Workspace) -> Option<Source> {
+    let (error, address) = LoggedError::find_existing_account(&call.traced.trace.logs)?;
+    // The data of an inner instruction is not recorded.
+    let caller = Some(call.traced.call(call.invocation.caller?)).filter(|caller| caller.invocation.caller.is_none())?;
+    let data = &call.traced.trace.instruction_data[caller.invocation.instruction];
+    let described = Idls::new(workspace).get(&caller.invocation.program)?.describe_instruction(data)?;
+
+    let index = caller.invocation.accounts.iter().position(|(account, _)| account.to_string() == address)?;
+    let name = described["account_names"][index].as_str()?.rsplit('.').next()?;
+    let error = LoggedError { account: Some(snake_case(name)), ..error };
+    let instruction = described["name"].as_str()?.replace('_', "");
+    evidence::constraint_source(caller.found()?, &error, &failure.place.stack, Some(&instruction))
+}
+
+/// Older IDLs spell a field in camel case.
+fn snake_case(name: &str) -> String {
+    let mut field = String::new();
+    for letter in name.chars() {
+        field.extend(letter.is_uppercase().then_some('_'));
+        field.push(letter.to_ascii_lowercase());
+    }
+    field
 }
 
 fn add_logged_panic(failure: &mut Failure, call: Call<'_>) {

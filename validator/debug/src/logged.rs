@@ -4,6 +4,8 @@ use crate::report::LoggedError;
 
 /// The code that stands for the custom error 0. Those of `ProgramError`'s own variants are above it.
 const CUSTOM_ZERO: u64 = 1 << 32;
+/// The system program's error for an account that exists.
+pub(crate) const ALREADY_IN_USE: &str = "AccountAlreadyInUse";
 /// What Pinocchio's panic handler logs in place of the message.
 const PINOCCHIO_PANIC: &str = "** PANICKED **";
 
@@ -62,6 +64,23 @@ impl LoggedError {
         };
         is_the_error.then_some(error)
     }
+
+    /// The error of a transaction that tried to create an existing account, as Anchor's `init` does, and that account's
+    /// address. Anchor logs nothing then, so the error has no account name.
+    #[must_use]
+    pub fn find_existing_account(logs: &[String]) -> Option<(Self, String)> {
+        // No program can log a line that starts like these.
+        let [.., refusal, failure] = &logs[..=logs.iter().position(|line| is_failure(line))?] else { return None };
+        let rest = refusal.strip_prefix("Allocate: ").or(refusal.strip_prefix("Create Account: "))?;
+        let address = rest.strip_prefix("account Address { address: ")?.split(',').next()?;
+
+        let error = Self { name: ALREADY_IN_USE.to_owned(), number: 0, account: None, left: None, right: None };
+        failure.ends_with("custom program error: 0x0").then(|| (error, address.to_owned()))
+    }
+}
+
+fn is_failure(line: &str) -> bool {
+    matches!(line.splitn(4, ' ').collect::<Vec<_>>()[..], ["Program", label, "failed:", _] if !label.ends_with(':'))
 }
 
 /// The last error in Anchor's format, and where it was thrown.

@@ -79,7 +79,7 @@ fn report(nodes: &dyn Source, workspace: &Workspace, runs: &[Run], slot: Option<
         execution: Some(run.clone()),
         mismatches,
         programs: traced.programs(),
-        failure: failure::find(&traced),
+        failure: failure::find(&traced, workspace),
         profile: Some(profile::of(&traced)),
         divergence,
     })

@@ -72,7 +72,7 @@ pub enum Locator {
     LineTable,
     /// The failing program logged the line.
     Log,
-    /// The failing program logged an account, and the line is where that account is declared.
+    /// The logs name an account, and the line is where that account is declared.
     Constraint,
 }
 

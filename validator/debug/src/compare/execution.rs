@@ -3,7 +3,10 @@
 use super::report::{AccountDifference, Changes, Difference, Values};
 use crate::fields::Idls;
 use solana_account::Account;
+use solana_instruction::error::InstructionError;
+use solana_transaction_error::TransactionError;
 use std::collections::{BTreeMap, BTreeSet};
+use sundog_idl::stock;
 use sundog_runtime::bank::retained::{Invocation, Recording, Replayer, Trace};
 use sundog_types::{Pubkey, executed::ReturnData};
 
@@ -86,15 +89,17 @@ impl Execution {
         (!difference.accounts.is_empty() || difference.return_data.is_some()).then_some(difference)
     }
 
-    /// The error, with the name that an IDL gives its code.
+    /// The error as `explain` words it: with its instruction counted from 1, and the name that its program gives it.
     fn error(&self, idls: &mut Idls) -> Option<String> {
-        let error = self.outcome.error.as_ref()?;
-        let mut name = || {
-            let culprit = self.trace.invocations.iter().rfind(|invocation| invocation.error.is_some())?;
-            let code =
-                u32::from_str_radix(culprit.error.as_ref()?.strip_prefix("custom program error: 0x")?, 16).ok()?;
-            Some(format!(" ({})", idls.get(&culprit.program)?.describe_error(code)?.0))
+        let Err(TransactionError::InstructionError(index, error)) = &self.trace.verdict.status else {
+            return self.outcome.error.clone();
         };
-        Some(format!("{error}{}", name().unwrap_or_default()))
+        let mut name = || {
+            let InstructionError::Custom(code) = error else { return None };
+            let program = self.trace.invocations.iter().rfind(|invocation| invocation.error.is_some())?.program;
+            let own = idls.get(&program).and_then(|idl| Some(idl.describe_error(*code)?.0.to_owned()));
+            Some(format!(" ({})", own.or_else(|| Some(stock::name_error(&program, error)?.0))?))
+        };
+        Some(format!("instruction {}: {error}{}", u16::from(*index) + 1, name().unwrap_or_default()))
     }
 }

@@ -28,7 +28,7 @@ pub(super) fn find(
     for (own, other, is_before) in [(after, before, false), (before, after, true)] {
         let traced = Traced::new(own.recording.clone(), workspace).ok()?;
         let place = if difference.error.is_some() {
-            failure::find(&traced).map(|failure| failure.place)
+            failure::find(&traced, workspace).map(|failure| failure.place)
         } else {
             let mut accounts = own.differing(other).into_iter();
             let written = accounts.find_map(|(address, states)| last_write(&traced, &address, offset(states)));

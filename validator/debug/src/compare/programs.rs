@@ -3,6 +3,7 @@
 use super::{execution::Execution, report::Program};
 use crate::{Workspace, elf, fields::Idls, traced::stock_name};
 use std::{collections::BTreeMap, fs, path::PathBuf};
+use sundog_idl::stock;
 use sundog_runtime::{Rules, bank::retained::Invocation, genesis::check_program_for};
 use sundog_types::Pubkey;
 
@@ -27,7 +28,8 @@ impl Programs {
         let program = self.name(execution, &invocation.program);
         let data = &execution.trace.instruction_data[invocation.instruction];
         let described = self.idls.get(&invocation.program).and_then(|idl| idl.describe_instruction(data));
-        match (described.as_ref().and_then(|described| described["name"].as_str()), data.first()) {
+        let name = described.and_then(|described| described["name"].as_str().map(str::to_owned));
+        match (name.or_else(|| stock::name_instruction(&invocation.program, data)?.instruction), data.first()) {
             (Some(name), _) => format!("{program} {name}"),
             (None, Some(tag)) => format!("{program} {tag:#04x}"),
             (None, None) => program,

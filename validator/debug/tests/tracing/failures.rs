@@ -75,6 +75,27 @@ fn a_builtins_error_names_the_line_that_called_it() {
 }
 
 #[test]
+fn an_account_that_already_exists_is_placed_at_its_init() {
+    let accounts =
+        "#[derive(Accounts)]\npub struct Open {\n    #[account(\n        init,\n    )]\n    pub cash_box: Box,\n}\n";
+    let names = ["cashBox", "system"].map(|name| serde_json::json!({"name": name}));
+    let idl = serde_json::json!({
+        "address": VAULT.to_string(),
+        "metadata": {"name": "vault", "version": "0.1.0", "spec": "0.1.0"},
+        "instructions": [{"name": "open", "discriminator": [5], "accounts": names, "args": []}],
+    });
+    let mut chain = Chain::new();
+    chain.write("src/accounts.rs", accounts.as_bytes());
+    chain.write("target/idl/vault.json", idl.to_string().as_bytes());
+
+    let allocate = [&8_u32.to_le_bytes()[..], &16_u64.to_le_bytes()].concat();
+    let metas = vec![AccountMeta::new(PAYER, true), AccountMeta::new_readonly(address(0), false)];
+    let open = through(VAULT, Instruction::new_with_bytes(address(0), &allocate, metas));
+    let failure = chain.run(&[open.clone(), open]).failure.expect("the second one fails");
+    assert_eq!((line(&failure.place), failure.place.stack[0].program_name.as_str()), ("init,", "system"));
+}
+
+#[test]
 fn a_rejected_preflight_is_traced_on_the_state_of_that_moment() {
     let mut chain = Chain::new();
     let withdrawal = chain.transaction(&[call(WITHDRAW, 5)]);

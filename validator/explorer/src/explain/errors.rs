@@ -1,13 +1,8 @@
 //! Names a transaction's error. A custom error is only a number, whose meaning depends on the program that returned it.
 
 use solana_instruction::error::InstructionError;
-use solana_sdk_ids::{stake, system_program};
-use solana_stake_interface::error::StakeError;
-use solana_system_interface::error::SystemError;
 use solana_transaction_error::TransactionError;
-use spl_token_2022_interface::error::TokenError;
-use std::fmt::{Debug, Display};
-use sundog_cheats::token::{TOKEN, TOKEN_2022};
+use sundog_idl::stock::{self, named};
 use sundog_telemetry::explanation::ExplainedError;
 use sundog_types::Pubkey;
 
@@ -15,13 +10,8 @@ use sundog_types::Pubkey;
 pub(super) fn name_error(error: &TransactionError, program: Option<Pubkey>, logs: &[String]) -> ExplainedError {
     let (code, known) = match error {
         TransactionError::InstructionError(_, InstructionError::Custom(code)) => {
-            let known = match program {
-                Some(system_program::ID) => SystemError::try_from(*code).ok().map(named),
-                // bincode encodes a variant as its index, which is the error code.
-                Some(stake::ID) => bincode::deserialize::<StakeError>(&code.to_le_bytes()).ok().map(named),
-                Some(TOKEN | TOKEN_2022) => TokenError::try_from(*code).ok().map(named),
-                _ => logs.iter().rev().find_map(|line| anchor_error(line, *code)),
-            };
+            let known = program.and_then(|program| stock::name_error(&program, &InstructionError::Custom(*code)));
+            let known = known.or_else(|| logs.iter().rev().find_map(|line| anchor_error(line, *code)));
             (Some(*code), known)
         }
         TransactionError::InstructionError(_, error) => (None, Some(named(error))),
@@ -44,9 +34,4 @@ fn anchor_error(line: &str, code: u32) -> Option<(String, String)> {
     let (_, rest) = line.strip_prefix("Program log: AnchorError")?.split_once("Error Code: ")?;
     let (name, message) = rest.split_once(&format!(". Error Number: {code}. Error Message: "))?;
     Some((name.to_owned(), message.strip_suffix('.').unwrap_or(message).to_owned()))
-}
-
-/// An error's variant and its text.
-fn named(error: impl Debug + Display) -> (String, String) {
-    (format!("{error:?}").chars().take_while(char::is_ascii_alphanumeric).collect(), error.to_string())
 }

@@ -6,10 +6,10 @@ mod funds;
 
 use funds::Evidence;
 use solana_message::{AccountKeys, compiled_instruction::CompiledInstruction};
-use solana_sdk_ids::{compute_budget, system_program};
+use solana_sdk_ids::system_program;
 use solana_transaction_error::TransactionError;
-use solana_transaction_status::parse_instruction;
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
+use sundog_idl::stock;
 use sundog_rpc::chain::Simulation;
 use sundog_runtime::{Bank, bank::missing_syscalls};
 use sundog_telemetry::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
@@ -20,9 +20,6 @@ use sundog_types::{
 
 /// The bytes of an instruction's data that are kept, for an IDL to name it by its discriminator.
 const HEAD_BYTES: usize = 8;
-/// The compute budget instructions by their first byte. Agave has no parser for them.
-const BUDGET_INSTRUCTIONS: [&str; 5] =
-    ["unused", "requestHeapFrame", "setComputeUnitLimit", "setComputeUnitPrice", "setLoadedAccountsDataSizeLimit"];
 
 /// The explanation of a transaction that ran, or that preflight refused.
 #[must_use]
@@ -96,13 +93,9 @@ fn explain_error(
 /// Looks up the names of a well-known program and its instruction.
 fn name_call(keys: &AccountKeys<'_>, instruction: &CompiledInstruction, path: &[usize]) -> Call {
     let program = keys.get(instruction.program_id_index.into()).copied().unwrap_or_default();
-    let (program_name, name) = match parse_instruction::parse(&program, instruction, keys, None) {
-        Ok(parsed) => (Some(parsed.program), parsed.parsed["type"].as_str().map(str::to_owned)),
-        Err(_) if program == compute_budget::ID => {
-            let name = instruction.data.first().and_then(|tag| BUDGET_INSTRUCTIONS.get(usize::from(*tag)));
-            (Some("compute-budget".to_owned()), name.map(|name| (*name).to_owned()))
-        }
-        Err(_) => ((program == sundog_cheats::PROGRAM).then(|| "cheatcodes".to_owned()), None),
+    let (program_name, name) = match stock::name_instruction(&program, &instruction.data) {
+        Some(name) => (Some(name.program), name.instruction),
+        None => ((program == sundog_cheats::PROGRAM).then(|| "cheatcodes".to_owned()), None),
     };
 
     Call {

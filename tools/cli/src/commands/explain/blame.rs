@@ -18,7 +18,9 @@ pub(super) struct Blame {
 
 impl Blame {
     pub(super) fn of(explanation: &Explanation, details: &[InstructionDetails]) -> Option<Self> {
-        let error = LoggedError::find(&explanation.logs, explanation.error.as_ref()?.code)?;
+        let Some(error) = LoggedError::find(&explanation.logs, explanation.error.as_ref()?.code) else {
+            return Self::of_existing_account(explanation, details);
+        };
         let culprit = explanation.instructions.iter().rposition(|call| call.failed);
         let details = culprit.and_then(|culprit| details.get(culprit));
         let index = details.zip(error.account.as_deref()).and_then(|(details, name)| index_of(details, name));
@@ -26,12 +28,28 @@ impl Blame {
         Some(Self { address: address.map(|account| account.address.clone()), error, index })
     }
 
+    /// The system program logs only an address. The innermost of its callers that has an IDL knows the name.
+    fn of_existing_account(explanation: &Explanation, details: &[InstructionDetails]) -> Option<Self> {
+        let (mut error, address) = LoggedError::find_existing_account(&explanation.logs)?;
+        let index_in = |details: &InstructionDetails| details.accounts.iter().position(|each| each.address == address);
+        let failed = explanation.instructions.iter().zip(details).filter(|(call, _)| call.failed);
+        let failed = Vec::from_iter(failed.map(|(_, details)| details));
+
+        let name_in = |details: &&InstructionDetails| {
+            Some(details.decoded.as_ref()?["account_names"][index_in(details)?].as_str()?.to_owned())
+        };
+        error.account = failed.iter().rev().skip(1).find_map(name_in);
+        let index = index_in(failed.last()?);
+        Some(Self { error, address: Some(address), index })
+    }
+
     /// The lines that follow the error.
     pub(super) fn lines(&self) -> Vec<String> {
         let LoggedError { account, left, right, .. } = &self.error;
         let address = self.address.as_ref().map(|address| format!(" ({address})")).unwrap_or_default();
         let mut lines = Vec::new();
-        lines.extend(account.as_ref().map(|name| format!("  account: {name}{address}")));
+        let named = account.as_ref().map(|name| format!("{name}{address}")).or_else(|| self.address.clone());
+        lines.extend(named.map(|named| format!("  account: {named}")));
         lines.extend(left.as_ref().map(|value| format!("  left:    {value}")));
         lines.extend(right.as_ref().map(|value| format!("  right:   {value}")));
         lines

@@ -313,6 +313,28 @@ mod tests {
     }
 
     #[test]
+    fn an_account_that_init_finds_in_use_is_named_below_the_error() {
+        let logs = [
+            "Program Shop invoke [1]",
+            "Program System invoke [2]",
+            "Allocate: account Address { address: B, base: None } already in use",
+            "Program System failed: custom program error: 0x0",
+            "Program Shop failed: custom program error: 0x0",
+        ];
+        let call = |path, depth| json!({"path": path, "depth": depth, "program": "P", "failed": true, "head": []});
+        let (error, calls) = (json!({"text": "0x0", "code": 0}), [call("1", 0), call("1.1", 1)]);
+        let explanation = json!({"error": error, "instructions": calls, "logs": logs, "fee": 0, "balances": []});
+        let accounts = ["A", "B"].map(|address| json!({"address": address, "signer": false, "writable": false}));
+
+        for (decoded, named) in [(json!({"account_names": ["owner", "till"]}), "till (B)"), (json!(null), "B")] {
+            let details =
+                json!([{"accounts": accounts, "data": "", "decoded": decoded}, {"accounts": accounts, "data": ""}]);
+            let lines = story(&[json!({"rejection": {"explanation": explanation, "details": details}})]);
+            assert_eq!(lines[2], format!("  account: {named}"));
+        }
+    }
+
+    #[test]
     fn a_log_with_a_line_break_takes_two_lines() {
         let logs = ["Program log: panicked at a.rs:5:3:\noverflow".to_owned()];
         assert_eq!(log_lines(&logs), ["  Program log: panicked at a.rs:5:3:", "      overflow"]);

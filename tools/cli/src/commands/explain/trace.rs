@@ -44,7 +44,9 @@ fn headline(failure: &Failure, report: &Report) -> Vec<String> {
         FailureKind::Runtime => "succeeded, but the runtime rejected its changes".to_owned(),
         _ => format!("was stopped ({})", failure.message),
     };
-    let is_logged = matches!(failure.located_by, Some(Locator::Log | Locator::Constraint));
+    // A builtin has no code address, and the line is then its caller's.
+    let is_deployed = failure.place.stack.first().is_some_and(|inner| inner.address.is_some());
+    let is_logged = is_deployed && matches!(failure.located_by, Some(Locator::Log | Locator::Constraint));
     let Some(mut sentence) = sentence(&verb, &failure.place, is_logged, report) else { return Vec::new() };
 
     // The logs have the rest of a longer message, such as the values of `assert_eq!`.

@@ -43,6 +43,12 @@ pub struct Origin {
     pub client: Option<String>,
     /// The line that really made the request, if the runner has moved the site out of the product's own transport.
     pub transport: Option<String>,
+    /// Whether its call had already returned, and left this to run in the background.
+    #[serde(default)]
+    pub has_returned: bool,
+    /// Whether a socket's event sent it, so that the code which asked for it is only a guess.
+    #[serde(default)]
+    pub is_guess: bool,
 }
 
 impl Origin {

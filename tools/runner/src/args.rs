@@ -15,7 +15,8 @@ const DEFAULT_SEEDS: Range<u64> = 0..6;
 #[command(after_help = "\
 It also takes the flags of `sundog localnet`, such as --alpenglow and --bpf-program. Each run gets a
 fresh cluster, with SOLANA_RPC_URL, SOLANA_WS_URL and ANCHOR_PROVIDER_URL set. The exit code is 1 for a
-finding or a script that failed under conditions, 2 if the calm run failed or nothing ran, and else 0.
+finding or a script that failed under conditions; 2 if the calm run failed, nothing ran, or a likely bug
+was neither confirmed nor refuted; and else 0.
 
 Examples:
   sundog test -- npm test

@@ -24,7 +24,7 @@ use sundog_localnet::Interrupt;
 use sundog_terminal::{invocation::meant, say, tell, text::counted};
 
 const FAILED_UNDER_CONDITIONS: u8 = 1;
-/// The calm run failed, or a run could not take place.
+/// The calm run failed, a run could not take place, or a lead was not settled.
 pub(crate) const BROKEN: u8 = 2;
 const INTERRUPTED: u8 = 130;
 
@@ -147,8 +147,8 @@ impl<'a> Session<'a> {
         }
         searched?;
 
-        let shortfall = self.logbook.report.shortfall();
-        shortfall.iter().for_each(say);
+        let (doubt, shortfall) = (self.logbook.report.doubt(), self.logbook.report.shortfall());
+        doubt.iter().chain(&shortfall).for_each(say);
         if is_calm_broken {
             say("The tests that were set aside fail without any fault, so they were not checked.");
         }
@@ -157,7 +157,7 @@ impl<'a> Session<'a> {
         if self.logbook.report.runs[1..].iter().any(|run| run.failure.is_some()) {
             return Ok(FAILED_UNDER_CONDITIONS);
         }
-        Ok(if is_calm_broken || shortfall.is_some() { BROKEN } else { 0 })
+        Ok(if is_calm_broken || doubt.is_some() || shortfall.is_some() { BROKEN } else { 0 })
     }
 
     fn check_names(&self, calm: &Trial) -> anyhow::Result<()> {

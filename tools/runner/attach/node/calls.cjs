@@ -16,6 +16,7 @@ class Call {
     id = `${thread}.${++count}`;
     /** The test of the first request, and undefined until there is one. @type {string | null | undefined} */
     test;
+    hasReturned = false;
     #isWatched = false;
 
     /** @param {NodeJS.CallSite} entry @param {NodeJS.CallSite[]} callers */
@@ -37,6 +38,7 @@ class Call {
 
     /** @param {() => object} describe */
     #report(describe) {
+        this.hasReturned = true;
         if (this.test === undefined) return;
         const outcome = guarded(describe);
         if (outcome) emit({ event: 'call', call: this.id, test: this.test, ...outcome });

@@ -17,6 +17,7 @@ const { errorText, problem } = require('./run.cjs');
  * @property {NodeJS.CallSite} [site]
  * @property {NodeJS.CallSite} [callee] The function that the site called.
  * @property {boolean} [isCallStart] Whether the call has yet to return to its caller.
+ * @property {boolean} [isFromSocket] Whether a socket's event started it, so that it only names whoever opened the socket.
  */
 
 /** @type {Flow} */
@@ -25,6 +26,9 @@ const UNKNOWN = {};
 const UNTRACED = {};
 /** @type {WeakMap<object, Flow>} */
 const flows = new WeakMap();
+const SOCKET_RESOURCES = new Set(['TCPWRAP', 'TCPCONNECTWRAP', 'TLSWRAP', 'HTTPCLIENTREQUEST']);
+/** The user code that last called into a dependency. @type {Flow} */
+let latestCaller = UNKNOWN;
 let isRecording = false;
 let recorded = 0;
 
@@ -47,18 +51,38 @@ function currentFlow(outside = currentFlow) {
     const callee = site ? frames[kinds.indexOf('product') - 1] : inherited.callee;
 
     // Test code that runs within a call is a spy or a transport wrapper.
-    if (call) return { scope, call, site: site ?? inherited.site, callee };
-    if (site) return { scope, site, callee, call: callOnStack(frames, kinds.lastIndexOf('product')), isCallStart: true };
-    return kinds.includes('test') ? { scope, site: frames[kinds.indexOf('test')] } : inherited;
+    if (call && !site) return { scope, call, site: inherited.site, callee, isFromSocket: inherited.isFromSocket };
+    const depth = kinds.indexOf(site ? 'product' : 'test');
+    if (depth < 0) return inherited;
+
+    /** @type {Flow} */
+    let flow = { scope, site: frames[depth] };
+    if (call) flow = { scope, call, site, callee };
+    else if (site) flow = { scope, site, callee, call: callOnStack(frames, kinds.lastIndexOf('product')), isCallStart: true };
+    if (kinds[depth - 1] === 'dependency') latestCaller = flow;
+    return flow;
 }
 
-/** @param {object} resource @param {Promise<unknown>} [parent] The promise that a new one waits for. */
-function record(resource, parent) {
+/**
+ * The likeliest origin of a request that a socket's event has sent. A client that shares a WebSocket subscribes once that
+ * opens, whoever opened it.
+ * @param {Flow} flow
+ */
+function likelyFlow(flow) {
+    return flow.call && !flow.call.hasReturned ? flow : latestCaller;
+}
+
+/**
+ * @param {object} resource
+ * @param {Promise<unknown>} [parent] The promise that a new one waits for.
+ * @param {boolean} [isSocket]
+ */
+function record(resource, parent, isSocket) {
     if (isRecording) return;
     isRecording = true;
     try {
         const flow = currentFlow(record);
-        flows.set(resource, flow);
+        flows.set(resource, isSocket && flow !== UNTRACED ? { ...flow, isFromSocket: true } : flow);
         if (flow !== UNTRACED) recorded++;
 
         // A call's result is the promise that it creates and its caller waits for.
@@ -114,9 +138,9 @@ function install() {
     createHook({
         init(_id, type, _trigger, resource) {
             // A server handles a request for the running test, whoever started the server.
-            if (type !== 'PROMISE' && type !== 'HTTPINCOMINGMESSAGE') record(resource);
+            if (type !== 'PROMISE' && type !== 'HTTPINCOMINGMESSAGE') record(resource, undefined, SOCKET_RESOURCES.has(type));
         },
     }).enable();
 }
 
-module.exports = { install, currentFlow, runInScope, untraced, activity };
+module.exports = { install, currentFlow, likelyFlow, runInScope, untraced, activity };

@@ -1,7 +1,7 @@
 // Describes who is making the current request.
 'use strict';
 
-const { currentFlow } = require('./flows.cjs');
+const { currentFlow, likelyFlow } = require('./flows.cjs');
 const { locate } = require('./frames.cjs');
 const { noteRequest } = require('./idle.cjs');
 const { attachIfImported } = require('./node-test.cjs');
@@ -17,13 +17,19 @@ function clientOf(callee) {
     return STOCK_CLIENT.test(callee?.getFileName() ?? '') ? (callee?.getFunctionName() ?? 'the client') : null;
 }
 
-/** The origin as JSON. @param {string | URL} [url] The gateway, for an HTTP request. */
-function origin(url) {
+/**
+ * The origin as JSON.
+ * @param {string | URL} [url] The gateway, for an HTTP request.
+ * @param {boolean} [namesTransaction] Whether the runner can correct a guess, by the signature in the request.
+ */
+function origin(url, namesTransaction) {
     attachIfImported();
-    const { scope: starter, call, site, callee } = currentFlow();
+    const flow = currentFlow();
+    const isGuess = Boolean(namesTransaction && flow.isFromSocket);
+    const { scope: starter, call, site, callee } = isGuess ? likelyFlow(flow) : flow;
     const scope = hasMissedVitest() ? null : responsibleScope(starter);
     const test = scope?.test ?? null;
-    const place = { site: locate(site), entry: locate(call?.entry) };
+    const place = { site: locate(site), entry: locate(call?.entry), is_guess: isGuess || undefined };
     if (url) noteRequest(test, url);
 
     if (!scope && call?.isFromTestFile && !hasReportedTestFile) {
@@ -36,7 +42,8 @@ function origin(url) {
     if (!call) return toJson({ test, role: 'test', ...place, call: null });
 
     call.test ??= test;
-    return toJson({ test, role: scope?.isHook ? 'hook' : 'product', ...place, call: call.id, client: clientOf(callee) });
+    const caller = { call: call.id, client: clientOf(callee), has_returned: call.hasReturned || undefined };
+    return toJson({ test, role: scope?.isHook ? 'hook' : 'product', ...place, ...caller });
 }
 
 module.exports = { origin };

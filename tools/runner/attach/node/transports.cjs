@@ -62,7 +62,7 @@ function tagMessage(args) {
     if (![parsed].flat().every((request) => request?.method && !request.sundog)) return;
 
     // Serializing the message again would round its 64-bit integers.
-    const member = `,"sundog":${origin()}}`;
+    const member = `,"sundog":${origin(undefined, parsed.method === 'signatureSubscribe')}}`;
     let depth = 0;
     const tagged = text.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[{}]/g, (token) => {
         if (token === '{') depth++;

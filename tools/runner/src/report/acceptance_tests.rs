@@ -2,9 +2,10 @@
 
 use super::{
     Report, Run,
+    acceptance::{accept_all, honor, note_fixed},
     accepted::{AcceptArgs, Accepted, Entry},
     cause::Cause,
-    checks::{Check, State, accept_all, honor, note_fixed},
+    checks::{Check, State},
     coverage::Site,
     findings::{
         Finding,
@@ -12,7 +13,7 @@ use super::{
     },
     junit,
     merge::merge,
-    place::Place,
+    place::{Place, caller_names},
 };
 use crate::line::Line;
 use std::{fs, path::Path};
@@ -20,6 +21,7 @@ use sundog_terminal::invocation::parse;
 
 const PAY: &str =
     "exports.pay = async (bill) => {\n  if (bill) {\n    await send(bill);\n  }\n  await send(bill);\n};\n";
+const TIP: &str = "tips.js: tip";
 const REFUND: &str = "async function refund(\n  bill: Bill,\n): Promise<void> {\n  await send(bill);\n}\n";
 
 fn site(line: usize) -> Site {
@@ -37,6 +39,7 @@ fn finding(verdict: Verdict, fault: &str) -> Finding {
         is_note: false,
         is_shared: false,
         has_advice: false,
+        is_quoted: false,
         site: site(3),
         cause: Cause::new("pays", lines.into_iter().chain([Line::Repeat("sundog test".into())])),
         faults: [fault.to_owned()].into(),
@@ -55,9 +58,12 @@ fn report(runs: &[(&str, Option<Verdict>, State)]) -> Report {
             report.findings.add(finding(bug, fault));
         }
         let verdict = verdict.map(|verdict| (verdict, site(3).line));
-        let check = Some(Check { fault: fault.to_owned(), place: place(), verdict, is_denied: false, state });
+        let (callers, is_finding) = ([TIP.to_owned()].into(), bug.is_some());
+        let check =
+            Check { fault: fault.to_owned(), place: place(), callers, verdict, is_finding, is_denied: false, state };
+        let (check, cause) = (Some(check), vec![format!("repeat   sundog test --inject {fault}")]);
         let failure = bug.map(|bug| bug.name().to_owned());
-        report.add(Run { name: format!("{fault} at {}", site(3)), failure, check, ..Run::default() });
+        report.add(Run { name: format!("{fault} at {}", site(3)), failure, check, cause, ..Run::default() });
     }
     report
 }
@@ -122,6 +128,7 @@ file = "pay.js"
 function = "pay"
 code = "await send(bill);"
 method = "sendTransaction"
+callers = ["tips.js: tip"]
 reason = ""
 "#;
     let text = fs::read_to_string(&path).expect("written");
@@ -192,6 +199,81 @@ fn an_entry_covers_only_its_own_verdict_fault_and_place() {
     let mut denied = failing("drop", FalseFailure);
     denied.runs[0].check.as_mut().expect("a check").is_denied = true;
     assert_eq!(fails(denied), (true, 0));
+}
+
+fn through(caller: &str, fault: &str) -> Report {
+    let mut report = failing(fault, PaidTwice);
+    report.runs[0].check.as_mut().expect("a check").callers = [caller.to_owned()].into();
+    report
+}
+
+#[test]
+fn a_new_entry_covers_only_its_callers_and_an_old_one_covers_all() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut accepted = load(&directory.path().join("accepted.toml")).expect("empty");
+    let payout = "payouts.js: payout";
+    accept_all(&mut through(TIP, "drop"), &mut accepted).expect("written");
+    accept_all(&mut through(payout, "delay"), &mut accepted).expect("written");
+    let fails = |accepted: &Accepted| {
+        [(TIP, "drop"), (TIP, "delay"), (payout, "drop"), (payout, "delay")].map(|(caller, fault)| {
+            let mut report = through(caller, fault);
+            honor(&mut report, accepted);
+            report.has_failures()
+        })
+    };
+    assert_eq!(fails(&accepted), [false, true, true, false]);
+
+    accepted.entries.iter_mut().for_each(|entry| entry.callers.clear());
+    assert_eq!(fails(&accepted), [false; 4]);
+}
+
+#[test]
+fn a_caller_is_named_by_its_function_and_its_entry_is_reported_once_it_is_gone() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let [pay, caller] = ["pay.js", "refund.js"].map(|name| directory.path().join(name).display().to_string());
+    fs::write(&pay, PAY).and_then(|()| fs::write(&caller, REFUND)).expect("saved");
+    let mut entry = Entry::new(PaidTwice, "drop", Place { file: pay, ..place() });
+    entry.callers = caller_names([format!("{caller}:4").as_str()]);
+    assert_eq!(entry.callers, [format!("{caller}: refund")].into());
+
+    let accepted = Accepted { entries: vec![entry], ..Accepted::default() };
+    for (source, lines) in [(REFUND, 0), (PAY, 1)] {
+        fs::write(&caller, source).expect("saved");
+        let mut report = report(&[]);
+        note_fixed(&mut report, &accepted, &[], true);
+        assert_eq!(report.fixed.len(), lines);
+    }
+}
+
+#[test]
+fn an_unsettled_lead_passes_neither_the_search_nor_junit_nor_a_merge() {
+    let open = report(&[("drop", None, State::Settled), ("delay", Some(PaidTwice), State::Lead)]);
+    assert!(open.doubt().is_some_and(|doubt| doubt.ends_with("sundog test --inject delay")));
+    assert!(junit::render(&open).contains(r#"failures="0" errors="1""#));
+    let directory = tempfile::tempdir().expect("a directory");
+    Report { shard: "1/1".parse().ok(), ..open }.write(directory.path()).expect("written");
+    assert!(merge(&parse([directory.path().to_str().expect("UTF-8")]).expect("valid")).is_err());
+
+    // A lead that only resembles an accepted finding is as open.
+    let mut alike = report(&[("drop", Some(PaidTwice), State::Settled), ("delay", Some(PaidTwice), State::Likely)]);
+    assert_eq!(alike.doubt(), None);
+    honor(&mut alike, &Accepted { entries: vec![Entry::new(PaidTwice, "drop", place())], ..Accepted::default() });
+    assert!(alike.doubt().is_some());
+}
+
+#[test]
+fn a_merge_accepts_the_findings_of_an_earlier_releases_shard() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut stored =
+        serde_json::to_value(Report { shard: "1/1".parse().ok(), ..failing("drop", PaidTwice) }).expect("JSON");
+    let check = stored["runs"][0]["check"].as_object_mut().expect("a check");
+    check.retain(|name, _| !["callers", "is_finding"].contains(&name.as_str()));
+    fs::write(directory.path().join("shard-1-of-1.json"), stored.to_string()).expect("saved");
+
+    let [reports, file] =
+        [directory.path().to_owned(), directory.path().join("a.toml")].map(|path| path.display().to_string());
+    merge(&parse([reports.as_str(), "--accept", "--accepted", &file]).expect("valid")).expect("accepted");
+    assert_eq!(load(Path::new(&file)).expect("valid").entries, [Entry::new(PaidTwice, "drop", place())]);
 }
 
 #[test]

@@ -1,15 +1,19 @@
 //! The file of findings that a team has accepted. Sundog only appends to it, so reasons and comments stay as written.
 
 use super::{
+    checks::Check,
     coverage::Site,
     findings::Verdict,
-    place::{Place, file_and_line},
+    place::{Place, caller_names, file_and_line},
 };
 use crate::clusters::Difference;
 use anyhow::{Context as _, ensure};
 use clap::Args;
 use serde::{Deserialize, Serialize};
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 use sundog_gateway::fault::Kind;
 use sundog_storage::{files, text::Text};
 use sundog_terminal::invocation::meant;
@@ -18,7 +22,7 @@ const DEFAULT_FILE: &str = "sundog-accepted.toml";
 /// Room for several thousand entries. A larger file is refused.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 const HEADER: &str = "\
-# Findings that `sundog test` accepts. Each covers one verdict at one line of code, under the listed faults.
+# Findings that `sundog test` accepts. Each covers one verdict at one line of code, for the listed faults and callers.
 # Say why in `reason`. Delete an entry to make its finding fail again.
 ";
 
@@ -55,6 +59,9 @@ pub(crate) struct Entry {
     #[serde(skip_serializing_if = "Option::is_none")]
     occurrence: Option<usize>,
     method: String,
+    /// The functions that the test called. An entry without them, as earlier releases wrote it, covers every caller.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub callers: BTreeSet<String>,
     #[serde(default)]
     pub reason: String,
 }
@@ -63,7 +70,17 @@ impl Entry {
     pub fn new(verdict: Verdict, fault: &str, place: Place) -> Self {
         let Place { file, function, code, twins_before, method } = place;
         let (faults, occurrence) = (vec![fault.to_owned()], (twins_before > 0).then_some(twins_before + 1));
-        Self { verdict, faults, file, function, code, occurrence, method, reason: String::new() }
+        Self {
+            verdict,
+            faults,
+            file,
+            function,
+            code,
+            occurrence,
+            method,
+            callers: BTreeSet::new(),
+            reason: String::new(),
+        }
     }
 
     pub fn place(&self) -> Place {
@@ -73,6 +90,12 @@ impl Entry {
 
     fn has_fault(&self, fault: &str) -> bool {
         self.faults.iter().any(|listed| listed == fault)
+    }
+
+    /// Whether it is about a run with this fault, place and callers, whatever that run's verdict.
+    pub fn is_about(&self, check: &Check) -> bool {
+        let has_callers = self.callers.is_empty() || check.callers.is_subset(&self.callers);
+        self.has_fault(&check.fault) && has_callers && self.place() == check.place
     }
 }
 
@@ -102,34 +125,38 @@ impl Accepted {
         Ok(Self { entries: parse(&path, &read(&path)?)?, path })
     }
 
-    /// Any other verdict or fault is another bug.
-    pub fn covering(&self, verdict: Verdict, fault: &str, place: &Place) -> Option<&Entry> {
-        self.entries.iter().find(|entry| entry.verdict == verdict && entry.has_fault(fault) && entry.place() == *place)
+    /// Any other verdict, fault or caller is another bug.
+    pub fn covering(&self, check: &Check) -> Option<&Entry> {
+        let (verdict, _) = check.verdict.as_ref()?;
+        self.entries.iter().find(|entry| entry.verdict == *verdict && entry.is_about(check))
     }
 
-    /// The site's place, if an entry is about this fault there.
-    pub fn place_of(&self, fault: &str, site: &Site) -> Option<Place> {
+    /// The site's place, if an entry is about this fault there. `lines` are where the test enters the product.
+    pub fn place_of(&self, fault: &str, site: &Site, lines: &[String]) -> Option<Place> {
         let file = file_and_line(site).0;
         let mut near = self.entries.iter().filter(|entry| entry.file == file && entry.has_fault(fault)).peekable();
         near.peek()?;
-        let place = Place::of(site);
-        near.any(|entry| entry.place() == place).then_some(place)
+
+        // An entry names the awaiting function only if that was to blame.
+        let (place, callers) = (Place::of(site), caller_names(lines.iter().map(String::as_str)));
+        let is_related = |entry: &Entry| entry.callers.is_subset(&callers) || callers.is_subset(&entry.callers);
+        near.any(|entry| is_related(entry) && entry.place() == place).then_some(place)
     }
 
     /// Appends what the file lacks, replaces it in one step, and returns how many entries that took.
-    pub fn append(&mut self, found: Vec<(Verdict, &str, &Place)>) -> anyhow::Result<usize> {
+    pub fn append(&mut self, found: &[&Check]) -> anyhow::Result<usize> {
         // The user may have edited the file during the search.
         let mut bytes = read(&self.path)?;
         self.entries = parse(&self.path, &bytes)?;
         let mut new: Vec<Entry> = Vec::new();
-        for (verdict, fault, place) in found {
-            if self.covering(verdict, fault, place).is_some() {
-                continue;
-            }
-            match new.iter_mut().find(|entry| entry.verdict == verdict && entry.place() == *place) {
+        for check @ Check { fault, place, callers, verdict, .. } in found.iter().copied() {
+            let Some((verdict, _)) = verdict.as_ref().filter(|_| self.covering(check).is_none()) else { continue };
+            let is_same =
+                |entry: &Entry| entry.verdict == *verdict && entry.callers == *callers && entry.place() == *place;
+            match new.iter_mut().find(|entry| is_same(entry)) {
                 Some(entry) if entry.has_fault(fault) => {}
-                Some(entry) => entry.faults.push(fault.to_owned()),
-                None => new.push(Entry::new(verdict, fault, place.clone())),
+                Some(entry) => entry.faults.push(fault.clone()),
+                None => new.push(Entry { callers: callers.clone(), ..Entry::new(*verdict, fault, place.clone()) }),
             }
         }
         let count = new.len();

@@ -93,6 +93,11 @@ impl Coverage {
         (tried, tried + left)
     }
 
+    /// How many faults the time did not suffice for.
+    pub fn untried(&self) -> usize {
+        self.0.iter().map(|each| each.not_tried.len()).sum()
+    }
+
     /// Rounded down. A shard with nothing to try has left nothing out.
     pub fn percent(&self) -> usize {
         let (tried, planned) = self.totals();

@@ -62,6 +62,9 @@ pub(crate) struct Finding {
     /// Whether a note comes with a fix, because the product can do better than it did.
     #[serde(default)]
     pub has_advice: bool,
+    /// Whether a note shows the product's words, because they are about a transaction that landed.
+    #[serde(default)]
+    pub is_quoted: bool,
     /// About the first run that showed it.
     #[serde(flatten, with = "super::cause::stored")]
     pub cause: Cause,
@@ -78,7 +81,8 @@ impl Finding {
     pub fn new(verdict: Verdict, site: Site, fault: &str, cause: Cause, is_strict: bool) -> Self {
         let (is_note, faults) = (!verdict.fails(is_strict), [fault.to_owned()].into());
         let (callers, likely_sites) = Default::default();
-        Self { verdict, is_note, is_shared: false, has_advice: false, site, cause, faults, callers, likely_sites }
+        let (is_shared, has_advice, is_quoted) = Default::default();
+        Self { verdict, is_note, is_shared, has_advice, is_quoted, site, cause, faults, callers, likely_sites }
     }
 
     /// Lower is worse.
@@ -93,7 +97,8 @@ impl Finding {
     }
 
     fn is_same(&self, other: &Self) -> bool {
-        let has_same_cause = if self.is_note { self.has_advice == other.has_advice } else { self.is_alike(other) };
+        let shows = |note: &Self| (note.has_advice, note.is_quoted);
+        let has_same_cause = if self.is_note { shows(self) == shows(other) } else { self.is_alike(other) };
         self.site.line == other.site.line && self.rank() == other.rank() && has_same_cause
     }
 
@@ -166,7 +171,7 @@ impl Findings {
         let mut lines = Vec::new();
         for note in self.0.iter().filter(|finding| finding.is_note) {
             lines.push(format!("note: {} at {} ({})", note.verdict.name(), note.site.line, listed(&note.faults)));
-            if note.has_advice || matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
+            if note.has_advice || note.is_quoted || matches!(note.verdict, Verdict::Unclear | Verdict::NotRepeated) {
                 let mut shown = Vec::from_iter(note.cause.result.clone().map(Line::Result));
                 if note.has_advice {
                     shown.extend(note.cause.fixes.last().cloned().map(Line::Fix));

@@ -29,6 +29,10 @@ pub(super) fn render(report: &Report) -> String {
         errors += 1;
         cases += &junit::case("sundog", "coverage", None, &format!(r#"<error message="{why}"/>"#));
     }
+    if let Some(why) = report.doubt() {
+        errors += 1;
+        cases += &junit::case("sundog", "unsettled runs", None, &format!(r#"<error message="{}"/>"#, escape(&why)));
+    }
 
     let failures = decisive.iter().filter(|(run, _)| run.failure.is_some()).count();
     let skipped = decisive.iter().filter(|(run, _)| run.excuse().is_some()).count();

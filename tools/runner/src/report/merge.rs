@@ -1,9 +1,9 @@
 //! `sundog merge`: joins the reports of all shards.
 
 use super::{
-    Report,
+    Report, acceptance,
     accepted::{AcceptArgs, Accepted},
-    checks,
+    compat,
 };
 use crate::shard::SHARDS_MAX;
 use anyhow::{Context as _, bail, ensure};
@@ -57,9 +57,10 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
         reports.push(report.with_context(|| format!("{} is not a Sundog report; remove it", path.display()))?);
     }
     let (mut report, incomplete) = join(reports).with_context(|| format!("cannot merge {}", directory.display()))?;
-    checks::honor(&mut report, &accepted);
+    compat::mark_findings(&mut report);
+    acceptance::honor(&mut report, &accepted);
     if args.acceptance.accept {
-        checks::accept_all(&mut report, &mut accepted)?;
+        acceptance::accept_all(&mut report, &mut accepted)?;
     }
     report.write(&directory)?;
     let conclusion = report.conclusion();
@@ -79,8 +80,8 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
         incomplete.join(", ")
     );
     ensure!(!report.has_failures(), "some runs failed; see above");
-    if let Some(shortfall) = report.shortfall() {
-        bail!(shortfall);
+    if let Some(why) = report.doubt().or_else(|| report.shortfall()) {
+        bail!(why);
     }
     Ok(())
 }

@@ -1,10 +1,12 @@
 //! Reports: JSON that can be merged, JUnit for CI, and a timeline for people.
 
+pub(crate) mod acceptance;
 #[cfg(test)]
 mod acceptance_tests;
 pub(crate) mod accepted;
 pub(crate) mod cause;
 pub(crate) mod checks;
+mod compat;
 pub(crate) mod coverage;
 pub(crate) mod findings;
 mod html;
@@ -12,7 +14,7 @@ mod junit;
 pub(crate) mod merge;
 pub(crate) mod place;
 
-use crate::{Shard, explain::truth, trial::Trial};
+use crate::{Shard, explain::truth, line::Line, trial::Trial};
 use checks::{Check, State};
 use coverage::Coverage;
 use findings::Findings;
@@ -157,9 +159,28 @@ impl Report {
 
     /// The coverage, the accepted findings, the notes and the findings, between blank lines.
     pub fn conclusion(&self) -> Vec<String> {
-        let accepted = checks::excused_lines(self).into_iter().chain(self.fixed.iter().cloned()).collect();
+        let accepted = acceptance::excused_lines(self).into_iter().chain(self.fixed.iter().cloned()).collect();
         let lines = [self.coverage.lines(), accepted, self.findings.lines()].concat();
         if lines.is_empty() { lines } else { [vec![String::new()], lines, vec![String::new()]].concat() }
+    }
+
+    fn checks(&self) -> impl Iterator<Item = &Check> {
+        self.runs.iter().filter_map(|run| run.check.as_ref())
+    }
+
+    /// Says how to settle the runs that looked like bugs, unless a finding fails the command anyway.
+    pub fn doubt(&self) -> Option<String> {
+        if self.checks().any(|check| check.is_finding) {
+            return None;
+        }
+        let open = Vec::from_iter(self.runs.iter().filter(|run| run.check.as_ref().is_some_and(Check::is_open)));
+        let repeat = open.first()?.cause.iter().rfind(|line| matches!(Line::from(line.to_string()), Line::Repeat(_)));
+        Some(format!(
+            "{} looked like a bug, and no rerun confirmed or refuted that; raise --budget, or settle {} alone:\n  {}",
+            counted(open.len(), "run"),
+            if open.len() == 1 { "it" } else { "each" },
+            repeat.map_or("", String::as_str)
+        ))
     }
 
     /// Says so if the search was thinner than the user allows.

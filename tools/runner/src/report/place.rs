@@ -2,7 +2,7 @@
 
 use super::coverage::Site;
 use serde::{Deserialize, Serialize};
-use std::path::Path;
+use std::{collections::BTreeSet, path::Path};
 use sundog_storage::{files, text::Text};
 use sundog_terminal::invocation::meant;
 
@@ -10,6 +10,7 @@ use sundog_terminal::invocation::meant;
 const SOURCE_BYTES_MAX: u64 = 32 << 20;
 /// A minified file is one line, and only its start is kept.
 const CODE_CHARS_MAX: usize = 160;
+const CALLER_SEPARATOR: &str = ": ";
 /// A line that starts with one of these opens a block, but no function.
 const KEYWORDS: [&str; 11] =
     ["if", "elif", "else", "for", "while", "with", "switch", "catch", "except", "class", "return"];
@@ -54,6 +55,21 @@ impl Place {
         let equal = (0..lines.len()).filter(|index| code_at(lines, *index) == self.code);
         equal.filter(|index| function_around(lines, *index) == self.function).count()
     }
+}
+
+/// Names the functions that have these lines, such as `src/tips.js: tip`. A line outside any goes by its code.
+pub(crate) fn caller_names<'a>(lines: impl IntoIterator<Item = &'a str>) -> BTreeSet<String> {
+    let name = |line: &str| {
+        let Place { file, function, code, .. } = Place::of(&Site { line: line.to_owned(), method: String::new() });
+        format!("{file}{CALLER_SEPARATOR}{}", if function.is_empty() { code } else { function })
+    };
+    lines.into_iter().map(name).collect()
+}
+
+/// Whether a caller's file no longer has its name.
+pub(super) fn is_caller_gone(caller: &str) -> bool {
+    let Some((file, name)) = caller.split_once(CALLER_SEPARATOR) else { return false };
+    !name.starts_with("line ") && !read_source(file).contains(name.split(" … ").next().unwrap_or(name))
 }
 
 /// The number is 0 if the site has none.

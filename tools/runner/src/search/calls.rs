@@ -43,14 +43,15 @@ impl<'a> Call<'a> {
     }
 
     /// The same call in another run of its test. Concurrent calls start in any order, so each function counts its own.
-    pub fn counterpart<'b, 'c>(calls: &[Self], index: usize, others: &'b [Call<'c>]) -> Option<&'b Call<'c>> {
+    pub fn counterpart(calls: &[Self], index: usize, others: &[Call<'_>]) -> Option<usize> {
         let entry = calls[index].entry();
         let earlier = calls[..index].iter().filter(|call| call.entry() == entry).count();
-        others.iter().filter(|other| other.entry() == entry).nth(earlier).or(others.get(index))
+        let mut alike = (0..others.len()).filter(|other| others[*other].entry() == entry);
+        alike.nth(earlier).or((index < others.len()).then_some(index))
     }
 
     /// The line of the function that the test called, from which its first request came.
-    fn entry(&self) -> Option<&'a str> {
+    pub fn entry(&self) -> Option<&'a str> {
         self.requests.first().copied()?.origin.as_deref()?.entry.as_deref()
     }
 
@@ -62,7 +63,7 @@ impl<'a> Call<'a> {
         self.requests.iter().copied().rfind(|event| event.transaction().is_some() && !event.contents.is_only_tip())
     }
 
-    /// Whether it looked at the chain after sending. If not, it leaves confirmation to its caller.
+    /// Whether it looked at the chain after sending.
     pub fn checks_its_send(&self) -> bool {
         self.requests
             .iter()

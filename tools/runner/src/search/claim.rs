@@ -25,7 +25,14 @@ const SUBJECT_WORDS: &str = "is was has have been not yet still fully in on at f
     burn stake claim bundle airdrop all current last code text message";
 /// The last words of names that identify a call or describe its effort.
 const BOOKKEEPING_WORDS: &str = "id uuid order ref reference nonce attempt attempts retries retried tries polls resends \
-    resent cached elapsed duration latency ms preflight";
+    resent cached elapsed duration latency ms preflight confirmations";
+/// Those of the words for success that may mean no more than "the request went through".
+const GENERIC_WORDS: &str = "success successful succeeded ok done complete completed executed verified";
+/// The names of fields that explain a failure.
+const REASON_WORDS: &str = "error err reason message cause code";
+/// What a message says if it leaves the outcome open. A denial can have any words, so these are all that acquit one.
+const OPEN_PHRASES: &str = "pending, unconfirmed, uncertain, unsettled, is unknown, outcome unknown, unknown outcome, \
+    status unknown, may still, might still, may have, might have";
 
 /// Stands for the value of a field that differs between calm runs.
 const VARIES: &str = "varying";
@@ -34,7 +41,7 @@ const ROOT: &str = "result";
 /// How a returned value differs from the calm run's, from the least telling way to the most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Change {
-    /// It may count payments, or only attempts.
+    /// It may count payments or failures.
     Count,
     /// A field has come or gone, or has another type or length.
     Structure,
@@ -60,6 +67,10 @@ pub(super) fn change(result: &CallResult, calm: &CallResult) -> Option<(Change, 
             ("number", "0") => Change::Count,
             // A slot or a duration can have any size.
             ("number", other) | (other, "number") if is_digit(other) => continue,
+            // A fault makes a call try harder, so a number that has only grown counts effort.
+            _ if is_digit(before) && is_digit(now) && now > before && before != "0" && !states_outcome(path) => {
+                continue;
+            }
             _ if is_digit(before) && is_digit(now) => Change::Count,
             _ => Change::Structure,
         };
@@ -126,27 +137,60 @@ fn is_reservation(path: &str, token: &str) -> bool {
     }
 }
 
-/// The words of a failure that has the signature as a field, unless they leave the outcome open.
-pub(super) fn signed_denial(result: &CallResult, error: &str) -> Option<String> {
-    let labels = Vec::from_iter(result.shape.iter().filter(|(path, token)| is_label(token) && !is_bookkeeping(path)));
-    let is_flagged_open = result.shape.iter().any(|(path, token)| token == "true" && has_word(name(path), OPEN_WORDS));
-    if is_flagged_open || has_word(error, OPEN_WORDS) || labels.iter().any(|(_, token)| has_word(token, OPEN_WORDS)) {
-        return None;
-    }
+/// How much a result says has gone well.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Affirmation {
+    /// Such as `true` or `ok: true`.
+    Success,
+    /// Such as `paid: true` or `status: 'confirmed'`.
+    Landed,
+}
 
-    // A thrown error has no shape, and need not be about the payment. A returned failure is the call's result.
-    if result.shape.is_empty() && !has_word(error, FAILURE_WORDS) {
+/// The most that any of its fields says about the payment.
+pub(super) fn affirmation(result: &CallResult) -> Option<Affirmation> {
+    let of_field = |(path, token): (&String, &String)| {
+        let said = match token.as_str() {
+            "true" if path == ROOT => return Some(Affirmation::Success),
+            "true" => name(path),
+            label if is_label(label) && words(label).len() == 1 => label,
+            _ => return None,
+        };
+        let is_done = is_about_payment(path) && !is_bookkeeping(path) && has_word(said, DONE_WORDS);
+        is_done.then(|| if has_word(said, GENERIC_WORDS) { Affirmation::Success } else { Affirmation::Landed })
+    };
+    result.shape.iter().filter_map(of_field).max()
+}
+
+/// The words of a failure whose caller has the signature, unless it leaves the outcome open.
+pub(super) fn worded_denial(result: &CallResult, error: &str) -> Option<String> {
+    let labels = Vec::from_iter(result.shape.iter().filter(|(path, token)| is_label(token) && !is_bookkeeping(path)));
+    let is_open_label = |token| has_word(token, OPEN_WORDS) && !has_word(token, "not never no");
+    let sentence = format!(" {} ", words(error).join(" "));
+    let is_open = result.shape.iter().any(|(path, token)| token == "true" && has_word(name(path), OPEN_WORDS))
+        || labels.iter().any(|(_, token)| is_open_label(token))
+        || OPEN_PHRASES.split(", ").any(|phrase| sentence.contains(&format!(" {phrase} ")));
+
+    // A dependency's own error is about its request. Those that deny a transaction have their own types.
+    if is_open || result.is_passed_on {
         return None;
     }
     let fields = labels.iter().map(|(path, token)| format!(", {path} was {token}"));
     Some(format!("\"{error}\"{}", String::from_iter(fields)))
 }
 
-/// Whether a result hands over a signature, without a flag that says more.
+/// Whether a returned failure is only a flag, such as `false` or `ok: false`, without a word that might qualify it.
+pub(super) fn is_bare_denial(result: &CallResult) -> bool {
+    let qualifies = |(path, token): (&String, &String)| match token.as_str() {
+        "true" => has_word(name(path), OPEN_WORDS),
+        "null" | "false" => false,
+        _ => path != ROOT && (has_word(name(path), REASON_WORDS) || has_word(name(path), STATUS_WORDS)),
+    };
+    result.has_failed && result.shape.values().any(|token| token == "false") && !result.shape.iter().any(qualifies)
+}
+
+/// Whether a result hands over a signature, without a field that says more.
 pub(super) fn is_receipt(result: &CallResult) -> bool {
-    let says_more =
-        |(path, token): (&String, &String)| token == "true" && is_about_payment(path) && !is_bookkeeping(path);
-    !result.signatures.is_empty() && !result.shape.iter().any(says_more)
+    !result.signatures.is_empty() && affirmation(result).is_none()
 }
 
 pub(super) fn has_longer_list(result: &CallResult, calm: &CallResult) -> bool {

@@ -46,6 +46,8 @@ pub(crate) struct Experiment {
     pub priority: Priority,
     /// Where the last fault is to hit.
     pub site: Site,
+    /// The lines where the test enters the product: for that request, and to await its transaction.
+    pub entries: Vec<String>,
     pub test: String,
     /// An earlier test whose write a stale read is to miss.
     pub after: Option<String>,
@@ -54,7 +56,7 @@ pub(crate) struct Experiment {
     pub alternatives: Vec<(String, Vec<Fault>)>,
     /// The code that the site's request goes through: a stock client's function, a transport, or else its own line.
     pub library: String,
-    /// Whether its call has sent a transaction by then.
+    /// Whether its call is waiting for a transaction by then.
     pub follows_send: bool,
     /// How many of its runs gave no result.
     pub misses: u8,

@@ -65,6 +65,14 @@ impl Leads {
         })
     }
 
+    /// The worst lead that would stay unsettled, because it resembles no finding.
+    pub fn next_unlisted(&self, findings: &Findings, fits: impl Fn(Duration) -> bool) -> Option<usize> {
+        self.open.iter().position(|lead| {
+            let is_listed = lead.finding.as_ref().is_some_and(|finding| findings.has_alike(finding));
+            !is_listed && lead.misses < MISSES_MAX && fits(lead.duration)
+        })
+    }
+
     pub fn remove(&mut self, index: usize) -> Lead {
         self.open.remove(index)
     }

@@ -19,6 +19,9 @@ mod outcome;
 mod planner;
 mod queue;
 mod rehearsal;
+pub(crate) mod story;
+#[cfg(test)]
+mod story_tests;
 mod suite;
 #[cfg(test)]
 mod tests;
@@ -28,7 +31,7 @@ use crate::{
     attach::results::Status,
     clusters::Speed,
     logbook::{Logbook, show_progress},
-    report::{checks, coverage::Site, place::Place},
+    report::{acceptance, coverage::Site, place::Place},
     trial::{Selection, Setup, Trial, Trials},
 };
 use batch::Batch;
@@ -117,14 +120,19 @@ impl<'a, 'b> Search<'a, 'b> {
 
         // The tests that --test leaves out may still have the bug.
         if args.test.is_empty() {
-            checks::note_fixed(&mut self.logbook.report, &self.logbook.accepted, &self.unchecked, self.bears_mainnet);
+            acceptance::note_fixed(
+                &mut self.logbook.report,
+                &self.logbook.accepted,
+                &self.unchecked,
+                self.bears_mainnet,
+            );
         }
         self.finish()
     }
 
     fn finish(self) -> anyhow::Result<()> {
         if self.suite.args.acceptance.accept {
-            checks::accept_all(&mut self.logbook.report, &mut self.logbook.accepted)?;
+            acceptance::accept_all(&mut self.logbook.report, &mut self.logbook.accepted)?;
         }
         self.logbook.save()
     }
@@ -189,7 +197,7 @@ impl<'a, 'b> Search<'a, 'b> {
         for experiment in experiments {
             let label = experiment.label();
             self.logbook.report.coverage.at(&experiment.site).note_planned(&label);
-            if let Some(place) = self.logbook.accepted.place_of(&label, &experiment.site) {
+            if let Some(place) = self.logbook.accepted.place_of(&label, &experiment.site, &experiment.entries) {
                 self.unchecked.push((label, place));
                 self.deferred.push(experiment);
             } else {
@@ -237,11 +245,17 @@ impl<'a, 'b> Search<'a, 'b> {
             self.screen(others.iter_mut().chain([&mut *first]).collect())?;
             let minor_lead = self.next_lead(true);
 
-            // A search that has seen a bug must not lose it only because the machine was busy.
-            if !self.logbook.report.findings.has_products_own() {
+            // A search that has seen a bug must not lose it only because the machine was busy. Every lead decides the
+            // exit code as long as there is no finding, or if the findings are to be accepted.
+            let report = &self.logbook.report;
+            let is_decisive = self.suite.args.acceptance.accept || report.doubt().is_some();
+            if is_decisive || !report.findings.has_products_own() {
                 self.suite.deadline = deadline.map(|deadline| deadline + overtime);
             }
-            let Some(index) = self.next_lead(false).or(minor_lead) else { return Ok(()) };
+            let unlisted = self.leads.next_unlisted(&report.findings, |duration| self.suite.has_time_for(duration));
+            let Some(index) = self.next_lead(false).or(minor_lead).or(unlisted.filter(|_| is_decisive)) else {
+                return Ok(());
+            };
             let lead = self.leads.remove(index);
             self.confirm(first, lead)?;
         }
@@ -338,7 +352,8 @@ impl<'a, 'b> Search<'a, 'b> {
     fn accept(&mut self, experiment: &Experiment, trial: &Trial, outcome: Outcome) {
         if outcome.hit.as_ref() != Some(&experiment.site) {
             self.logbook.report.coverage.at(&experiment.site).note_not_reached(&experiment.label());
-        } else if let Some(place) = self.logbook.accepted.place_of(&experiment.label(), &experiment.site)
+        } else if let Some(place) =
+            self.logbook.accepted.place_of(&experiment.label(), &experiment.site, &experiment.entries)
             && let Some(index) =
                 self.unchecked.iter().position(|(label, at)| *label == experiment.label() && *at == place)
         {
@@ -357,6 +372,9 @@ impl<'a, 'b> Search<'a, 'b> {
             let duration = trial.results.test(&experiment.test).map_or(Duration::ZERO, |test| test.app_time());
             let site = outcome.hit.as_ref().unwrap_or(&experiment.site).clone();
             let (finding, run) = (outcome.bug().cloned(), self.logbook.report.runs.len());
+            if self.suite.args.acceptance.accept {
+                self.queue.favor(&site);
+            }
             self.leads.add(Lead { experiment: experiment.clone(), finding, duration, site, run, misses: 0 });
         }
         outcome.keep(self.logbook, false);

@@ -11,13 +11,13 @@ use crate::{
     explain::fault_lines,
     logbook::{Logbook, warning_lines},
     report::{
-        Run,
+        Run, acceptance,
         accepted::Accepted,
         cause::Cause,
         checks::{Check, DENIED, State},
         coverage::Site,
         findings::{Finding, Verdict},
-        place::Place,
+        place::{Place, caller_names},
     },
     trial::Trial,
 };
@@ -38,7 +38,10 @@ impl Outcome {
         let judgment = judge(suite.calm, trial, &experiment.test).filter(|_| trial.is_complete());
         let counts = trial.is_complete() && (judgment.is_some() || experiment.was_met(&trial.record));
         let mut faulted = trial.record.events.iter().filter(|event| event.fault.is_some());
-        let hit = faulted.nth(experiment.faults.len() - 1).filter(|_| counts).map(Site::of);
+        let last_faulted = faulted.nth(experiment.faults.len() - 1).filter(|_| counts);
+        let hit = last_faulted.map(Site::of);
+        let requests = last_faulted.into_iter().chain(judgment.as_ref().map(|judgment| judgment.request));
+        let callers = caller_names(requests.filter_map(|request| request.origin.as_ref()?.entry.as_deref()));
         let is_denied = suite.args.deny_warnings && !trial.warnings.is_empty();
 
         let mut cause = Cause::new(
@@ -57,8 +60,8 @@ impl Outcome {
 
         let site = hit.as_ref().unwrap_or(&experiment.site);
         let verdict = finding.as_ref().map(|finding| (finding.verdict, finding.site.line.clone()));
-        let check =
-            Check { fault: experiment.label(), place: Place::of(site), verdict, is_denied, state: State::Settled };
+        let (fault, place) = (experiment.label(), Place::of(site));
+        let check = Check { fault, place, callers, verdict, is_denied, ..Check::default() };
         let printed = finding.as_ref().map_or(&cause, |finding| &finding.cause).lines();
         let run = Run { failure: None, ..Run::of(&format!("{} at {site}", check.fault), trial, printed) };
         Self { hit, finding, check, run }
@@ -77,7 +80,7 @@ impl Outcome {
     /// Excuses its finding if the team has accepted it.
     pub fn honoring(mut self, accepted: &Accepted) -> Self {
         if self.bug().is_some() {
-            self.check.accept(accepted);
+            acceptance::accept(&mut self.check, accepted);
         }
         self
     }
@@ -127,6 +130,7 @@ impl Outcome {
             self.check.state = State::Lead;
         } else {
             self.run.failure = self.fails().then_some(name);
+            self.check.is_finding = self.bug().is_some();
             let is_accepted = self.is_accepted();
             match self.finding {
                 Some(finding) if !is_accepted => report.findings.add(finding),
@@ -143,8 +147,8 @@ impl Outcome {
 
 /// It is truthful to report that a lost transaction expired, but sending it again would have landed it.
 pub(super) fn advise_resending(mut finding: Finding, judgment: &Judgment<'_>, record: &Record) -> Finding {
-    let Some(lost) = judgment.request.transaction() else { return finding };
-    let is_dropped = judgment.request.fault.as_ref().is_some_and(|fault| fault.kind == Kind::Drop);
+    let Some(lost) = judgment.cause.transaction() else { return finding };
+    let is_dropped = judgment.cause.fault.as_ref().is_some_and(|fault| fault.kind == Kind::Drop);
     let sends =
         record.events.iter().filter(|event| event.transaction().is_some_and(|sent| sent.signature == lost.signature));
     if finding.verdict == Verdict::TruthfulError
@@ -173,5 +177,5 @@ pub(super) fn finding_of(
     let caller = judgment.request.origin.as_ref().and_then(|origin| origin.entry.clone());
     let callers = caller.into_iter().filter(|caller| *caller != site.line).collect();
     let finding = Finding::new(judgment.verdict, site, &experiment.label(), cause, is_strict);
-    Finding { is_shared: judgment.is_shared, callers, ..finding }
+    Finding { is_shared: judgment.is_shared, is_quoted: judgment.is_quoted, callers, ..finding }
 }

@@ -3,6 +3,7 @@
 use super::{
     calls::Call,
     experiment::{Experiment, LAG_MAX, Priority},
+    story::{Duty, Follower, Stories},
 };
 use crate::{attach::results::Status, report::coverage::Site, trial::Trial};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,8 +24,10 @@ const LAG_MARGIN: u64 = 24;
 struct Target<'a> {
     test: &'a str,
     request: &'a Event,
-    /// The call's latest send before it.
+    /// The transaction that its call is waiting for, whichever call has sent that.
     send: Option<&'a Event>,
+    /// The entry line of the later call that awaits the transaction which it sends.
+    awaiter: Option<&'a str>,
 }
 
 /// What makes experiments alike: the site, the faults, their priority, and whether a durable nonce is involved.
@@ -34,7 +37,7 @@ pub(crate) struct Planner<'a> {
     profile: &'a Profile,
     can_fork: bool,
     /// The functions of the product through which each experiment is planned, and its number there.
-    callers: BTreeMap<Likeness, BTreeMap<Option<String>, usize>>,
+    callers: BTreeMap<Likeness, BTreeMap<Vec<String>, usize>>,
     calm_sites: BTreeSet<Site>,
     total: usize,
     planned: Vec<Experiment>,
@@ -47,17 +50,16 @@ impl<'a> Planner<'a> {
 
     /// Plans for the tests that passed the calm run.
     pub fn plan(&mut self, calm: &Trial, is_wanted: impl Fn(&str) -> bool) -> Vec<Experiment> {
-        let (calls, writes) = (Call::by_test(calm), Writes::of(&calm.record));
+        let (stories, writes) = (Stories::by_test(calm), Writes::of(&calm.record));
         let mut tests: Vec<_> = calm.results.with_status(Status::Passed).filter(|test| is_wanted(&test.id)).collect();
         // A site goes to the first test that reaches it: the quickest one that does not expect an error.
-        let calls_of = |id: &str| calls.get(id).map_or(&[][..], Vec::as_slice);
+        let calls_of = |id: &str| stories.get(id).map_or(&[][..], |stories| &stories.calls);
         tests.sort_by_cached_key(|test| (calls_of(&test.id).iter().any(Call::has_failed), test.duration));
 
-        for test in &tests {
-            for call in calls_of(&test.id) {
-                self.plan_call(&test.id, call, &writes);
+        for (test, stories) in tests.iter().filter_map(|test| stories.get_key_value(test.id.as_str())) {
+            for call in 0..stories.calls.len() {
+                self.plan_call(test, stories, call, &writes);
             }
-            self.plan_failures(&test.id, calls_of(&test.id));
         }
         for test in tests.iter().rev() {
             self.plan_streams(&test.id, calm);
@@ -76,40 +78,34 @@ impl<'a> Planner<'a> {
             if let Some(origin) = &request.origin {
                 is_running = is_only_test || origin.test.as_deref() == Some(test);
             } else if is_running && request.method == "grpc" {
-                self.add(Target { test, request, send: None }, Kind::StreamDrop, Priority::ChainCondition);
+                self.add(
+                    Target { test, request, send: None, awaiter: None },
+                    Kind::StreamDrop,
+                    Priority::ChainCondition,
+                );
             }
         }
     }
 
-    /// Only code that follows a transaction can be expected to notice its failure. That may take a second call.
-    fn plan_failures(&mut self, test: &str, calls: &[Call<'_>]) {
-        let mut followed = BTreeSet::new();
-        for fact in calls.iter().flat_map(|call| &call.requests).flat_map(|request| &request.facts) {
-            if let Fact::Asked { signature } | Fact::Told { signature, .. } = fact {
-                followed.insert(signature);
-            }
-        }
+    fn plan_call(&mut self, test: &str, stories: &Stories<'_>, index: usize, writes: &Writes<'_>) {
+        let duty = stories.duty(index);
+        let awaited = stories.followed_by(index).next_back().filter(|_| duty == Duty::Awaits);
+        let mut send = awaited.map(|story| story.send);
+        let mut own = stories.sent_by(index).filter(|story| story.has_succeeded).peekable();
 
-        for call in calls {
-            for request in call.landed.iter().copied() {
-                if call.checks_its_send()
-                    || request.transaction().is_some_and(|sent| followed.contains(&sent.signature))
-                {
-                    self.add(Target { test, request, send: None }, Kind::FailOnChain, Priority::FailedTransaction);
-                }
-            }
-        }
-    }
-
-    fn plan_call(&mut self, test: &str, call: &Call<'_>, writes: &Writes<'_>) {
-        let mut send = None;
-        for request in call.requests.iter().copied() {
-            let target = Target { test, request, send };
+        for request in stories.calls[index].requests.iter().copied() {
+            let target = Target { test, request, send, awaiter: None };
             self.calm_sites.insert(Site::of(request));
             if request.transaction().is_none() {
                 self.plan_read(target, writes);
-            } else if call.landed.iter().any(|landed| std::ptr::eq(*landed, request)) {
-                self.plan_send(target, call.checks_its_send());
+            } else if let Some(story) = own.next_if(|story| std::ptr::eq(story.send, request)) {
+                let awaiter = stories.awaiter(story).and_then(|call| stories.calls[call].entry());
+                let is_checked = matches!(duty, Duty::Confirms | Duty::Submits(Follower::Product));
+                self.plan_send(Target { awaiter, ..target }, is_checked);
+                // Only code that follows a transaction can be expected to notice its failure.
+                if is_checked || !story.mentions.is_empty() {
+                    self.add(Target { awaiter, send: None, ..target }, Kind::FailOnChain, Priority::FailedTransaction);
+                }
                 send = Some(request);
             }
         }
@@ -127,7 +123,7 @@ impl<'a> Planner<'a> {
             (Kind::Delay, true),
             (Kind::FrontRun, creates(Effect::TOKEN_ACCOUNT_CREATION) || creates(Effect::CREATION)),
             (Kind::UnrootedTable, contents.has_lookup_tables),
-            // Only a call that waits for its transaction can be misled by these.
+            // Only a product that waits for its transaction can be misled by these.
             (Kind::Fork, is_checked && self.can_fork),
             (Kind::Congestion, is_checked),
         ];
@@ -183,21 +179,21 @@ impl<'a> Planner<'a> {
         else {
             return Vec::new();
         };
-        for call in Call::by_test(trial).remove(first.test.as_str()).unwrap_or_default() {
-            let mut requests = call.requests.into_iter().skip_while(|request| request.fault.is_none());
+        let stories = Stories::of(trial, &first.test);
+        for (index, call) in stories.calls.iter().enumerate() {
+            let mut requests = call.requests.iter().copied().skip_while(|request| request.fault.is_none());
             let send = requests.next();
+            let awaiters = stories.sent_by(index).filter_map(|story| stories.awaiter(story)).filter(|_| send.is_some());
+            let requests = requests.chain(awaiters.flat_map(|call| stories.calls[call].requests.iter().copied()));
+
             for request in requests.filter(|request| request.position.as_ref() != Some(&fault.trigger)) {
                 // Code that only an error reaches is the least tested.
                 let is_recovery = !self.calm_sites.contains(&Site::of(request));
                 let priority = if is_recovery { Priority::ChainCondition } else { Priority::Variant };
+                let target = Target { test: &first.test, request, send, awaiter: None };
                 for kind in [Kind::Stale, Kind::RateLimit] {
                     if let Some(second) = self.fault(request, kind) {
-                        self.push(
-                            Target { test: &first.test, request, send },
-                            vec![fault.clone(), second],
-                            priority,
-                            None,
-                        );
+                        self.push(target, vec![fault.clone(), second], priority, None);
                     }
                 }
             }
@@ -230,8 +226,11 @@ impl<'a> Planner<'a> {
             .unwrap_or(&site.line)
             .clone();
         let follows_send = target.send.is_some();
+        let entry = origin.and_then(|origin| origin.entry.as_deref());
+        let caller = Vec::from_iter(entry.into_iter().chain(target.awaiter).map(str::to_owned));
         let mut experiment = Experiment {
             priority,
+            entries: caller.clone(),
             site: site.clone(),
             test,
             after,
@@ -243,7 +242,6 @@ impl<'a> Planner<'a> {
 
         let is_durable = target.send.into_iter().chain([target.request]).any(|send| send.contents.has_durable_nonce);
         let callers = self.callers.entry((site, experiment.label(), priority, is_durable)).or_default();
-        let caller = origin.and_then(|origin| origin.entry.clone());
         if let Some(number) = callers.get(&caller) {
             let index = (number + self.planned.len()).checked_sub(self.total);
             if let Some(known) = index.map(|index| &mut self.planned[index]) {

@@ -1,14 +1,16 @@
 //! Orders the experiments, so that the time goes to different bugs.
 
 use super::experiment::{Experiment, Priority};
-use crate::report::findings::Verdict;
-use std::collections::BTreeMap;
+use crate::report::{coverage::Site, findings::Verdict};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// After this many equal results through the same library code, a fault's other sites go last.
 const LESSON_RESULTS: usize = 2;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Round {
+    /// Its site has a finding that is to be accepted, and the entry should have all the faults that lead to that.
+    Related,
     /// No site has had this kind of fault yet.
     Debut,
     Repeat,
@@ -32,6 +34,7 @@ pub(super) struct Queue {
     /// How often each kind of fault has been taken.
     taken: BTreeMap<String, usize>,
     results: BTreeMap<Lesson, BTreeMap<Option<Verdict>, usize>>,
+    favored: BTreeSet<Site>,
 }
 
 impl Queue {
@@ -47,6 +50,11 @@ impl Queue {
     pub fn put_back(&mut self, experiment: Experiment) {
         self.taken.entry(experiment.label()).and_modify(|count| *count -= 1);
         self.waiting.push(experiment);
+    }
+
+    /// Puts a site's other faults first, apart from the slow ones.
+    pub fn favor(&mut self, site: &Site) {
+        self.favored.insert(site.clone());
     }
 
     pub fn learn(&mut self, experiment: &Experiment, verdict: Option<Verdict>) {
@@ -78,7 +86,9 @@ impl Queue {
     fn round(&self, experiment: &Experiment) -> Round {
         let is_minor_pair = experiment.faults.len() > 1 && experiment.priority >= Priority::Transport;
         let results = self.results.get(&lesson_of(experiment));
-        if self.times_taken(experiment) == 0 && !is_minor_pair && !experiment.needs_real_time() {
+        if self.favored.contains(&experiment.site) && !experiment.is_costly() {
+            Round::Related
+        } else if self.times_taken(experiment) == 0 && !is_minor_pair && !experiment.needs_real_time() {
             Round::Debut
         } else if experiment.is_costly() {
             Round::Costly

@@ -19,7 +19,7 @@ use crate::{
             Verdict::{self, *},
         },
     },
-    samples::{bundle_with_tip, read, sent, told},
+    samples::{asked, bundle_with_tip, read, sent, told},
     transports::Transports,
     trial::Trial,
 };
@@ -93,6 +93,9 @@ impl Script {
         let (method, fact) = match words[0] {
             "pay" => ("sendTransaction", sent(&signature, true)),
             "status" => ("getSignatureStatuses", told(&signature, slot, Confirmed)),
+            "poll" => ("getSignatureStatuses", asked(&signature)),
+            "subscribe" => ("signatureSubscribe", asked(&signature)),
+            "history" => ("getSignaturesForAddress", told(&signature, slot, Confirmed)),
             _ => ("getAccountInfo", read(slot, Confirmed)),
         };
         if words[0] == "pay" && !words.contains(&"lost") {
@@ -103,7 +106,10 @@ impl Script {
         let (test, call, site) = (format!("t{}", self.test), self.call.to_string(), format!("{}.js:1", words[0]));
         let site = words.iter().find_map(|word| word.strip_prefix('@')).unwrap_or(&site);
         let client = words.contains(&"stock").then_some("send");
-        let origin = json!({"test": test, "role": role, "site": site, "call": call, "client": client});
+        let mut origin = json!({"test": test, "role": role, "site": site, "call": call, "client": client});
+        origin["entry"] = words.iter().find_map(|word| word.strip_prefix("in:")).into();
+        (origin["is_guess"], origin["has_returned"]) =
+            (words.contains(&"guess").into(), words.contains(&"late").into());
         let position = Trigger { transaction: self.transactions, method: method.to_owned(), nth: 1 };
         let mut event = Event::default();
         (event.method, event.facts, event.began) = (method.to_owned(), vec![fact], Stamp { micros: slot, slot });
@@ -123,7 +129,7 @@ impl Script {
 pub(super) const PAYS: &str = "pay 5, status, return, pass";
 
 #[track_caller]
-fn check(calm: &str, faulted: &str, expected: Option<Verdict>) {
+pub(super) fn check(calm: &str, faulted: &str, expected: Option<Verdict>) {
     assert_eq!(judge(&run(calm), &run(faulted), "t0").map(|judgment| judgment.verdict), expected);
 }
 
@@ -194,7 +200,7 @@ fn strict_fails_truthful_errors_too() {
     assert_eq!((failing(false), failing(true)), ([true, false, false, false], [true, true, true, false]));
 }
 
-fn production() -> Profile {
+pub(super) fn production() -> Profile {
     Profile::load("production", Path::new("")).expect("built in")
 }
 
@@ -280,9 +286,12 @@ fn a_result_claims_success_only_if_it_looks_like_the_calm_runs() {
 }
 
 #[test]
-fn an_error_is_judged_by_its_fields_and_type_and_never_by_its_words() {
+fn an_error_is_a_finding_only_by_its_fields_and_type_and_never_by_its_words() {
     let cases = [
-        ("signature=s0.1", TruthfulError),
+        ("it may still land signature=s0.1", TruthfulError),
+        ("timed out passed-on signature=s0.1", TruthfulError),
+        ("you were not charged signature=s0.1", Unclear),
+        ("unknown error; it was not sent so you may pay again signature=s0.1", Unclear),
         ("signature=s0.1 type=TransactionExpiredBlockheightExceededError", FalseFailure),
         ("Unknown error for s0.1", Unclear),
         ("s0.1 may still land", Unclear),
@@ -414,4 +423,14 @@ fn a_lag_that_hid_nothing_is_lengthened_once() {
 
     record.events[0].lag_hid_nothing = true;
     assert!(experiment.with_longer_lag(&record).expect("lengthened").with_longer_lag(&record).is_none());
+}
+
+#[test]
+fn the_faults_of_a_site_whose_finding_is_to_be_accepted_come_first() {
+    let (_, mut queue) = library(3);
+    let site = Site { line: "bills.js:2".to_owned(), method: "sendTransaction".to_owned() };
+    queue.favor(&site);
+    let first = std::iter::from_fn(|| queue.take(|_| true)).take_while(|experiment| experiment.site == site);
+    let labels = Vec::from_iter(first.map(|experiment| experiment.label()));
+    assert!(["gateway-timeout", "lost-response"].iter().all(|label| labels.contains(&label.to_string())), "{labels:?}");
 }

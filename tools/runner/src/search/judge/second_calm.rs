@@ -54,7 +54,7 @@ pub(super) fn compare(calm: &mut Trial, again: &Trial, test: &str) -> bool {
     let mut pairs = Vec::new();
     for (index, call) in calls.iter().enumerate() {
         let id = call.requests[0].origin.as_ref().and_then(|origin| origin.call.clone());
-        pairs.extend(id.zip(Call::counterpart(&calls, index, &others).and_then(|other| other.result)));
+        pairs.extend(id.zip(Call::counterpart(&calls, index, &others).and_then(|other| others[other].result)));
     }
     for (id, other) in pairs {
         if let Some(result) = calm.results.calls.get_mut(&id) {

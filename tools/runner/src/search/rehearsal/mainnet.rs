@@ -112,7 +112,7 @@ impl Breakage {
 fn blame(calm: &Trial, trial: &Trial, id: &str) -> (Verdict, Site, String) {
     let [calm_calls, calls] = [calm, trial].map(|run| Call::by_test(run).remove(id).unwrap_or_default());
     for (index, call) in calls.iter().enumerate() {
-        let has_succeeded = |calm: &Call<'_>| calm.result.is_some() && !calm.has_failed();
+        let has_succeeded = |calm: usize| calm_calls[calm].result.is_some() && !calm_calls[calm].has_failed();
         if call.has_failed() && Call::counterpart(&calls, index, &calm_calls).is_some_and(has_succeeded) {
             let error = call.result.and_then(|result| result.error.as_deref()).unwrap_or("no message");
             let site = Site::of(call.last_send().unwrap_or(call.requests[call.requests.len() - 1]));

@@ -1,0 +1,111 @@
+//! How accepted findings change a report.
+
+use super::{
+    Report,
+    accepted::{Accepted, is_mainnets},
+    checks::{Check, DENIED, State},
+    findings::Verdict,
+    place::{Place, is_caller_gone},
+};
+use std::collections::BTreeSet;
+use sundog_terminal::{say, text::counted};
+
+/// Accepts a check's verdict if an entry covers it, and returns whether one does.
+pub(crate) fn accept(check: &mut Check, accepted: &Accepted) -> bool {
+    let Some(entry) = accepted.covering(check) else { return false };
+    check.state = State::Accepted(Vec::from_iter(entry.reason.split_whitespace()).join(" "));
+    check.is_finding = false;
+    true
+}
+
+/// Writes the findings to the file, with the leads that are listed under them, and accepts them in the report.
+pub(crate) fn accept_all(report: &mut Report, accepted: &mut Accepted) -> anyhow::Result<()> {
+    let mut found = Vec::from_iter(report.checks().filter(|check| check.is_finding || check.state == State::Likely));
+    found.sort_by_key(|check| (&check.place.file, &check.place.function, &check.verdict, &check.callers, &check.fault));
+
+    // Nobody should accept a finding without having seen it.
+    report.findings.bug_lines().iter().for_each(say);
+    let (added, path) = (accepted.append(&found)?, accepted.path.display());
+    if added == 0 {
+        say(format_args!("there is no new finding to add to {path}"));
+    } else {
+        say(format_args!("\nadded {} to {path}; write down the reasons, and commit it", counted(added, "finding")));
+    }
+    let untried = report.coverage.untried();
+    if untried > 0 {
+        say(format_args!(
+            "{path} may be incomplete: a faster machine would try {}; raise --budget until all are tried",
+            counted(untried, "more fault")
+        ));
+    }
+
+    honor(report, accepted);
+    Ok(())
+}
+
+/// Takes the findings that the file covers out of a finished report.
+pub(crate) fn honor(report: &mut Report, accepted: &Accepted) {
+    let (mut excused, mut standing) = (Vec::new(), Vec::new());
+    for run in &mut report.runs {
+        let Some(check) = &mut run.check else { continue };
+        let Some((verdict, line)) = check.verdict.clone() else { continue };
+        if check.is_finding {
+            if accept(check, accepted) {
+                run.failure = check.is_denied.then(|| DENIED.to_owned());
+                excused.push((verdict, line, check.fault.clone()));
+            } else {
+                standing.push((verdict, line, check.fault.clone()));
+            }
+        } else if check.state != State::Settled {
+            accept(check, accepted);
+        }
+    }
+
+    // One finding can stem from the same fault at several sites.
+    for (verdict, line, fault) in excused.iter().filter(|excused| !standing.contains(excused)) {
+        report.findings.withdraw(*verdict, line, fault);
+    }
+}
+
+/// Reports the entries whose line is gone, or whose fault no longer does harm. `untried` has runs still to be made.
+pub(crate) fn note_fixed(report: &mut Report, accepted: &Accepted, untried: &[(String, Place)], bears_mainnet: bool) {
+    let checks = Vec::from_iter(report.runs.iter().filter_map(|run| run.check.as_ref()));
+    for entry in &accepted.entries {
+        let place = entry.place();
+        let is_gone = || place.is_gone() || entry.callers.iter().any(|caller| is_caller_gone(caller));
+        let is_harmless = |(verdict, _): &(Verdict, String)| *verdict != entry.verdict && !verdict.fails(false);
+        for fault in &entry.faults {
+            let runs = Vec::from_iter(checks.iter().filter(|check| check.fault == *fault && entry.is_about(check)));
+            let was_tried = !runs.is_empty() || bears_mainnet && is_mainnets(fault);
+            if untried.iter().any(|(label, at)| label == fault && *at == place)
+                || !runs.iter().all(|check| check.verdict.as_ref().is_none_or(is_harmless))
+                || !was_tried && !is_gone()
+            {
+                continue;
+            }
+            let label = if was_tried { "fixed" } else { "line gone" };
+            let (verdict, path) = (entry.verdict.name(), accepted.path.display());
+            let Place { file, code, .. } = &place;
+            report
+                .fixed
+                .insert(format!("{label}: {verdict} under {fault} at `{code}` in {file}; remove it from {path}"));
+        }
+    }
+}
+
+/// One line for each accepted fault and site, and for each lead that was listed under a finding that is now accepted.
+pub(super) fn excused_lines(report: &Report) -> BTreeSet<String> {
+    let findings = report.checks().filter(|check| check.is_finding);
+    let found = BTreeSet::from_iter(findings.filter_map(|check| Some(check.verdict.as_ref()?.0)));
+    let is_listed = |(verdict, _): &(Verdict, String)| found.contains(verdict);
+    let mut lines = BTreeSet::new();
+    for run in &report.runs {
+        if let Some(check) = &run.check
+            && (matches!(check.state, State::Accepted(_))
+                || check.state == State::Likely && !check.verdict.iter().any(is_listed))
+        {
+            lines.extend(check.excuse().map(|excuse| format!("{excuse}, under {}", run.name)));
+        }
+    }
+    lines
+}

@@ -1,0 +1,261 @@
+//! Follows each transaction through a test, from the call that sent it to the calls that asked about it.
+//!
+//! The planner and the judge both work from this record, so neither depends on how a product divides sending and
+//! confirming between its functions.
+
+use super::calls::Call;
+use crate::trial::Trial;
+use std::{
+    collections::{BTreeMap, btree_map::Entry},
+    sync::Arc,
+};
+use sundog_gateway::{
+    Fact, Stamp,
+    journal::Event,
+    origin::{Origin, Role},
+};
+
+const HISTORY: &str = "getSignaturesForAddress";
+
+/// One transaction of the product.
+pub(crate) struct Story<'a> {
+    pub send: &'a Event,
+    /// The index of the call that made that request.
+    pub sender: usize,
+    pub has_succeeded: bool,
+    /// The product's other requests that name it, in order.
+    pub mentions: Vec<Mention<'a>>,
+    /// When the test's own code first asked about it.
+    asked_by_test: Option<Stamp>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Mention<'a> {
+    pub call: usize,
+    pub request: &'a Event,
+}
+
+/// What a call's caller can rely on, once it has returned what it does on success.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Duty {
+    /// It sends, and checks on the result.
+    Confirms,
+    /// It sends, and leaves the rest to somebody else.
+    Submits(Follower),
+    /// It is the first to find out about another call's transaction.
+    Awaits,
+    /// It looks at the chain, or at a transaction that was already confirmed.
+    Reads,
+}
+
+/// Who checks on a transaction that a call has only submitted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Follower {
+    Nobody,
+    Test,
+    Product,
+}
+
+/// One test's calls and transactions. The run's record bounds them.
+#[derive(Default)]
+pub(crate) struct Stories<'a> {
+    pub calls: Vec<Call<'a>>,
+    /// In the order of their first sends.
+    stories: Vec<Story<'a>>,
+    /// For each call, the stories that it began or mentioned.
+    by_call: Vec<Vec<usize>>,
+}
+
+impl<'a> Stories<'a> {
+    /// Those of every test.
+    pub fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Self> {
+        let mut asked = BTreeMap::new();
+        for event in &trial.record.events {
+            if event.origin.as_ref().is_some_and(|origin| origin.role != Role::Product) {
+                for signature in named_by(event) {
+                    asked.entry(signature).or_insert(event.began);
+                }
+            }
+        }
+        Call::by_test(trial).into_iter().map(|(test, calls)| (test, Self::new(calls, &asked))).collect()
+    }
+
+    /// Those of one test.
+    pub fn of(trial: &'a Trial, test: &str) -> Self {
+        Self::by_test(trial).remove(test).unwrap_or_default()
+    }
+
+    fn new(calls: Vec<Call<'a>>, asked_by_tests: &BTreeMap<&str, Stamp>) -> Self {
+        let mut requests = Vec::new();
+        for (call, Call { requests: own, .. }) in calls.iter().enumerate() {
+            requests.extend(own.iter().map(|request| Mention { call, request }));
+        }
+        requests.sort_by_key(|mention| mention.request.began);
+
+        let (mut stories, mut by_call) = (Vec::<Story<'a>>::new(), vec![Vec::new(); calls.len()]);
+        let mut by_signature = BTreeMap::<&str, usize>::new();
+        for Mention { call, request } in requests.iter().copied() {
+            let Some(sent) = request.transaction().filter(|_| !request.contents.is_only_tip()) else { continue };
+            let Entry::Vacant(entry) = by_signature.entry(&sent.signature) else { continue };
+            by_call[call].push(*entry.insert(stories.len()));
+            stories.push(Story {
+                send: request,
+                sender: call,
+                has_succeeded: calls[call].landed.iter().any(|landed| std::ptr::eq(*landed, request)),
+                mentions: Vec::new(),
+                asked_by_test: asked_by_tests.get(sent.signature.as_str()).copied(),
+            });
+        }
+
+        for mention @ Mention { call, request } in requests {
+            for index in named_by(request).filter_map(|signature| by_signature.get(signature)) {
+                // A careful client subscribes before it sends. A lookup at that time is about an earlier attempt.
+                if request.began >= stories[*index].send.began || is_subscription(request) {
+                    stories[*index].mentions.push(mention);
+                    by_call[call].push(*index);
+                }
+            }
+        }
+
+        for indexes in &mut by_call {
+            indexes.sort_unstable();
+            indexes.dedup();
+        }
+        Self { calls, stories, by_call }
+    }
+
+    /// The transactions that a call sent first.
+    pub fn sent_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
+        self.involving(call).filter(move |story| story.sender == call)
+    }
+
+    /// The transactions of other calls that it asked about.
+    pub fn followed_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
+        self.involving(call).filter(move |story| story.sender != call)
+    }
+
+    fn involving(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
+        self.by_call[call].iter().map(|index| &self.stories[*index])
+    }
+
+    /// What a call has taken on.
+    pub fn duty(&self, call: usize) -> Duty {
+        let Some(story) = self.sent_by(call).next_back() else {
+            let is_awaiting = self.followed_by(call).any(|story| self.is_awaited_by(story, call));
+            return if is_awaiting { Duty::Awaits } else { Duty::Reads };
+        };
+
+        match self.awaiter(story) {
+            Some(_) => Duty::Submits(Follower::Product),
+            None if story.mentions.iter().any(|mention| mention.call == call) => Duty::Confirms,
+            // It may watch an account instead of the signature.
+            None if self.calls[call].checks_its_send() => Duty::Confirms,
+            None if story.asked_by_test.is_some() => Duty::Submits(Follower::Test),
+            None => Duty::Submits(Follower::Nobody),
+        }
+    }
+
+    /// The first call to find out about a transaction, unless that is its sender or the test's own code.
+    pub fn awaiter(&self, story: &Story<'a>) -> Option<usize> {
+        let first = story.mentions.iter().find(|mention| mention.can_learn() || mention.call == story.sender)?;
+        let is_ahead_of_test = story.asked_by_test.is_none_or(|asked| first.request.began < asked);
+        (first.call != story.sender && is_ahead_of_test).then_some(first.call)
+    }
+
+    /// A test may poll through the product, so every call of the awaiting function counts.
+    fn is_awaited_by(&self, story: &Story<'a>, call: usize) -> bool {
+        self.awaiter(story).is_some_and(|first| self.calls[first].entry() == self.calls[call].entry())
+    }
+
+    /// Whether a call is its function's last word on the transactions that it follows.
+    pub fn is_last_word(&self, call: usize) -> bool {
+        let is_repeat =
+            |mention: &Mention<'_>| mention.call > call && self.calls[mention.call].entry() == self.calls[call].entry();
+        self.followed_by(call).all(|story| !story.mentions.iter().any(is_repeat))
+    }
+
+    /// The calls that dealt with a call's transactions before it did.
+    pub fn predecessors(&self, call: usize) -> Vec<usize> {
+        let mut calls = Vec::new();
+        for story in self.followed_by(call) {
+            calls.push(story.sender);
+            calls.extend(story.mentions.iter().map(|mention| mention.call).filter(|other| *other < call));
+        }
+        calls.sort_unstable();
+        calls.dedup();
+        calls
+    }
+
+    /// The same call in another run of the test. Polls differ in number, so a follower stands for its last one there.
+    pub fn counterpart(&self, call: usize, other: &Stories<'_>) -> Option<usize> {
+        let by_order = |call| Call::counterpart(&self.calls, call, &other.calls);
+        let last_word = |story: &Story<'_>| {
+            let mentions = other.sent_by(by_order(story.sender)?).flat_map(|story| &story.mentions);
+            let calls = mentions.map(|mention| mention.call);
+            calls.filter(|index| other.calls[*index].entry() == self.calls[call].entry()).max()
+        };
+        self.followed_by(call).next().and_then(last_word).or_else(|| by_order(call))
+    }
+}
+
+impl Mention<'_> {
+    /// Whether the call was told of the transaction's fate here, or subscribed to that, while its caller waited.
+    fn can_learn(&self) -> bool {
+        let is_told = self.request.facts.iter().any(|fact| matches!(fact, Fact::Told { .. }));
+        let has_returned = self.request.origin.as_ref().is_some_and(|origin| origin.has_returned);
+        (is_told || is_subscription(self.request)) && !has_returned
+    }
+}
+
+/// Whether a request subscribes to a signature.
+pub(crate) fn is_subscription(request: &Event) -> bool {
+    request.method == "signatureSubscribe"
+}
+
+/// The signatures that a request asks about. A history only happens to list its signatures.
+fn named_by(request: &Event) -> impl Iterator<Item = &str> {
+    request.facts.iter().filter(|_| request.method != HISTORY).filter_map(|fact| match fact {
+        Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
+            Some(signature.as_str())
+        }
+        _ => None,
+    })
+}
+
+/// Gives each subscription whose origin is a guess to the code that deals with its transaction.
+///
+/// A client that shares a WebSocket subscribes whenever that opens, on nobody's behalf. But it then asks for the same
+/// signature over HTTP, where the origin is known.
+pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
+    let mut next_to_ask = BTreeMap::new();
+    let mut senders = BTreeMap::new();
+    for event in events.iter().rev() {
+        senders.extend(event.transaction().map(|sent| sent.signature.clone()).zip(event.origin.clone()));
+    }
+
+    for event in events.iter_mut().rev() {
+        let Some(guess) = event.origin.clone() else { continue };
+        if !is_subscription(event) {
+            next_to_ask.extend(named_by(event).map(|signature| (signature.to_owned(), guess.clone())));
+            continue;
+        }
+        let Some(signature) = named_by(event).next().filter(|_| guess.is_guess) else { continue };
+
+        // Concurrent calls of one function each wait for their own transaction.
+        let sibling = senders.get(signature).filter(|sender| sender.entry == guess.entry && sender.test == guess.test);
+        let from_sibling = sibling.map(|sender| with_call(&guess, sender));
+        let Some(owner) = next_to_ask.get(signature).cloned().or(from_sibling) else { continue };
+
+        // The gateway has counted it among the requests of the test that was guessed.
+        if owner.product_test() != guess.product_test() {
+            event.position = None;
+        }
+        event.origin = Some(owner);
+    }
+}
+
+fn with_call(origin: &Origin, other: &Origin) -> Arc<Origin> {
+    let mut origin = origin.clone();
+    origin.call.clone_from(&other.call);
+    origin.into()
+}

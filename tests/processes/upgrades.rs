@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use std::{
     fs,
+    io::Write as _,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
 };
@@ -180,7 +181,10 @@ fn an_earlier_release_is_upgraded_node_by_node_under_load_and_nothing_is_lost() 
     let files = tempfile::tempdir().expect("a directory");
     let earlier = std::env::var_os("SUNDOG_EARLIER_PROGRAM").map_or_else(
         || {
-            println!("SKIPPED: the upgrade from an earlier release needs SUNDOG_EARLIER_PROGRAM");
+            let _ = writeln!(
+                std::io::stderr(),
+                "SKIPPED: the upgrade from an earlier release needs SUNDOG_EARLIER_PROGRAM"
+            );
             wrapper(files.path(), "stand-in", "")
         },
         PathBuf::from,
@@ -221,7 +225,6 @@ fn upgrade_under_load(localnet: &Localnet) -> u64 {
     assert!(localnet.slot(0, "finalized") > first_root, "no node is needed for a quorum");
 
     until("every payment is confirmed", || load.resend(localnet));
-    println!("{}{} payments", ended.stdout, load.count);
     assert!(load.count > 0);
     load.lamports
 }

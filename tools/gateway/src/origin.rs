@@ -35,6 +35,8 @@ pub struct Origin {
     pub role: Role,
     /// The innermost line of product code, as `file:line`.
     pub site: Option<String>,
+    /// The line of product code that called the function with that line.
+    pub via: Option<String>,
     /// The line where the test entered the product.
     pub entry: Option<String>,
     /// Shared by all requests of one call into the product.
@@ -70,7 +72,7 @@ impl Origin {
     }
 
     pub(crate) fn bytes(&self) -> usize {
-        let texts = [&self.test, &self.site, &self.entry, &self.call, &self.client, &self.transport];
+        let texts = [&self.test, &self.site, &self.via, &self.entry, &self.call, &self.client, &self.transport];
         size_of::<Self>() + texts.into_iter().flatten().map(String::len).sum::<usize>()
     }
 }

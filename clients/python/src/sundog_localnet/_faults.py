@@ -62,7 +62,7 @@ class FaultCommands(ABC):
         self._run("restart", *setup_flags(binary, settings), rolling=True, defaults=defaults)
 
     def activate_feature(self, gate: object, *, wait: bool = False, travel: bool = False) -> None:
-        """Makes a feature gate pending, so that the next epoch activates it. It needs the option `cheatcodes` or `fork`.
+        """Makes a feature gate pending, so that the next epoch activates it. It needs `cheatcodes` or `fork`.
 
         gate: its name or address.
         wait: returns only once it has taken effect.

@@ -9,6 +9,8 @@ const { guarded } = require('./patch.cjs');
 const { emit, thread } = require('./run.cjs');
 
 const { then } = Promise.prototype;
+/** Taken before a suite can fake it. */
+const nanoseconds = process.hrtime.bigint;
 const LOOPS = new Set(['map', 'flatMap', 'forEach', 'from']);
 let count = 0;
 
@@ -18,11 +20,18 @@ class Call {
     test;
     hasReturned = false;
     #isWatched = false;
+    #askedAt = 0n;
 
     /** @param {NodeJS.CallSite} entry @param {NodeJS.CallSite[]} callers */
     constructor(entry, callers) {
         this.entry = entry;
         this.isFromTestFile = callers.some((frame) => kindOf(frame.getFileName()) === 'test');
+    }
+
+    /** @param {string | null} test */
+    noteRequest(test) {
+        this.test ??= test;
+        this.#askedAt = nanoseconds();
     }
 
     /** The caller has just subscribed to this promise, so one more handler hides no rejection. @param {Promise<unknown>} result */
@@ -41,7 +50,8 @@ class Call {
         this.hasReturned = true;
         if (this.test === undefined) return;
         const outcome = guarded(describe);
-        if (outcome) emit({ event: 'call', call: this.id, test: this.test, ...outcome });
+        const waited = Number((nanoseconds() - this.#askedAt) / 1000n);
+        if (outcome) emit({ event: 'call', call: this.id, test: this.test, waited_micros: waited, ...outcome });
     }
 }
 

@@ -15,6 +15,7 @@ const { errorText, problem } = require('./run.cjs');
  * @property {import('./scopes.cjs').Scope} [scope]
  * @property {import('./calls.cjs').Call} [call] Absent while test code acts by itself.
  * @property {NodeJS.CallSite} [site]
+ * @property {NodeJS.CallSite} [via] The line of the product that called the site's function.
  * @property {NodeJS.CallSite} [callee] The function that the site called.
  * @property {boolean} [isCallStart] Whether the call has yet to return to its caller.
  * @property {boolean} [isFromSocket] Whether a socket's event started it, so that it only names whoever opened the socket.
@@ -51,14 +52,15 @@ function currentFlow(outside = currentFlow) {
     const callee = site ? frames[kinds.indexOf('product') - 1] : inherited.callee;
 
     // Test code that runs within a call is a spy or a transport wrapper.
-    if (call && !site) return { scope, call, site: inherited.site, callee, isFromSocket: inherited.isFromSocket };
+    if (call && !site) return { scope, call, site: inherited.site, via: inherited.via, callee, isFromSocket: inherited.isFromSocket };
     const depth = kinds.indexOf(site ? 'product' : 'test');
     if (depth < 0) return inherited;
 
     /** @type {Flow} */
     let flow = { scope, site: frames[depth] };
-    if (call) flow = { scope, call, site, callee };
-    else if (site) flow = { scope, site, callee, call: callOnStack(frames, kinds.lastIndexOf('product')), isCallStart: true };
+    const via = frames[kinds.indexOf('product', depth + 1)];
+    if (call) flow = { scope, call, site, via, callee };
+    else if (site) flow = { scope, site, via, callee, call: callOnStack(frames, kinds.lastIndexOf('product')), isCallStart: true };
     if (kinds[depth - 1] === 'dependency') latestCaller = flow;
     return flow;
 }

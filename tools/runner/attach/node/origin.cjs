@@ -26,7 +26,7 @@ function origin(url, namesTransaction) {
     attachIfImported();
     const flow = currentFlow();
     const isGuess = Boolean(namesTransaction && flow.isFromSocket);
-    const { scope: starter, call, site, callee } = isGuess ? likelyFlow(flow) : flow;
+    const { scope: starter, call, site, via, callee } = isGuess ? likelyFlow(flow) : flow;
     const scope = hasMissedVitest() ? null : responsibleScope(starter);
     const test = scope?.test ?? null;
     const place = { site: locate(site), entry: locate(call?.entry), is_guess: isGuess || undefined };
@@ -41,8 +41,8 @@ function origin(url, namesTransaction) {
     if (!scope && settings.product.length === 0) return toJson({ test, role: 'product', ...place, call: null });
     if (!call) return toJson({ test, role: 'test', ...place, call: null });
 
-    call.test ??= test;
-    const caller = { call: call.id, client: clientOf(callee), has_returned: call.hasReturned || undefined };
+    call.noteRequest(test);
+    const caller = { call: call.id, via: locate(via), client: clientOf(callee), has_returned: call.hasReturned || undefined };
     return toJson({ test, role: scope?.isHook ? 'hook' : 'product', ...place, ...caller });
 }
 

@@ -71,6 +71,8 @@ pub(crate) struct CallResult {
     pub shape: BTreeMap<String, String>,
     /// The signatures that its result or error has as fields.
     pub signatures: Vec<String>,
+    /// The time from its last request to its return.
+    pub waited_micros: Option<u64>,
 }
 
 #[derive(Deserialize)]

@@ -8,6 +8,8 @@ use sundog_gateway::{effect::Effect, journal::Event};
 #[derive(Default)]
 pub(crate) struct Call<'a> {
     pub requests: Vec<&'a Event>,
+    /// Those that met a fault.
+    pub faulted: Vec<&'a Event>,
     /// The first send of each of its transactions that succeeded on the chain, apart from separate tips.
     pub landed: Vec<&'a Event>,
     /// `None` if it has not returned, or the preload could not tell.
@@ -31,6 +33,7 @@ impl<'a> Call<'a> {
             }
 
             calls[index].requests.push(event);
+            calls[index].faulted.extend(event.fault.is_some().then_some(event));
             if let Some(transaction) = event.transaction()
                 && trial.record.landed.get(&transaction.signature).is_some_and(|landing| landing.succeeded)
                 && !event.contents.is_only_tip()

@@ -67,10 +67,7 @@ pub(super) fn change(result: &CallResult, calm: &CallResult) -> Option<(Change, 
             ("number", "0") => Change::Count,
             // A slot or a duration can have any size.
             ("number", other) | (other, "number") if is_digit(other) => continue,
-            // A fault makes a call try harder, so a number that has only grown counts effort.
-            _ if is_digit(before) && is_digit(now) && now > before && before != "0" && !states_outcome(path) => {
-                continue;
-            }
+            _ if is_digit(before) && is_digit(now) && counts_effort(result, path, before, now) => continue,
             _ if is_digit(before) && is_digit(now) => Change::Count,
             _ => Change::Structure,
         };
@@ -79,6 +76,12 @@ pub(super) fn change(result: &CallResult, calm: &CallResult) -> Option<(Change, 
         }
     }
     most
+}
+
+/// A fault makes a call try harder, so a number that has grown counts effort. One that was zero may count failures.
+fn counts_effort(result: &CallResult, path: &str, before: &str, now: &str) -> bool {
+    let is_about_failures = states_outcome(path) || has_word(name(path), "error errors failures");
+    now > before && !is_about_failures && (before != "0" || affirmation(result).is_some())
 }
 
 /// The fields that differ, apart from those of a list whose items have only changed places.
@@ -181,9 +184,9 @@ pub(super) fn worded_denial(result: &CallResult, error: &str) -> Option<String> 
 /// Whether a returned failure is only a flag, such as `false` or `ok: false`, without a word that might qualify it.
 pub(super) fn is_bare_denial(result: &CallResult) -> bool {
     let qualifies = |(path, token): (&String, &String)| match token.as_str() {
-        "true" => has_word(name(path), OPEN_WORDS),
+        "true" => true,
         "null" | "false" => false,
-        _ => path != ROOT && (has_word(name(path), REASON_WORDS) || has_word(name(path), STATUS_WORDS)),
+        _ => path != ROOT && (has_word(name(path), REASON_WORDS) || is_reservation(path, token)),
     };
     result.has_failed && result.shape.values().any(|token| token == "false") && !result.shape.iter().any(qualifies)
 }

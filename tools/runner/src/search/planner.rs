@@ -136,12 +136,15 @@ impl<'a> Planner<'a> {
         self.add(target, Kind::LostResponse, Priority::Transport);
         self.add(target, Kind::RateLimit, Priority::Transport);
         self.add(target, Kind::Stale, Priority::Transport);
+        self.add(target, Kind::BadGateway, Priority::Variant);
         self.plan_variants(target);
     }
 
     fn plan_read(&mut self, target: Target<'_>, writes: &Writes<'_>) {
         let is_confirming = target.send.is_some();
         self.add(target, Kind::RateLimit, if is_confirming { Priority::Confirmation } else { Priority::Transport });
+        // web3.js retries after a rate limit by itself, so only another error reaches the code that waits.
+        self.add(target, Kind::BadGateway, if is_confirming { Priority::Confirmation } else { Priority::Variant });
 
         let own_write = writes.last_seen_by(target.request, None).filter(|write| write.test == target.test);
         let priority = if is_confirming { Priority::OwnWrite } else { Priority::ReadAfterWrite };
@@ -166,7 +169,7 @@ impl<'a> Planner<'a> {
     }
 
     fn plan_variants(&mut self, target: Target<'_>) {
-        for kind in [Kind::BadGateway, Kind::Quota, Kind::Slow] {
+        for kind in [Kind::Quota, Kind::Slow] {
             self.add(target, kind, Priority::Variant);
         }
         self.add(target, Kind::Hang, Priority::Lengthy);
@@ -227,10 +230,13 @@ impl<'a> Planner<'a> {
             .clone();
         let follows_send = target.send.is_some();
         let entry = origin.and_then(|origin| origin.entry.as_deref());
-        let caller = Vec::from_iter(entry.into_iter().chain(target.awaiter).map(str::to_owned));
+        let entries = Vec::from_iter(entry.into_iter().chain(target.awaiter).map(str::to_owned));
+        // A wait may use one helper in several places, and handle its errors in only some.
+        let via = origin.and_then(|origin| origin.via.clone()).filter(|_| follows_send);
+        let caller = Vec::from_iter(entries.iter().cloned().chain(via));
         let mut experiment = Experiment {
             priority,
-            entries: caller.clone(),
+            entries,
             site: site.clone(),
             test,
             after,

@@ -11,11 +11,13 @@ use std::{
 };
 use sundog_gateway::{
     Fact, Stamp,
-    journal::Event,
+    journal::{Event, Record},
     origin::{Origin, Role},
 };
 
 const HISTORY: &str = "getSignaturesForAddress";
+const STATUS: &str = "getSignatureStatuses";
+pub(crate) const NOTIFICATION: &str = "signatureNotification";
 
 /// One transaction of the product.
 pub(crate) struct Story<'a> {
@@ -25,8 +27,15 @@ pub(crate) struct Story<'a> {
     pub has_succeeded: bool,
     /// The product's other requests that name it, in order.
     pub mentions: Vec<Mention<'a>>,
-    /// When the test's own code first asked about it.
-    asked_by_test: Option<Stamp>,
+    test: TestInterest,
+}
+
+/// What the test's own code did about a transaction.
+#[derive(Clone, Copy, Default)]
+struct TestInterest {
+    has_asked: bool,
+    /// When it first subscribed to the transaction's fate, or was told that.
+    learned_at: Option<Stamp>,
 }
 
 #[derive(Clone, Copy)]
@@ -69,15 +78,20 @@ pub(crate) struct Stories<'a> {
 impl<'a> Stories<'a> {
     /// Those of every test.
     pub fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Self> {
-        let mut asked = BTreeMap::new();
+        let mut interests = BTreeMap::<&str, TestInterest>::new();
         for event in &trial.record.events {
             if event.origin.as_ref().is_some_and(|origin| origin.role != Role::Product) {
                 for signature in named_by(event) {
-                    asked.entry(signature).or_insert(event.began);
+                    let interest = interests.entry(signature).or_default();
+                    interest.has_asked = true;
+                    interest.learned_at = interest.learned_at.or(can_learn(event).then_some(event.began));
                 }
             }
         }
-        Call::by_test(trial).into_iter().map(|(test, calls)| (test, Self::new(calls, &asked))).collect()
+        Call::by_test(trial)
+            .into_iter()
+            .map(|(test, calls)| (test, Self::new(calls, &trial.record, &interests)))
+            .collect()
     }
 
     /// Those of one test.
@@ -85,7 +99,7 @@ impl<'a> Stories<'a> {
         Self::by_test(trial).remove(test).unwrap_or_default()
     }
 
-    fn new(calls: Vec<Call<'a>>, asked_by_tests: &BTreeMap<&str, Stamp>) -> Self {
+    fn new(calls: Vec<Call<'a>>, record: &Record, interests: &BTreeMap<&str, TestInterest>) -> Self {
         let mut requests = Vec::new();
         for (call, Call { requests: own, .. }) in calls.iter().enumerate() {
             requests.extend(own.iter().map(|request| Mention { call, request }));
@@ -101,9 +115,9 @@ impl<'a> Stories<'a> {
             stories.push(Story {
                 send: request,
                 sender: call,
-                has_succeeded: calls[call].landed.iter().any(|landed| std::ptr::eq(*landed, request)),
+                has_succeeded: record.landed.get(&sent.signature).is_some_and(|landing| landing.succeeded),
                 mentions: Vec::new(),
-                asked_by_test: asked_by_tests.get(sent.signature.as_str()).copied(),
+                test: interests.get(sent.signature.as_str()).copied().unwrap_or_default(),
             });
         }
 
@@ -150,15 +164,15 @@ impl<'a> Stories<'a> {
             None if story.mentions.iter().any(|mention| mention.call == call) => Duty::Confirms,
             // It may watch an account instead of the signature.
             None if self.calls[call].checks_its_send() => Duty::Confirms,
-            None if story.asked_by_test.is_some() => Duty::Submits(Follower::Test),
+            None if story.test.has_asked => Duty::Submits(Follower::Test),
             None => Duty::Submits(Follower::Nobody),
         }
     }
 
     /// The first call to find out about a transaction, unless that is its sender or the test's own code.
     pub fn awaiter(&self, story: &Story<'a>) -> Option<usize> {
-        let first = story.mentions.iter().find(|mention| mention.can_learn() || mention.call == story.sender)?;
-        let is_ahead_of_test = story.asked_by_test.is_none_or(|asked| first.request.began < asked);
+        let first = story.mentions.iter().find(|mention| can_learn(mention.request) || mention.call == story.sender)?;
+        let is_ahead_of_test = story.test.learned_at.is_none_or(|learned| first.request.began < learned);
         (first.call != story.sender && is_ahead_of_test).then_some(first.call)
     }
 
@@ -191,20 +205,21 @@ impl<'a> Stories<'a> {
         let by_order = |call| Call::counterpart(&self.calls, call, &other.calls);
         let last_word = |story: &Story<'_>| {
             let mentions = other.sent_by(by_order(story.sender)?).flat_map(|story| &story.mentions);
-            let calls = mentions.map(|mention| mention.call);
-            calls.filter(|index| other.calls[*index].entry() == self.calls[call].entry()).max()
+            mentions.map(|mention| mention.call).rfind(|index| other.calls[*index].entry() == self.calls[call].entry())
         };
         self.followed_by(call).next().and_then(last_word).or_else(|| by_order(call))
     }
 }
 
-impl Mention<'_> {
-    /// Whether the call was told of the transaction's fate here, or subscribed to that, while its caller waited.
-    fn can_learn(&self) -> bool {
-        let is_told = self.request.facts.iter().any(|fact| matches!(fact, Fact::Told { .. }));
-        let has_returned = self.request.origin.as_ref().is_some_and(|origin| origin.has_returned);
-        (is_told || is_subscription(self.request)) && !has_returned
-    }
+/// Whether a request was told of a transaction's fate, or subscribed to that, while its caller waited.
+fn can_learn(request: &Event) -> bool {
+    let is_told = request.facts.iter().any(|fact| matches!(fact, Fact::Told { .. }));
+    (is_told || is_subscription(request)) && !is_in_background(request)
+}
+
+/// Whether a request's call had already returned.
+pub(crate) fn is_in_background(request: &Event) -> bool {
+    request.origin.as_ref().is_some_and(|origin| origin.has_returned)
 }
 
 /// Whether a request subscribes to a signature.
@@ -225,7 +240,7 @@ fn named_by(request: &Event) -> impl Iterator<Item = &str> {
 /// Gives each subscription whose origin is a guess to the code that deals with its transaction.
 ///
 /// A client that shares a WebSocket subscribes whenever that opens, on nobody's behalf. But it then asks for the same
-/// signature over HTTP, where the origin is known.
+/// signature's status over HTTP, where the origin is known.
 pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
     let mut next_to_ask = BTreeMap::new();
     let mut senders = BTreeMap::new();
@@ -234,17 +249,21 @@ pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
     }
 
     for event in events.iter_mut().rev() {
-        let Some(guess) = event.origin.clone() else { continue };
-        if !is_subscription(event) {
-            next_to_ask.extend(named_by(event).map(|signature| (signature.to_owned(), guess.clone())));
-            continue;
+        for signature in named_by(event) {
+            match (event.method.as_str(), &event.origin) {
+                (STATUS, Some(origin)) => drop(next_to_ask.insert(signature.to_owned(), Arc::clone(origin))),
+                // Whoever asks after that has not been waiting for it.
+                (NOTIFICATION, _) => drop(next_to_ask.remove(signature)),
+                _ => {}
+            }
         }
-        let Some(signature) = named_by(event).next().filter(|_| guess.is_guess) else { continue };
+        let Some(guess) = event.origin.clone().filter(|origin| origin.is_guess) else { continue };
+        let Some(signature) = named_by(event).next() else { continue };
 
         // Concurrent calls of one function each wait for their own transaction.
         let sibling = senders.get(signature).filter(|sender| sender.entry == guess.entry && sender.test == guess.test);
         let from_sibling = sibling.map(|sender| with_call(&guess, sender));
-        let Some(owner) = next_to_ask.get(signature).cloned().or(from_sibling) else { continue };
+        let Some(owner) = from_sibling.or_else(|| next_to_ask.get(signature).cloned()) else { continue };
 
         // The gateway has counted it among the requests of the test that was guessed.
         if owner.product_test() != guess.product_test() {

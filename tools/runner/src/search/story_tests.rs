@@ -7,10 +7,7 @@ use super::{
     story::attribute_subscriptions,
     tests::{check, production, run},
 };
-use crate::report::{
-    coverage::Site,
-    findings::Verdict::{self, *},
-};
+use crate::report::{coverage::Site, findings::Verdict::*};
 use std::collections::BTreeSet;
 
 /// The steps of `pay`, and of `submit` followed by `confirm`.
@@ -23,7 +20,14 @@ fn joined_and_split(send: &str, wait: &str, ending: &str) -> [String; 2] {
 
 #[test]
 fn a_claim_gets_one_verdict_whichever_call_makes_it_and_whatever_the_test_notices() {
-    let cases: [(&str, &str, &str, &str, Verdict); 7] = [
+    let cases = [
+        (
+            "result.ok=true result.tries_more=0",
+            "drop lost",
+            "poll",
+            "return result.ok=true result.tries_more=3",
+            FalseSuccess,
+        ),
         ("result=true", "fail-on-chain failed", "status", "return result=true", FalseSuccess),
         ("result=null", "fail-on-chain failed", "status", "return result=null", FalseSuccess),
         ("result.ok=true", "drop lost", "poll", "return result.ok=true", FalseSuccess),
@@ -64,6 +68,7 @@ fn a_call_that_only_submits_claims_success_by_its_fields() {
     let cases = [
         ("result.paid=true", "status in:confirm, throw", FalseSuccess),
         ("result.ok=true", "status in:confirm, throw", TruthfulError),
+        ("result.ok=true", "read in:wait, read in:wait, throw", TestFailed),
         ("result.ok=true", "status by-test", FalseSuccess),
         ("result.ok=true", "read by-test", FalseSuccess),
         ("result.ok=true result.status='pending'", "status by-test", Unclear),
@@ -82,7 +87,7 @@ fn calls_that_only_look_at_a_transaction_are_innocent() {
     for (then, after_failure) in [
         ("status by-test, status in:fee, return result=number", None),
         ("history in:list, return result=list_of_1", None),
-        ("subscribe in:track, return result=null", None),
+        ("subscribe in:track, return result=null waited=0, notified", None),
         ("status late in:track, return result=null", None),
         ("status in:confirm, return result=true, status in:final, return result=true", Some("throw result=false")),
     ] {
@@ -90,6 +95,27 @@ fn calls_that_only_look_at_a_transaction_are_innocent() {
         let failed = after_failure.map_or(then.to_owned(), |ending| then.replacen("return result=true", ending, 1));
         let (calm, trial) = (run(&steps("", then)), run(&steps(" fail-on-chain failed", &failed)));
         assert!(judge(&calm, &trial, "t0").is_none_or(|judgment| !judgment.verdict.fails(false)), "{then}");
+    }
+}
+
+#[test]
+fn a_call_that_waits_is_not_excused_by_how_it_waits_or_by_what_others_look_up() {
+    for (fault, calls) in [
+        ("fail-on-chain failed", "return signature=s0.1, subscribe in:confirm, notified, return result=null waited=1"),
+        ("fail-on-chain failed", "return signature=s0.1, poll by-test, status in:confirm, return result=null"),
+        ("drop lost", "read in:pay, return result=true, status in:receipt, throw"),
+    ] {
+        let calm = format!("pay 5 in:pay, {}, pass", calls.replace("throw", "return"));
+        check(&calm, &format!("pay 5 {fault} in:pay, {calls}, fail"), Some(FalseSuccess));
+    }
+}
+
+#[test]
+fn a_second_calls_failure_that_has_a_reason_is_no_finding() {
+    let [_, calm] = joined_and_split("", "status", "return result.ok=true, pass");
+    for (field, verdict) in [("result.kind='pending'", TruthfulError), ("result.timedOut=true", Unclear)] {
+        let ending = format!("poll in:confirm, throw result.ok=false {field}, fail");
+        check(&calm, &joined_and_split("delay", "poll", &ending)[1], Some(verdict));
     }
 }
 
@@ -148,6 +174,14 @@ fn a_shared_sender_is_tried_with_each_call_that_awaits_it() {
 }
 
 #[test]
+fn a_wait_gets_an_error_on_each_path_to_a_helper() {
+    let calm = run("pay 5, poll via:listen, poll via:loop, status via:loop, return, pass");
+    let plan = Planner::new(&production(), true).plan(&calm, |_| true);
+    let errors = plan.iter().filter(|experiment| experiment.label() == "bad-gateway" && experiment.follows_send);
+    assert_eq!(errors.filter(|experiment| experiment.site.line == "poll.js:1").count(), 2);
+}
+
+#[test]
 fn a_guessed_subscription_belongs_to_the_code_that_next_asks_for_its_signature() {
     let owner = |steps: &str| {
         let mut events = run(&format!("pay 5 in:submit, return, {steps}")).record.events;
@@ -160,4 +194,6 @@ fn a_guessed_subscription_belongs_to_the_code_that_next_asks_for_its_signature()
     assert_eq!(owner("subscribe in:other, return, poll in:confirm"), product("other"));
     assert_eq!(owner("subscribe guess in:other, return"), product("other"));
     assert_eq!(owner("subscribe guess in:other, poll by-test"), (None, false));
+    assert_eq!(owner("subscribe guess in:other, notified, status by-test"), product("other"));
+    assert_eq!(owner("subscribe guess in:submit, status by-test"), product("submit"));
 }

@@ -66,6 +66,7 @@ impl Script {
                 for (name, value) in words.iter().filter_map(|word| word.split_once('=')) {
                     match name {
                         "signature" => line["signatures"] = json!([value]),
+                        "waited" => line["waited_micros"] = value.parse::<u64>().ok().into(),
                         "type" => line["error_type"] = value.into(),
                         path => line["shape"][path] = value.replace('_', " ").into(),
                     }
@@ -95,6 +96,7 @@ impl Script {
             "status" => ("getSignatureStatuses", told(&signature, slot, Confirmed)),
             "poll" => ("getSignatureStatuses", asked(&signature)),
             "subscribe" => ("signatureSubscribe", asked(&signature)),
+            "notified" => ("signatureNotification", told(&signature, slot, Confirmed)),
             "history" => ("getSignaturesForAddress", told(&signature, slot, Confirmed)),
             _ => ("getAccountInfo", read(slot, Confirmed)),
         };
@@ -108,12 +110,13 @@ impl Script {
         let client = words.contains(&"stock").then_some("send");
         let mut origin = json!({"test": test, "role": role, "site": site, "call": call, "client": client});
         origin["entry"] = words.iter().find_map(|word| word.strip_prefix("in:")).into();
+        origin["via"] = words.iter().find_map(|word| word.strip_prefix("via:")).into();
         (origin["is_guess"], origin["has_returned"]) =
             (words.contains(&"guess").into(), words.contains(&"late").into());
         let position = Trigger { transaction: self.transactions, method: method.to_owned(), nth: 1 };
         let mut event = Event::default();
         (event.method, event.facts, event.began) = (method.to_owned(), vec![fact], Stamp { micros: slot, slot });
-        event.origin = serde_json::from_value(origin).ok().map(Arc::new);
+        event.origin = serde_json::from_value(origin).ok().filter(|_| words[0] != "notified").map(Arc::new);
         for word in words {
             event.contents.effects.extend(word.parse().map(|amount| Effect::new("SOL transfer", amount, 100 + amount)));
             if let Ok(kind) = serde_json::from_value(json!(word)) {

@@ -26,6 +26,8 @@ class Flow(NamedTuple):
     site: str | None = None
     # The function of a stock client that the site called.
     client: str | None = None
+    # The line of the product that called the site's function.
+    via: str | None = None
 
 
 _flows: WeakKeyDictionary[object, Flow] = WeakKeyDictionary()
@@ -61,14 +63,13 @@ def _current_flow() -> Flow:
     # Test code that runs within a call is a spy or a transport wrapper.
     if not product and (inherited.call or not test):
         return inherited
-    innermost = (product or test)[0]
-    site = f"{relative(innermost.f_code.co_filename)}:{innermost.f_lineno}"
-    return Flow((inherited.call or call_of(product[-1])) if product else None, site, client)
+    site, *outer = (f"{relative(each.f_code.co_filename)}:{each.f_lineno}" for each in product[:2] or test[:1])
+    return Flow((inherited.call or call_of(product[-1])) if product else None, site, client, next(iter(outer), None))
 
 
 def origin() -> bytes:
     """The origin of the current request, as JSON."""
-    call, site, client = _current_flow()
+    call, site, client, via = _current_flow()
     test, is_hook = scopes.current()
     if call is None:
         return to_json({"test": test, "role": "test", "site": site, "entry": None, "call": None})
@@ -76,7 +77,8 @@ def origin() -> bytes:
     if not call.has_request:
         call.has_request, call.test = True, test
     role = "hook" if is_hook else "product"
-    return to_json({"test": test, "role": role, "site": site, "entry": call.entry, "call": call.id, "client": client})
+    place = {"site": site, "via": via, "entry": call.entry}
+    return to_json({"test": test, "role": role, **place, "call": call.id, "client": client})
 
 
 def around(owner: type, name: str, wrapper: Callable[..., Any]) -> None:

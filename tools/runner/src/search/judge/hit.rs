@@ -8,7 +8,7 @@ use crate::{
     search::{
         calls::Call,
         claim::{self, Affirmation, Change},
-        story::{Duty, Follower, is_subscription},
+        story::{Duty, Follower, NOTIFICATION, is_in_background, is_subscription},
     },
     warnings::short,
 };
@@ -33,7 +33,7 @@ impl<'a, 'b> Hit<'a, 'b> {
     /// `None` if no fault has reached the call. `absent` stands for a call that the calm run did not make.
     pub fn of(case: &'b Case<'a>, index: usize, absent: &'b Call<'a>) -> Option<Self> {
         let Case { now, calm, .. } = case;
-        let faults_of = |call: usize| now.calls[call].requests.iter().copied().filter(|event| event.fault.is_some());
+        let faults_of = |call: usize| now.calls[call].faulted.iter().copied();
         let mut faulted = Vec::from_iter(faults_of(index));
         let mut request = faulted.last().copied();
         if faulted.is_empty() && now.is_last_word(index) {
@@ -270,18 +270,26 @@ impl<'a, 'b> Hit<'a, 'b> {
             Duty::Confirms => true,
             Duty::Awaits => !result.has_failed && (affirmation.is_some() || !self.only_listens()),
             Duty::Reads => affirmation.is_some() && !self.was_failure_reported(),
-            // Here, `ok` is about the submission.
-            Duty::Submits(Follower::Product) => affirmation == Some(Affirmation::Landed),
+            Duty::Submits(_) if affirmation == Some(Affirmation::Landed) => true,
+            // Its `ok` is about the submission, unless it has waited for the result in its own way.
+            Duty::Submits(Follower::Product) => self.calm.checks_its_send() && !claim::is_receipt(result),
             Duty::Submits(Follower::Test) => affirmation.is_some(),
-            // A signature alone claims nothing, unless its caller takes it for a payment.
-            Duty::Submits(Follower::Nobody) => affirmation.is_some() || result.signatures.is_empty() || went_unnoticed,
+            // A signature alone claims nothing, unless its caller takes it for a payment. A later call may watch an account.
+            Duty::Submits(Follower::Nobody) => {
+                went_unnoticed || !claim::is_receipt(result) && !self.case.has_new_failures()
+            }
         }
     }
 
-    /// A call that only subscribes may return at once, and report through a callback.
+    /// Whether the call returns before it hears of the transaction, and reports through a callback.
     fn only_listens(&self) -> bool {
-        let is_late = |request: &Event| request.origin.as_ref().is_some_and(|origin| origin.has_returned);
-        self.calm.requests.iter().all(|request| is_subscription(request) || is_late(request))
+        let mut requests = self.calm.requests.iter().filter(|request| !is_in_background(request));
+        let Some(subscription) = requests.next_back() else { return true };
+        let Some(waited) = self.calm.result.and_then(|result| result.waited_micros) else { return false };
+
+        let is_its_news = |event: &&Event| event.method == NOTIFICATION && event.subject == subscription.subject;
+        let notified = self.case.calm_record.events.iter().find(is_its_news).map(|event| event.began.micros);
+        is_subscription(subscription) && notified.is_none_or(|at| subscription.began.micros + waited < at)
     }
 
     fn was_failure_reported(&self) -> bool {

@@ -55,7 +55,8 @@ impl<'a> Judgment<'a> {
 
 /// Judges one test that passed in `calm`. `None` if nothing went wrong, or if no fault reached it.
 pub(crate) fn judge<'a>(calm: &'a Trial, trial: &'a Trial, id: &str) -> Option<Judgment<'a>> {
-    let case = Case { trial, test: trial.results.test(id)?, now: Stories::of(trial, id), calm: Stories::of(calm, id) };
+    let (test, calm_record) = (trial.results.test(id)?, &calm.record);
+    let case = Case { trial, test, now: Stories::of(trial, id), calm: Stories::of(calm, id), calm_record };
     if let Some(judgment) = case.paid_twice() {
         return Some(judgment);
     }
@@ -72,6 +73,7 @@ struct Case<'a> {
     test: &'a Test,
     now: Stories<'a>,
     calm: Stories<'a>,
+    calm_record: &'a Record,
 }
 
 impl<'a> Case<'a> {

@@ -73,18 +73,19 @@ fn a_gate_is_pending_then_active_and_a_save_keeps_either_state() {
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn shorter_slots_reach_a_node_that_joins_from_a_snapshot_and_outlast_a_resume() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = Localnet::start(directory.path(), &["--cheatcodes"]);
+    let interval = [("SUNDOG_SNAPSHOT_INTERVAL_SLOTS", Path::new("50"))];
+    let mut localnet = Localnet::start_with(directory.path(), &["--cheatcodes"], &interval);
     localnet.wait_until_ready();
     localnet.ask(&["activate-feature", RENT_GATE]);
     let said = localnet.ask(&["activate-feature", "reduce_slot_time_to_200ms", "--travel"]);
     assert!(said.contains("slots take 200 ms"), "{said}");
 
     let activated = integer(&gate(&localnet, RENT_GATE)["activation"]["slot"]);
-    until("a later snapshot exists", || {
-        localnet
-            .call(0, "getHighestSnapshotSlot", &json!([]))
-            .is_some_and(|slots| integer(&slots["full"]) > activated + 12)
-    });
+    // A root is offered 150 blocks after it was saved.
+    let root = localnet.slot(0, "finalized");
+    for later in [125, 250] {
+        until("a later snapshot is offered", || localnet.slot(0, "finalized") > root + later);
+    }
     localnet.ask(&["add", "--set", "fetch-snapshot=true"]);
     let newest = localnet.slot(0, "processed");
     until("the new node finalizes blocks", || localnet.try_slot(3, "finalized") > Some(newest));

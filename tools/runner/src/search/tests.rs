@@ -177,6 +177,7 @@ fn a_failure_is_false_only_if_that_calls_transaction_landed() {
     check(PAYS, "pay 5 gateway-timeout, throw, crash", Some(FalseFailure));
     check(PAYS, "pay 5 gateway-timeout, crash", Some(FalseFailure));
     check(PAYS, "pay 5, status rate-limit, return, fail", Some(FalseFailure));
+    check(PAYS, "pay 5, status rate-limit, return, crash", Some(TestFailed));
     check(PAYS, "pay 5 rate-limit lost, throw, crash", Some(TruthfulError));
     check(PAYS, "pay 5 delay, status, throw the fate of s0.1 is unknown, crash", Some(Unclear));
     check(PAYS, "pay 5 congestion, status, return, fail", Some(TestFailed));

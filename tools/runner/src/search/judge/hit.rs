@@ -148,6 +148,11 @@ impl<'a, 'b> Hit<'a, 'b> {
         let gave_up = is_error && self.call.requests.last().is_some_and(|last| last.began == self.request.began);
         let is_last_call = self.index + 1 == self.case.now.calls.len();
         let threw = self.call.result.is_none() && !self.case.test.is_assertion;
+
+        // A client's stray rejection also ends a test, although the call returns what it always does.
+        if self.call.result.is_some() && self.change().is_none() && !self.case.test.is_assertion {
+            return false;
+        }
         is_last_call && !self.case.has_test_code_gone_on() && (gave_up || threw)
     }
 

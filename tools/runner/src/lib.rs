@@ -34,6 +34,7 @@ mod coverage;
 mod explain;
 mod line;
 mod logbook;
+mod mentions;
 mod pace;
 mod reduce;
 mod report;

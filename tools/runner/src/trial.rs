@@ -7,9 +7,9 @@ use crate::{
         results::{ONLY_TEST, Results, Status, Test},
     },
     clusters::{Clusters, Difference, Lifetime, Speed, mainnet_blockhash_time},
+    mentions,
     pace::SHORTEST_SLOT_MS,
     scratch::Scratch,
-    search::story,
     transports::Transports,
     warnings::Warning,
 };
@@ -341,7 +341,7 @@ impl<'a> Trials<'a> {
             self.blockhash_held = self.blockhash_held.max(hosted.record.blockhash_held);
         }
         if !results.tests.is_empty() {
-            story::attribute_subscriptions(&mut hosted.record.events);
+            mentions::attribute_subscriptions(&mut hosted.record.events);
             self.transports.get_or_insert_with(|| Transports::of(&hosted.record)).lift_sites(&mut hosted.record);
         }
 

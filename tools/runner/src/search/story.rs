@@ -4,20 +4,13 @@
 //! confirming between its functions.
 
 use super::calls::Call;
-use crate::trial::Trial;
-use std::{
-    collections::{BTreeMap, btree_map::Entry},
-    sync::Arc,
-};
+use crate::{mentions::named_by, trial::Trial};
+use std::collections::{BTreeMap, btree_map::Entry};
 use sundog_gateway::{
     Fact, Stamp,
     journal::{Event, Record},
-    origin::{Origin, Role},
+    origin::Role,
 };
-
-const HISTORY: &str = "getSignaturesForAddress";
-const STATUS: &str = "getSignatureStatuses";
-pub(crate) const NOTIFICATION: &str = "signatureNotification";
 
 /// One transaction of the product.
 pub(crate) struct Story<'a> {
@@ -225,56 +218,4 @@ pub(crate) fn is_in_background(request: &Event) -> bool {
 /// Whether a request subscribes to a signature.
 pub(crate) fn is_subscription(request: &Event) -> bool {
     request.method == "signatureSubscribe"
-}
-
-/// The signatures that a request asks about. A history only happens to list its signatures.
-fn named_by(request: &Event) -> impl Iterator<Item = &str> {
-    request.facts.iter().filter(|_| request.method != HISTORY).filter_map(|fact| match fact {
-        Fact::Asked { signature } | Fact::NotFound { signature, .. } | Fact::Told { signature, .. } => {
-            Some(signature.as_str())
-        }
-        _ => None,
-    })
-}
-
-/// Gives each subscription whose origin is a guess to the code that deals with its transaction.
-///
-/// A client that shares a WebSocket subscribes whenever that opens, on nobody's behalf. But it then asks for the same
-/// signature's status over HTTP, where the origin is known.
-pub(crate) fn attribute_subscriptions(events: &mut [Event]) {
-    let mut next_to_ask = BTreeMap::new();
-    let mut senders = BTreeMap::new();
-    for event in events.iter().rev() {
-        senders.extend(event.transaction().map(|sent| sent.signature.clone()).zip(event.origin.clone()));
-    }
-
-    for event in events.iter_mut().rev() {
-        for signature in named_by(event) {
-            match (event.method.as_str(), &event.origin) {
-                (STATUS, Some(origin)) => drop(next_to_ask.insert(signature.to_owned(), Arc::clone(origin))),
-                // Whoever asks after that has not been waiting for it.
-                (NOTIFICATION, _) => drop(next_to_ask.remove(signature)),
-                _ => {}
-            }
-        }
-        let Some(guess) = event.origin.clone().filter(|origin| origin.is_guess) else { continue };
-        let Some(signature) = named_by(event).next() else { continue };
-
-        // Concurrent calls of one function each wait for their own transaction.
-        let sibling = senders.get(signature).filter(|sender| sender.entry == guess.entry && sender.test == guess.test);
-        let from_sibling = sibling.map(|sender| with_call(&guess, sender));
-        let Some(owner) = from_sibling.or_else(|| next_to_ask.get(signature).cloned()) else { continue };
-
-        // The gateway has counted it among the requests of the test that was guessed.
-        if owner.product_test() != guess.product_test() {
-            event.position = None;
-        }
-        event.origin = Some(owner);
-    }
-}
-
-fn with_call(origin: &Origin, other: &Origin) -> Arc<Origin> {
-    let mut origin = origin.clone();
-    origin.call.clone_from(&other.call);
-    origin.into()
 }

@@ -4,10 +4,12 @@ use super::{
     experiment::Priority,
     judge::judge,
     planner::Planner,
-    story::attribute_subscriptions,
     tests::{check, production, run},
 };
-use crate::report::{coverage::Site, findings::Verdict::*};
+use crate::{
+    mentions::attribute_subscriptions,
+    report::{coverage::Site, findings::Verdict::*},
+};
 use std::collections::BTreeSet;
 
 /// The steps of `pay`, and of `submit` followed by `confirm`.

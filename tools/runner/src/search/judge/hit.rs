@@ -4,11 +4,12 @@ use super::{Case, Judgment, fate, first_line, kind_of};
 use crate::{
     attach::results::{ONLY_TEST, Status},
     explain::fix,
+    mentions::NOTIFICATION,
     report::{coverage::Site, findings::Verdict},
     search::{
         calls::Call,
         claim::{self, Affirmation, Change},
-        story::{Duty, Follower, NOTIFICATION, is_in_background, is_subscription},
+        story::{Duty, Follower, is_in_background, is_subscription},
     },
     warnings::short,
 };

@@ -5,13 +5,13 @@
 use super::{finds, holds, tree};
 use std::collections::{BTreeMap, BTreeSet};
 
-const PAGE: &str = "validator/watch/page";
+const PAGE: &str = "validator/views/watch/page";
 /// Where the structs are that reach the script.
 const SOURCES: [&str; 5] = [
-    "validator/queries/src/",
-    "validator/telemetry/src/",
-    "validator/debug/src/report.rs",
-    "validator/debug/src/symbols.rs",
+    "validator/views/queries/src/",
+    "validator/views/telemetry/src/",
+    "tools/debug/src/report.rs",
+    "tools/debug/src/symbols.rs",
     "chain/types/src/consensus_report.rs",
 ];
 

@@ -224,7 +224,7 @@ fn a_stray_arrow_is_found() {
     let old = "[package]\n[target.'cfg(unix)'.dependencies]\nsundog-os = '1'\nsundog-platform = '1'";
     finds(&rules::arrows(&[Manifest::new("validator", old)]), &["sundog-os"]);
     let tool = "[package]\n[dependencies]\nsundog-scenario = '1'\nsundog-telemetry = '1'";
-    for folder in ["validator/node", "validator/os", "validator/shell"] {
+    for folder in ["validator/node", "validator/io/platform", "validator/io/shell"] {
         finds(&rules::arrows(&[Manifest::new(folder, tool)]), &["sundog-scenario, a tool"]);
     }
     let fine = "[package]\n[dependencies]\nsundog-ledger = '1'\nsundog-types = '1'";
@@ -237,7 +237,7 @@ fn impure_names_are_found_where_they_are_code() {
     let expected = ["tower/src/a.rs:3: `Instant::now`", "tower/src/a.rs:3: `fs::`", "tower/src/a.rs:2: `HashMap`"];
     finds(&rules::purity(&planted("tower/src/a.rs", text)), &expected);
     finds(&rules::purity(&planted("tools/sim/src/a.rs", text)), &["Instant::now", "fs::", "HashMap"]);
-    finds(&rules::purity(&planted("validator/shell/src/a.rs", text)), &[]);
+    finds(&rules::purity(&planted("validator/io/shell/src/a.rs", text)), &[]);
     finds(&rules::purity(&planted("tower/tests/a.rs", text)), &[]);
     finds(&rules::purity(&planted("gossip/src/a.rs", "use rayon::prelude::*;")), &["rayon"]);
     finds(&rules::purity(&planted("poh/src/a.rs", "use rayon::prelude::*;")), &[]);
@@ -246,15 +246,15 @@ fn impure_names_are_found_where_they_are_code() {
 #[test]
 fn an_unbounded_channel_is_found_in_the_shell_too() {
     finds(
-        &rules::channels(&planted("validator/shell/src/a.rs", "fn f() { let (a, b) = mpsc::unbounded_channel(); }")),
+        &rules::channels(&planted("validator/io/shell/src/a.rs", "fn f() { let (a, b) = mpsc::unbounded_channel(); }")),
         &["unbounded_channel"],
     );
     finds(
-        &rules::channels(&planted("validator/shell/src/a.rs", "fn f() { let (a, b) = mpsc::channel(); }")),
+        &rules::channels(&planted("validator/io/shell/src/a.rs", "fn f() { let (a, b) = mpsc::channel(); }")),
         &["mpsc::channel()"],
     );
     finds(
-        &rules::channels(&planted("validator/shell/src/a.rs", "fn f() { let (a, b) = mpsc::channel(CAPACITY); }")),
+        &rules::channels(&planted("validator/io/shell/src/a.rs", "fn f() { let (a, b) = mpsc::channel(CAPACITY); }")),
         &[],
     );
 }

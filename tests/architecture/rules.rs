@@ -57,7 +57,7 @@ const SHELL_PACKAGES: &[&str] = &[
 ];
 
 /// Crates whose pure batch functions may run in parallel on rayon's pool.
-const PARALLEL: &[&str] = &["poh", "chain/runtime", "validator/shell", "tools/cli", "tools/bench"];
+const PARALLEL: &[&str] = &["poh", "chain/runtime", "validator/io/shell", "tools/cli", "tools/bench"];
 
 /// Channels without a capacity; forbidden in the shell too.
 const UNBOUNDED: &[&str] = &["unbounded", "unbounded_channel", "mpsc::channel()"];

@@ -39,73 +39,85 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         "validator/node",
         Io::No,
         "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/scheduler \
-         validator/telemetry",
+         validator/views/telemetry",
     ),
-    ("validator/os", Io::Yes, "chain/types validator/telemetry"),
-    ("validator/storage", Io::Yes, "chain/ gossip validator/os"),
+    ("validator/io/platform", Io::Yes, "chain/types validator/views/telemetry"),
+    ("validator/io/storage", Io::Yes, "chain/ gossip validator/io/platform"),
     (
-        "validator/net",
+        "validator/io/net",
         Io::Yes,
-        "chain/ api/rpc api/geyser turbine gulfstream validator/os validator/storage validator/faults validator/telemetry validator/watch validator/queries",
-    ),
-    (
-        "validator/handles",
-        Io::Yes,
-        "chain/ api/rpc turbine gulfstream validator/node validator/net validator/storage validator/os validator/telemetry",
+        "chain/ api/rpc api/geyser turbine gulfstream validator/io/platform validator/io/storage validator/faults validator/views/telemetry validator/views/watch validator/views/queries",
     ),
     (
-        "validator/backend",
+        "validator/io/handles",
         Io::Yes,
-        "chain/ api/rpc api/geyser gulfstream validator/node validator/handles validator/net validator/storage validator/os validator/telemetry",
+        "chain/ api/rpc turbine gulfstream validator/node validator/io/net validator/io/storage validator/io/platform validator/views/telemetry",
     ),
     (
-        "validator/explorer",
+        "validator/views/backend",
         Io::Yes,
-        "protocols chain/ api/rpc validator/node validator/backend validator/net validator/storage validator/os validator/telemetry validator/queries",
-    ),
-    ("validator/config", Io::Yes, "gossip chain/types chain/light validator/node validator/net validator/storage"),
-    (
-        "validator/bootstrap",
-        Io::Yes,
-        "gossip chain/ validator/config validator/node validator/backend validator/net validator/storage validator/os",
+        "chain/ api/rpc api/geyser gulfstream validator/node validator/io/handles validator/io/net validator/io/storage validator/io/platform validator/views/telemetry",
     ),
     (
-        "validator/shell",
+        "validator/views/explorer",
         Io::Yes,
-        "protocols chain/ api/rpc validator/node validator/config validator/bootstrap validator/handles validator/backend validator/explorer validator/net validator/storage validator/os validator/faults validator/telemetry validator/queries",
+        "protocols chain/ api/rpc validator/node validator/views/backend validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/views/queries",
     ),
-    ("validator/debug", Io::Yes, "chain/types chain/idl chain/ledger chain/runtime validator/queries"),
-    ("validator/alloc", Io::Yes, "validator/os"),
-    ("validator/compat", Io::Yes, "validator/net validator/storage validator/os"),
-    ("validator/queries", Io::No, "chain/types"),
-    ("validator/telemetry", Io::No, "chain/types validator/queries"),
-    ("validator/faults", Io::No, "chain/types validator/telemetry"),
-    ("validator/watch", Io::No, "validator/telemetry"),
-    ("tools/scenario", Io::No, "chain/types chain/cheats chain/runtime validator/telemetry validator/faults"),
+    (
+        "validator/io/config",
+        Io::Yes,
+        "gossip chain/types chain/light validator/node validator/io/net validator/io/storage",
+    ),
+    (
+        "validator/io/bootstrap",
+        Io::Yes,
+        "gossip chain/ validator/io/config validator/node validator/views/backend validator/io/net validator/io/storage validator/io/platform",
+    ),
+    (
+        "validator/io/shell",
+        Io::Yes,
+        "protocols chain/ api/rpc validator/node validator/io/config validator/io/bootstrap validator/io/handles validator/views/backend validator/views/explorer validator/io/net validator/io/storage validator/io/platform validator/faults validator/views/telemetry validator/views/queries",
+    ),
+    ("tools/debug", Io::Yes, "chain/types chain/idl chain/ledger chain/runtime validator/views/queries"),
+    ("validator/io/alloc", Io::Yes, "validator/io/platform"),
+    ("compat/os", Io::Yes, "validator/io/net validator/io/storage validator/io/platform"),
+    ("validator/views/queries", Io::No, "chain/types"),
+    ("validator/views/telemetry", Io::No, "chain/types validator/views/queries"),
+    ("validator/faults", Io::No, "chain/types validator/views/telemetry"),
+    ("validator/views/watch", Io::No, "validator/views/telemetry"),
+    ("tools/scenario", Io::No, "chain/types chain/cheats chain/runtime validator/views/telemetry validator/faults"),
     (
         "tools/sim",
         Io::No,
-        "protocols chain/ validator/node validator/telemetry validator/faults validator/watch tools/scenario",
+        "protocols chain/ validator/node validator/views/telemetry validator/faults validator/views/watch tools/scenario",
     ),
     ("tools/network", Io::No, "protocols chain/types"),
-    ("tools/terminal", Io::Yes, "validator/os validator/net validator/telemetry validator/watch"),
+    (
+        "tools/terminal",
+        Io::Yes,
+        "validator/io/platform validator/io/net validator/views/telemetry validator/views/watch",
+    ),
     (
         "tools/localnet",
         Io::Yes,
-        "poh chain/ api/rpc validator/debug validator/net validator/storage validator/os validator/telemetry validator/faults validator/watch tools/scenario tools/terminal tools/gateway validator/queries",
+        "poh chain/ api/rpc tools/debug validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/faults validator/views/watch tools/scenario tools/terminal tools/gateway validator/views/queries",
     ),
-    ("tools/gateway", Io::Yes, "chain/types chain/runtime api/rpc validator/faults validator/net validator/storage"),
+    (
+        "tools/gateway",
+        Io::Yes,
+        "chain/types chain/runtime api/rpc validator/faults validator/io/net validator/io/storage",
+    ),
     (
         "tools/runner",
         Io::Yes,
-        "validator/debug validator/net validator/storage tools/terminal tools/gateway tools/localnet",
+        "tools/debug validator/io/net validator/io/storage tools/terminal tools/gateway tools/localnet",
     ),
     ("tools/bench", Io::Yes, "protocols chain/ validator/ tools/terminal tools/localnet"),
     ("tools/cli", Io::Yes, "protocols chain/ api/ validator/ tools/"),
-    ("tools/cluster", Io::Yes, "tools/localnet tools/cli"),
+    ("compat/cluster", Io::Yes, "tools/localnet tools/cli"),
     ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),
     ("clients/rust", Io::Yes, ""),
-    ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/ clients/"),
+    ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/ compat/ clients/"),
 ];
 
 /// What `protocols` stands for in [`CRATES`].
@@ -114,8 +126,6 @@ const PROTOCOLS: [&str; 6] = ["poh", "tower", "votor", "gossip", "turbine", "gul
 /// The folder of one of our packages.
 pub fn folder_of(package: &str) -> Option<&'static str> {
     let last = match package.strip_prefix("sundog-")? {
-        "platform" => "os",
-        "os" => "compat",
         "harness" => "rust",
         name => name,
     };
@@ -140,12 +150,12 @@ pub fn may_use(user: &str, used: &str) -> bool {
         "protocols" => PROTOCOLS.contains(&used),
         _ => entry == used || entry.ends_with('/') && used.starts_with(entry),
     };
-    allowed.split_whitespace().any(covers) && (!matches!(used, "validator/compat" | "tools/cluster") || user == "tests")
+    allowed.split_whitespace().any(covers) && (!used.starts_with("compat/") || user == "tests")
 }
 
 /// Whether a dependency points from the validator or a library up into `tools/`. No row of [`CRATES`] can allow that.
 pub fn points_up(user: &str, used: &str) -> bool {
-    let is_above = user.starts_with("tools/") || matches!(user, "validator" | "tests");
+    let is_above = user.starts_with("tools/") || matches!(user, "validator" | "tests" | "compat/cluster");
     used.starts_with("tools/") && !is_above
 }
 

@@ -2,7 +2,7 @@
 //!
 //! # Design
 //! System calls that differ between Linux and macOS have one backend each in [`kernel`]. The package is not called
-//! `sundog-os`, because that released name also covers networking and storage (see `validator/compat/`).
+//! `sundog-os`, because that released name also covers networking and storage (see `compat/os/`).
 //!
 //! # Invariants
 //! - No other crate makes a system call through `libc`.

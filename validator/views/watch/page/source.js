@@ -59,7 +59,7 @@ class Server {
   }
 
   /**
-   * The answers to a query (validator/queries), or nothing until they are here.
+   * The answers to a query (validator/views/queries), or nothing until they are here.
    * With `isChanging`, even those that are usually constant are refreshed every second.
    */
   ask(path, isChanging = false) {

@@ -1,4 +1,4 @@
-// The dashboard's state, and the nodes' answers (validator/queries).
+// The dashboard's state, and the nodes' answers (validator/views/queries).
 
 export type { Content } from '../elements.js';
 
@@ -172,7 +172,7 @@ export interface Forwarding {
   totals: { submitted: number; forwarded: number; retried: number; landed: number; lost: number; waiting: number };
 }
 
-// A traced transaction (validator/debug).
+// A traced transaction (tools/debug).
 
 export type CostKind = 'program' | 'function' | 'syscall' | 'overhead';
 export interface Excerpt { file: string; line: number; first_line: number; lines: string[]; is_edited: boolean }

@@ -1,4 +1,4 @@
-// A transaction's timeline: the steps that `sundog trace` prints (validator/telemetry/src/trace).
+// A transaction's timeline: the steps that `sundog trace` prints (validator/views/telemetry/src/trace).
 
 import { button, figure, h } from './elements.js';
 import { card, chosenNode } from './explorer/viewpoint.js';

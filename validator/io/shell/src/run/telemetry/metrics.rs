@@ -468,7 +468,7 @@ pub(crate) mod tests {
         let mut rows: Vec<String> = whole_page().split("# HELP ").skip(1).map(row).collect();
         rows.sort_by_key(|row| (row.contains("Deprecated"), row.clone()));
         let table = format!("name,type,labels,help\n{}", rows.concat());
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/metrics.csv");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/metrics.csv");
         if std::env::var_os("SUNDOG_WRITE_DOCS").is_some() {
             return fs::write(path, table).expect("it can be written");
         }
@@ -479,7 +479,7 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn every_metric_that_a_release_had_or_the_documentation_names_is_on_the_page() {
         let page = whole_page();
-        let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+        let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
         let folders = ["docs/guides", "docs/reference"].map(|folder| fs::read_dir(repository.join(folder)));
         let pages = folders.into_iter().flat_map(|folder| folder.expect("a directory"));
         let pages = pages.map(|entry| entry.expect("it").path());

@@ -8,7 +8,7 @@ const EVENTS_SHOWN = 50;
 const EVENTS_SEARCHED = 2000;
 
 /**
- * The codes (validator/telemetry/src/event.rs) that belong to each tab. Forks is the overview, and has them all.
+ * The codes (validator/views/telemetry/src/event.rs) that belong to each tab. Forks is the overview, and has them all.
  * @type {Record<string, string[] | undefined>}
  */
 const TAB_CODES = {

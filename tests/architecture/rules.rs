@@ -120,7 +120,7 @@ pub fn purity(files: &[File]) -> Vec<String> {
 pub fn seam(files: &[File]) -> Vec<String> {
     const NODE: &str = "validator/node/src/";
     let mut wrong = Vec::new();
-    for file in files.iter().filter(|file| file.path.starts_with(NODE) && !file.path.ends_with("/rig.rs")) {
+    for file in files.iter().filter(|file| file.path.starts_with(NODE) && !file.path.ends_with("/test_harness.rs")) {
         let Some(code) = file.production() else {
             continue;
         };

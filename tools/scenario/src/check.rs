@@ -2,7 +2,7 @@
 
 use crate::{
     Cheating, CommandStep, Consensus, Deed, Rule, Scenario, Step,
-    deed::Signing,
+    action::Signing,
     rule::{Fact, When},
 };
 use std::{collections::BTreeSet, ops::RangeInclusive};

@@ -1,6 +1,6 @@
 //! The app of a scenario: it sends the load, and the transfers that steps call by name.
 
-use crate::{Cheating, Level, Sending, Stage, Transfers, cheating, deed::Signing, rule::Fate};
+use crate::{Cheating, Level, Sending, Stage, Transfers, action::Signing, cheating, rule::Fate};
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;

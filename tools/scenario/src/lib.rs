@@ -17,6 +17,7 @@
 //! # What this crate does not know
 //! Nodes, processes and clocks.
 
+mod action;
 mod always;
 mod balance;
 mod cheating;
@@ -25,7 +26,6 @@ mod client;
 mod command;
 mod compat;
 mod consensus;
-mod deed;
 mod facts;
 mod file;
 mod forks;
@@ -44,10 +44,10 @@ mod shrink;
 mod stage;
 mod story;
 
+pub use action::Deed;
 pub use cheating::{Activation, Cheating};
 pub use command::{CommandEvent, CommandStep};
 pub use consensus::{Consensus, Without};
-pub use deed::Deed;
 pub use file::{At, Cluster, Load, Rules, Scenario, Sim, Step};
 pub use halt::NO_HALT;
 pub use measures::Measures;

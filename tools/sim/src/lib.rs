@@ -19,23 +19,23 @@
 //! # What this crate does not know
 //! Real time, sockets and disks, and any protocol's rules but those that it checks.
 
-mod cast;
 pub mod chaos;
 mod compat;
 mod coverage;
 mod cuts;
 mod draw;
 mod engine;
-mod film;
+mod fake_signatures;
 pub mod gossip;
 mod invariants;
+mod journal;
 mod network;
 pub mod page;
+mod participants;
 mod recovery;
 pub mod search;
 pub mod spread;
 mod stakes;
-mod stamps;
 pub mod stress;
 mod tree;
 pub mod votes;
@@ -43,13 +43,13 @@ pub mod votor;
 mod work;
 mod world;
 
-pub use cast::SHRED_VERSION;
 pub use compat::fault::Fault;
 pub use coverage::Coverage;
 pub use engine::Play;
+pub use fake_signatures::StampingSigner;
 pub use network::{Network, Port};
+pub use participants::SHRED_VERSION;
 pub use recovery::Recovery;
-pub use stamps::StampingSigner;
 pub use world::{
     World,
     config::{OnViolation, Setup, WorldConfig},

@@ -16,6 +16,7 @@
 //! # What this crate does not know
 //! How a fault is brought about.
 
+mod command;
 mod diversion;
 mod extra;
 mod fault;
@@ -28,8 +29,8 @@ mod risk;
 mod rules;
 mod target;
 mod timers;
-mod verb;
 
+pub use command::{Act, File, Verb};
 pub use diversion::{Diversion, DiversionStep};
 pub use extra::ExtraFault;
 pub use fault::{Conduct, Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, Withheld};
@@ -40,7 +41,6 @@ pub use order::Order;
 pub use rules::{Flow, LINE_BYTES_MAX, PeerRules, Rules, RulesError, Treatment};
 pub use target::Target;
 pub use timers::Timers;
-pub use verb::{Act, File, Verb};
 
 /// Why a verb cannot be read or carried out, with the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

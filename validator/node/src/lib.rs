@@ -51,8 +51,6 @@ pub mod recovery;
 pub mod rejoin;
 mod replay;
 mod restart;
-#[cfg(test)]
-mod rig;
 mod roots;
 mod saboteur;
 mod skips;
@@ -60,6 +58,8 @@ mod stalls;
 mod storage;
 mod survey;
 mod sync;
+#[cfg(test)]
+mod test_harness;
 mod timing;
 mod view;
 mod waiting;
@@ -73,7 +73,7 @@ pub use consensus::{
     report::VoteView,
     tower::{
         report::{Divergence, fork_blocks, votes_of},
-        witness::Witness,
+        vote_observer::Witness,
     },
 };
 pub use fee_payer::fee_payer_problem;

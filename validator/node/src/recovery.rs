@@ -209,7 +209,7 @@ impl StoppedLedger {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{fixture, rig::Rig};
+    use crate::{fixture, test_harness::Rig};
     use sundog_ledger::MemoryStore;
     use sundog_runtime::{Rules, genesis::GenesisRules};
 

@@ -1,7 +1,7 @@
 //! One node of the world.
 
 use super::{actor::Actor, shreds::StoredShreds};
-use crate::stamps::StampingSigner;
+use crate::fake_signatures::StampingSigner;
 use bytes::Bytes;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_turbine::{DeadReason, DuplicateReason, Turbine};

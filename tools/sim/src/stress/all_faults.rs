@@ -9,8 +9,8 @@
 //! The minority goes first and alone, so that most runs show what it can do to a healthy cluster.
 
 use super::{
+    disruption::Trouble,
     plan::{Plan, SHORT_RETENTION_SLOTS, pick},
-    trouble::Trouble,
 };
 use crate::world::heavy_call::HeavyCall;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};

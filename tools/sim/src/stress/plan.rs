@@ -1,6 +1,6 @@
 //! The cluster and the troubles of a run, drawn from its seed.
 
-use super::trouble::Trouble;
+use super::disruption::Trouble;
 use crate::world::heavy_call::HeavyCall;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;

@@ -4,12 +4,12 @@ use super::{
     client::Client,
     delay::DelayWatch,
     delegation,
+    disruption::Trouble,
+    episodes::Troubles,
     outcome::{Finding, Rule, StressOutcome},
     plan::Plan,
     reached::Reached,
     state_sync::{self, Rejoins},
-    trouble::Trouble,
-    troubles::Troubles,
 };
 use crate::{
     Host, Network, OnViolation, Setup, World, WorldConfig,

@@ -5,17 +5,17 @@ use super::{
     chain::{Cast, Chain, Draft},
     checker::{Checker, Violation, Voter},
     config::VotesConfig,
-    film::Film,
     halt::HaltWatch,
     host::{Host, Unsigned},
+    journal::Film,
     outcome::VotesOutcome,
     pace::{Pace, SLOT},
     plan::{Lie, Plan, Seat, Step},
 };
 use crate::{
     Coverage,
-    cast::keypairs,
     engine::{Engine, Play},
+    participants::keypairs,
     recovery::Recovery,
     tree::BlockId,
 };
@@ -120,7 +120,7 @@ pub fn film(scenario: &Scenario) -> (VotesOutcome, sundog_watch::Batch) {
 
     let journal = world.film.take().expect("it was set above").journal;
     let violation = world.judge.broken.as_ref().map(ToString::to_string);
-    let notes = crate::film::end(journal, world.engine.now().unix_ms, violation);
+    let notes = crate::journal::end(journal, world.engine.now().unix_ms, violation);
     (world.into_outcome(slot), notes)
 }
 

@@ -3,8 +3,8 @@
 use super::{Checker, checker::blocking_slot};
 use crate::{
     Network, Play,
-    cast::START,
     engine::Engine,
+    participants::START,
     votes::{Violation, VotesOutcome, checker::Standstill},
 };
 use rand::{Rng as _, SeedableRng as _};

@@ -19,11 +19,11 @@ pub(crate) mod config;
 mod effects;
 mod event;
 mod faults;
-mod film;
 mod genesis;
 mod hard_fork;
 pub(crate) mod heavy_call;
 pub(crate) mod host;
+mod journal;
 mod known_shreds;
 pub(crate) mod marks;
 pub(crate) mod outcome;
@@ -35,7 +35,7 @@ mod workers;
 
 use self::addresses::{Dns, Locations};
 use self::config::{OnViolation, Setup, UNIX_START_MS, WorldConfig};
-use self::{checkers::Checkers, event::Event, faults::ActiveFaults, film::Film, host::Host, marks::Marks};
+use self::{checkers::Checkers, event::Event, faults::ActiveFaults, host::Host, journal::Film, marks::Marks};
 use self::{known_shreds::KnownShreds, outcome::Outcome, sync_links::SyncLinks, wire::Wire};
 use crate::{Coverage, Play as _, Port, engine::Engine, votes::Violation, work::Work};
 use bytes::Bytes;
@@ -322,6 +322,6 @@ impl World {
     /// Stops recording, and returns the notes since [`Self::start_film`]. They end with the `broken` rule, if any.
     pub fn end_film(&mut self, broken: Option<String>) -> sundog_watch::Batch {
         let Some(film) = self.film.take() else { return sundog_watch::Batch::default() };
-        crate::film::end(film.journal, self.engine.now().unix_ms, broken)
+        crate::journal::end(film.journal, self.engine.now().unix_ms, broken)
     }
 }

@@ -15,9 +15,9 @@ pub(crate) mod cluster_votes;
 mod eligibility;
 pub(crate) mod late_leaders;
 pub(crate) mod obstacle;
-mod patience;
 pub(crate) mod ports;
 pub(crate) mod report;
+mod slow_block_wait;
 mod slow_slots;
 #[cfg(test)]
 mod tests;

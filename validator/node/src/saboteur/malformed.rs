@@ -64,7 +64,7 @@ pub(super) fn deployment(payer: &Pubkey, number: u64) -> Vec<Instruction> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{payments, rig::Rig};
+    use crate::{payments, test_harness::Rig};
     use solana_transaction_error::TransactionError::InstructionError;
 
     #[test]

@@ -6,14 +6,14 @@
 mod diversions;
 mod flood;
 mod lag;
-mod lie;
 mod malformed;
 pub(crate) mod omissions;
 pub(crate) mod slowdown;
+mod tampering;
 mod targets;
 pub(crate) mod view;
 
-pub use lie::Lie;
+pub use tampering::Lie;
 
 use crate::{Done, Effect, Input, Job, Replay, ShredJob, Socket, Start};
 use bytes::Bytes;

@@ -9,10 +9,10 @@ use super::{
 };
 use crate::{
     Port,
-    cast::{SHRED_VERSION, START, keypairs, peer},
     engine::{Engine, Play},
+    fake_signatures::{StampVerifier, StampingSigner},
+    participants::{SHRED_VERSION, START, keypairs, peer},
     stakes,
-    stamps::{StampVerifier, StampingSigner},
 };
 use bytes::Bytes;
 use rand::{Rng as _, SeedableRng as _, seq::index};

@@ -10,10 +10,10 @@ use super::{
 };
 use crate::{
     Port,
-    cast::{SHRED_VERSION, START, keypairs, peer},
     engine::Engine,
+    fake_signatures::StampingSigner,
+    participants::{SHRED_VERSION, START, keypairs, peer},
     stakes,
-    stamps::StampingSigner,
     work::Work,
 };
 use bytes::Bytes;

@@ -3,7 +3,7 @@
 //! In each round every honest validator leads once. After each fresh block, every validator votes on its heaviest fork
 //! if it is on that fork already or has a switch proof. Byzantine validators stay silent.
 
-use super::{Checker, Promise, Votes, judge::is_proof, stack::last_bound, view::View, voters::Voters};
+use super::{Checker, Promise, Votes, stack::last_bound, view::View, vote_rules::is_proof, voters::Voters};
 use crate::{recovery::LONGEST_SLOTS, tree::BlockId};
 use std::cmp::Reverse;
 use sundog_types::{Hash, Slot, compact::CompactCollect};

@@ -10,17 +10,17 @@
 
 mod blocker;
 mod forecast;
-mod judge;
+mod halt_cause;
 pub(super) mod stack;
-mod standstill;
 mod stranded;
 mod view;
 mod violation;
+mod vote_rules;
 mod voters;
 
 pub use blocker::Blocker;
 pub(crate) use blocker::find_blocker;
-pub use standstill::Standstill;
+pub use halt_cause::Standstill;
 pub use violation::Violation;
 
 use crate::tree::{BlockId, Tree};

@@ -5,7 +5,7 @@
 
 use super::{Host, disk::WriteOutcome, hashing::Hashing};
 use crate::{
-    stamps::RepairStamper,
+    fake_signatures::RepairStamper,
     world::{config::Setup, event::Event},
 };
 use rand::Rng as _;

@@ -13,9 +13,9 @@ pub(crate) use sundog_votor::Votor;
 use super::{
     chain_view::{ChainView, Origin},
     cluster_votes::{ClusterVotes, Lag},
-    patience::{Patience, Reading},
     ports::{Effect, Input, OurVote, Out, Phase, Step},
     report::Report,
+    slow_block_wait::{Patience, Reading},
 };
 use crate::{job::Job, ports::Event, producer::ports::Progress, stalls::Passed};
 use block_fetcher::BlockFetcher;

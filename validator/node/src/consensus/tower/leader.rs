@@ -7,8 +7,8 @@ use super::{TowerBft, leader_rules::ROTATION_SLOTS, pace::Pace};
 use crate::{
     consensus::{
         chain_view::ChainView,
-        patience::Reading,
         ports::{Effect, Out},
+        slow_block_wait::Reading,
         slow_slots::Reason,
     },
     ports::Event,

@@ -12,17 +12,17 @@ mod reserve;
 pub(crate) mod start;
 pub(crate) mod step;
 pub(crate) mod timeline;
+pub(crate) mod vote_observer;
 mod voting;
-pub(crate) mod witness;
 
 pub(crate) use sundog_tower::Consensus as Tower;
 
 use super::{
     chain_view::{ChainView, Origin},
     cluster_votes::{ClusterVotes, Lag},
-    patience::Patience,
     ports::{Effect, Input, OurVote, Out, Phase, Step, TowerVote},
     report::Report,
+    slow_block_wait::Patience,
 };
 use crate::{ports::Event, replay::progress::Frozen};
 use duplicate_blocks::{DuplicateBlocks, Known};

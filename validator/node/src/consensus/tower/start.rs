@@ -91,7 +91,7 @@ fn root_fork(root: &Bank, tower: Option<&SavedTower>, forks: &HardForks) -> Root
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rig::Rig;
+    use crate::test_harness::Rig;
     use sundog_tower::{Lockouts, Tower};
 
     #[test]

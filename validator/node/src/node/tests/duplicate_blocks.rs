@@ -7,7 +7,7 @@ use crate::{
         tower::{TowerBft, step::TowerStep},
     },
     replay::Input as Replay,
-    rig::{Rig, id_of},
+    test_harness::{Rig, id_of},
 };
 use solana_signer::Signer as _;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};

@@ -1,6 +1,6 @@
 //! Pins the work of an empty slot. Counts show a small regression that timing hides.
 
-use crate::rig::Rig;
+use crate::test_harness::Rig;
 use std::collections::BTreeMap;
 
 #[test]

@@ -8,7 +8,7 @@ use crate::{
     fixture::empty_block,
     producer::{block::WorkingBlock, ports::Input as Produce},
     replay::{Input as Replay, progress::NewBlock},
-    rig::Rig,
+    test_harness::Rig,
 };
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;

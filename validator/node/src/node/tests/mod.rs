@@ -6,7 +6,7 @@ mod leading;
 mod roots;
 mod signatures;
 
-use crate::{Done, Input, rig::Rig};
+use crate::{Done, Input, test_harness::Rig};
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     sync::Arc,

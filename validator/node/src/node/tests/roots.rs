@@ -1,8 +1,8 @@
 use crate::{
     Effect, Retention,
-    rig::Rig,
     roots::{WRITE_AFTER_TRANSACTIONS, WRITE_EVERY},
     storage::retention::Kept,
+    test_harness::Rig,
 };
 use std::sync::Arc;
 use sundog_ledger::{Ledger, MemoryStore};

@@ -34,7 +34,7 @@ impl Film {
             observers.push(Observer { witness: Witness::new(who(host)), confirmed: 0, finalized: Slot::ZERO });
         }
 
-        let mut film = Self { journal: crate::film::start(seed, now.unix_ms, members), observers, total_stake };
+        let mut film = Self { journal: crate::journal::start(seed, now.unix_ms, members), observers, total_stake };
         for (host, &seat) in plan.hosts.iter().enumerate() {
             let text = match plan.seats[seat].lie {
                 Some(Lie::Twin) => "is Byzantine: one of two instances with the same identity",

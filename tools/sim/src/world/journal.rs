@@ -20,7 +20,7 @@ pub(super) struct Film {
 impl Film {
     pub(super) fn new(config: &WorldConfig, hosts: &[Host]) -> Self {
         let member = |index: usize| Member::new(&hosts[index].identity.pubkey(), config.stakes[index]).numbered(index);
-        let journal = crate::film::start(config.seed, UNIX_START_MS, (0..hosts.len()).map(member).collect());
+        let journal = crate::journal::start(config.seed, UNIX_START_MS, (0..hosts.len()).map(member).collect());
         let observers = hosts.iter().map(|host| Observer::new(&host.identity.pubkey())).collect();
         Self { journal, marks: Marks::default(), observers }
     }

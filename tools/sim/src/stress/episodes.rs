@@ -4,8 +4,8 @@ use super::{
     byzantine::{self, DoubleVoter},
     client::Client,
     delegation,
+    disruption::Trouble,
     plan::Plan,
-    trouble::Trouble,
 };
 use crate::World;
 use rand::{Rng as _, SeedableRng as _};

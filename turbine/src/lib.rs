@@ -120,7 +120,7 @@ pub use shredder::recover::{Codec, RecoverError};
 pub use shredder::{FecSet, Shredder, ShredderError};
 pub use window::block::Status;
 pub use window::recovery::RecoverJob;
-pub use window::timeline::{Arrival, How, Timeline, TimelineError};
+pub use window::timeline::{Arrival, ArrivalPath, Timeline, TimelineError};
 
 #[doc(hidden)]
-pub use compat::{Place, paths::*, ping};
+pub use compat::{How, Place, paths::*, ping};

@@ -107,11 +107,11 @@ pub fn print_page([name, purpose]: [&str; 2], lines: &[String]) {
 mod tests {
     use super::*;
     use serde_json::json;
-    use sundog_watch::{Answer, Who, trace::Journey};
+    use sundog_watch::{Answer, NodeId, trace::Journey};
 
     fn steps(count: u64) -> Vec<Step> {
         let marks = Vec::from_iter((0..count).map(|at| json!({"at": at, "words": format!("did {at}\u{7}")})));
-        Journey::new(&[Answer { node: Who(1), facts: json!({"steps": marks}) }], &[]).steps
+        Journey::new(&[Answer { node: NodeId(1), facts: json!({"steps": marks}) }], &[]).steps
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::{Report, Workspace, coverage::Collector, nodes};
 use serde_json::Value;
-use sundog_queries::{Reply, Silence, Source, Unanswered, Who};
+use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
 use sundog_runtime::bank::retained::Recording;
 use sundog_types::{RpcSlot, Signature};
 
@@ -12,9 +12,9 @@ pub type Explore<'a> = &'a dyn Fn(&str) -> Vec<(u64, Value)>;
 struct Untyped<'a>(Explore<'a>);
 
 impl Source for Untyped<'_> {
-    fn get(&self, path: &str, _: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
+    fn get(&self, path: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
         let responses = self.0(path.trim_start_matches("explore/")).into_iter().filter(|(_, facts)| !facts.is_null());
-        Ok(responses.map(|(node, facts)| Reply { node: Who(node), name: "the node".to_owned(), facts }).collect())
+        Ok(responses.map(|(node, facts)| Reply { node: NodeId(node), name: "the node".to_owned(), facts }).collect())
     }
 
     fn miss(&self, _: Silence) {}

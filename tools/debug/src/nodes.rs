@@ -10,7 +10,7 @@ use crate::{
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use sundog_queries::{
-    Source, Who,
+    NodeId, Source,
     executions::{Execution, ExecutionKind},
     query,
 };
@@ -35,7 +35,7 @@ pub fn trace(nodes: &dyn Source, workspace: &Workspace, signature: &Signature, s
 
 /// Fetches the state that one of a node's executions saw.
 pub(crate) fn recording(nodes: &dyn Source, node: u64, id: u64) -> Result<Recording, String> {
-    let replies = query::recording(Who(node), id).ask(nodes).map_err(|error| error.to_string())?;
+    let replies = query::recording(NodeId(node), id).ask(nodes).map_err(|error| error.to_string())?;
     let text = replies.iter().find_map(|reply| reply.recording.as_ref()).ok_or(GONE)?;
     let recording = BASE64_STANDARD.decode(text).ok().and_then(|bytes| Recording::decode(&bytes));
     recording.ok_or_else(|| {
@@ -54,7 +54,7 @@ fn runs(nodes: &dyn Source, signature: &Signature) -> Result<Vec<Run>, String> {
     Ok(runs)
 }
 
-pub(crate) fn run_of(node: Who, execution: Execution) -> Run {
+pub(crate) fn run_of(node: NodeId, execution: Execution) -> Run {
     let Execution { id, message_hash, kind, slot, parent_hash, error, units, .. } = execution;
     let kind = if kind == ExecutionKind::Block { Kind::Block } else { Kind::Simulation };
     Run { kind, slot: slot.get(), error, units, node: node.0, id, message_hash, parent_hash }
@@ -118,7 +118,7 @@ fn compare(
 }
 
 fn writer(nodes: &dyn Source, run: &Run, account: &str) -> Result<Option<Writer>, String> {
-    let replies = query::writer(Who(run.node), run.id, account).ask(nodes).map_err(|error| error.to_string())?;
+    let replies = query::writer(NodeId(run.node), run.id, account).ask(nodes).map_err(|error| error.to_string())?;
     let write = replies.into_iter().find_map(|reply| reply.facts.writer);
     Ok(write.map(|write| Writer { slot: write.slot.get(), signature: write.signature }))
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use std::{cell::RefCell, collections::BTreeMap, thread};
 use sundog_net::client::{CallError, Client, RequestError};
 use sundog_net::page::Remote;
-use sundog_queries::{Answer, Gathered, Reply, Silence, Source, Unanswered, Who};
+use sundog_queries::{Answer, Gathered, NodeId, Reply, Silence, Source, Unanswered};
 use sundog_watch::{Member, trace::Names};
 
 /// The most silent nodes that are named: twice as many as a localnet has. Further ones are left out.
@@ -16,7 +16,7 @@ const SILENT_MAX: usize = 64;
 pub struct Server {
     pub name: String,
     /// `None` if only its URL is known.
-    pub id: Option<Who>,
+    pub id: Option<NodeId>,
     pub dashboard: Remote,
     pub rpc: Option<Client>,
 }
@@ -25,7 +25,7 @@ impl Server {
     pub(crate) fn of(node: &ClusterNode) -> Self {
         Self {
             name: node.name.clone(),
-            id: node.identity.parse().ok().as_ref().map(Who::of),
+            id: node.identity.parse().ok().as_ref().map(NodeId::of),
             dashboard: Remote::new(&node.metrics),
             rpc: Some(Client::new(&node.rpc)),
         }
@@ -42,7 +42,7 @@ impl Server {
 
 /// A single node has nothing to keep track of, because its silence fails the query.
 impl Source for Server {
-    fn get(&self, path: &str, _: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
+    fn get(&self, path: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
         let gathered = self.dashboard.gather(path).map_err(|why| Unanswered(vec![self.silence(why)]))?;
         Ok(self.named(gathered.answers))
     }
@@ -130,7 +130,7 @@ impl Nodes {
     /// Asks the servers at the same time, because their answers are compared and a slow one must not age the rest.
     fn each<T: Send>(
         &self,
-        only: Option<Who>,
+        only: Option<NodeId>,
         ask: impl Fn(&Server) -> Result<T, String> + Sync,
     ) -> Result<Vec<(&Server, T)>, Unanswered> {
         let silent = self.silent();
@@ -157,7 +157,7 @@ impl Nodes {
 }
 
 impl Source for Nodes {
-    fn get(&self, path: &str, only: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
+    fn get(&self, path: &str, only: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
         let mut replies = Vec::new();
         for (server, Gathered { mut answers, silent }) in self.each(only, |server| server.dashboard.gather(path))? {
             let offset_ms = self.clock_offsets_ms.get(&server.name).copied().unwrap_or_default();

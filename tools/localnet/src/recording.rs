@@ -11,7 +11,7 @@ use sundog_platform::clock::unix_ms;
 use sundog_queries::{Gathered, Silence, Source as _};
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, progress::Spinner, tell};
-use sundog_watch::{Journal, Note, Recording, What, Who};
+use sundog_watch::{Journal, NodeId, Note, NoteKind, Recording};
 
 /// Notes of a recording: hours of three nodes. Of a longer one the end is kept.
 const NOTES_MAX: usize = 1 << 20;
@@ -48,7 +48,7 @@ pub fn gather(
             .unwrap_or_default();
     }
     journal.about.title = format!("recording of the {}", journal.about.title);
-    broken.into_iter().for_each(|rule| journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) }));
+    broken.into_iter().for_each(|rule| journal.push(Note { at, node: NodeId::ALL, what: NoteKind::Broken(rule) }));
 
     let mut details = Details::new(interrupt, LAST_DETAILS);
     let remote = remote.relaying();

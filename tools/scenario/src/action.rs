@@ -4,6 +4,9 @@ use crate::{Cheating, CommandStep};
 use std::{fmt, str::FromStr};
 use sundog_faults::{Order, Refusal, in_words, notation, refuse};
 
+// Released signatures fix the name of the definition.
+pub use self::Deed as Action;
+
 /// The `do` of a step.
 #[derive(Clone, Debug, PartialEq, clap::Subcommand)]
 pub enum Deed {
@@ -49,7 +52,7 @@ pub struct Signing {
     pub hot: bool,
 }
 
-impl FromStr for Deed {
+impl FromStr for Action {
     type Err = Refusal;
 
     fn from_str(line: &str) -> Result<Self, Refusal> {
@@ -69,7 +72,7 @@ impl FromStr for Deed {
     }
 }
 
-impl fmt::Display for Deed {
+impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let flag = |is_set: &bool, flag| if *is_set { flag } else { "" };
         match self {
@@ -93,4 +96,4 @@ impl fmt::Display for Deed {
     }
 }
 
-in_words!(Deed, "kill 2");
+in_words!(Action, "kill 2");

@@ -101,7 +101,7 @@ pub enum Cheating {
     },
     /// Cheatcode: make a feature gate pending, so that the next epoch activates it.
     ActivateFeature(Activation),
-    /// No cheatcode, but a step that runs the user's command. [`Deed`](crate::Deed) is released, and cannot gain a variant.
+    /// No cheatcode, but a step that runs the user's command. [`Action`](crate::Action) is released, and cannot gain a variant.
     #[command(skip)]
     Command(CommandStep),
 }
@@ -257,7 +257,7 @@ impl Display for Cheating {
 
 #[cfg(test)]
 mod tests {
-    use crate::Deed;
+    use crate::Action;
 
     #[test]
     fn every_cheat_keeps_the_case_of_its_addresses_and_prints_as_it_was_read() {
@@ -272,14 +272,14 @@ mod tests {
             "set-program-authority KEY KEY",
         ] {
             let line = line.replace("KEY", &sundog_cheats::token::TOKEN.to_string());
-            let deed: Deed = line.parse().expect("a cheat");
-            assert_eq!(deed.to_string(), line);
-            assert!(matches!(deed, Deed::Cheat(cheating) if cheating.payload().is_ok()));
+            let action: Action = line.parse().expect("a cheat");
+            assert_eq!(action.to_string(), line);
+            assert!(matches!(action, Action::Cheat(cheating) if cheating.payload().is_ok()));
         }
         assert!(
             ["time-travel", "time-travel --slot 1 --epoch 1", "reset-account x"]
                 .iter()
-                .all(|line| line.parse::<Deed>().is_err())
+                .all(|line| line.parse::<Action>().is_err())
         );
     }
 }

@@ -1,12 +1,12 @@
 //! What can be found wrong in a scenario without playing it.
 
 use crate::{
-    Cheating, CommandStep, Consensus, Deed, Rule, Scenario, Step,
+    Action, Cheating, CommandStep, Consensus, Rule, Scenario, Step,
     action::Signing,
     rule::{Fact, When},
 };
 use std::{collections::BTreeSet, ops::RangeInclusive};
-use sundog_faults::{Act, Network, Refusal, Treatment, Verb, refuse};
+use sundog_faults::{Act, FaultCommand, LinkFaults, Network, Refusal, refuse};
 
 /// The longest run. The simulator keeps all of its blocks.
 pub(crate) const SLOTS_MAX: u64 = 100_000;
@@ -119,13 +119,13 @@ impl Scenario {
         )?;
         for (number, step) in self.steps.iter().enumerate() {
             let is_known = match step.verb() {
-                Some(Verb::Link(order)) if order.protocols.is_empty() => {
+                Some(FaultCommand::Link(order)) if order.protocols.is_empty() => {
                     let only_delays =
-                        order.treatment == Treatment { delay_ms: order.treatment.delay_ms, ..Treatment::default() };
+                        order.treatment == LinkFaults { delay_ms: order.treatment.delay_ms, ..LinkFaults::default() };
                     order.treatment.block || only_delays && order.one_way && order.ends.1.0.is_none()
                 }
-                Some(Verb::Fault(order)) => order.fault == sundog_faults::Fault::Equivocate { to: Vec::new() },
-                verb => matches!(verb, Some(Verb::Partition(_) | Verb::Act(_, Act::Kill))),
+                Some(FaultCommand::Fault(order)) => order.fault == sundog_faults::Fault::Equivocate { to: Vec::new() },
+                verb => matches!(verb, Some(FaultCommand::Partition(_) | FaultCommand::Act(_, Act::Kill))),
             };
             let is_timed = step.at.is_some() && step.after.is_none() && step.when.is_none() && step.expect.is_none();
             let why = "with [consensus], a step supports only `at`, `do` and `for`, and the commands partition, kill, \
@@ -138,7 +138,7 @@ impl Scenario {
 
 impl<'a> SoFar<'a> {
     fn exists(&self, node: usize) -> Result<(), Refusal> {
-        Network::default().apply(&Verb::Act(node, Act::Kill), self.nodes)
+        Network::default().apply(&FaultCommand::Act(node, Act::Kill), self.nodes)
     }
 
     fn has_run(&self, name: &str) -> Result<(), Refusal> {
@@ -150,9 +150,9 @@ impl<'a> SoFar<'a> {
 
     fn step(&mut self, path: &str, step: &'a Step) -> Result<(), Wrong> {
         at(&format!("{path}.when"), step.when.iter().try_for_each(|rule| self.rule(rule, "when")))?;
-        at(&format!("{path}.do"), step.deed.iter().try_for_each(|deed| self.deed(deed)))?;
+        at(&format!("{path}.do"), step.deed.iter().try_for_each(|action| self.action(action)))?;
         let starts_command = step.command().is_some_and(|command| !matches!(command, CommandStep::Stop { .. }));
-        let lasts = step.span.is_none() || step.verb().is_some_and(Verb::lasts) || starts_command;
+        let lasts = step.span.is_none() || step.verb().is_some_and(FaultCommand::lasts) || starts_command;
         demand(
             &format!("{path}.for"),
             lasts,
@@ -161,20 +161,20 @@ impl<'a> SoFar<'a> {
         at(&format!("{path}.expect"), step.expect.iter().try_for_each(|rule| self.rule(rule, "expect")))
     }
 
-    fn deed(&mut self, deed: &'a Deed) -> Result<(), Refusal> {
-        let verb = match deed {
-            Deed::Order(order) if order.span.is_some() => refuse!("the duration is set twice; remove --for or `for`"),
-            Deed::Order(order) => &order.verb,
-            Deed::Cheat(Cheating::Command(CommandStep::Stop { name })) => return self.has_run(name),
-            Deed::Cheat(Cheating::Command(step)) => {
+    fn action(&mut self, action: &'a Action) -> Result<(), Refusal> {
+        let verb = match action {
+            Action::Order(order) if order.span.is_some() => refuse!("the duration is set twice; remove --for or `for`"),
+            Action::Order(order) => &order.verb,
+            Action::Cheat(Cheating::Command(CommandStep::Stop { name })) => return self.has_run(name),
+            Action::Cheat(Cheating::Command(step)) => {
                 self.runs.insert(step.name());
                 return Ok(());
             }
-            Deed::Cheat(cheating) => {
+            Action::Cheat(cheating) => {
                 self.transfers.insert(crate::cheating::NAME);
                 return cheating.payload().map(drop);
             }
-            Deed::Sign(Signing { name, node, .. }) | Deed::Send { name, node, .. } => {
+            Action::Sign(Signing { name, node, .. }) | Action::Send { name, node, .. } => {
                 self.transfers.insert(name);
                 return self.exists(*node);
             }
@@ -184,8 +184,8 @@ impl<'a> SoFar<'a> {
             refuse!("node-{node} must be down first; add a `stop {node}` step before this one");
         }
         match verb {
-            Verb::Add => self.nodes += 1,
-            Verb::Act(node, Act::Kill | Act::Stop | Act::PowerCut { .. }) => self.down.extend([node]),
+            FaultCommand::Add => self.nodes += 1,
+            FaultCommand::Act(node, Act::Kill | Act::Stop | Act::PowerCut { .. }) => self.down.extend([node]),
             _ => {}
         }
         Ok(())

@@ -213,7 +213,7 @@ mod tests {
     use super::*;
     use crate::{Broken, Life};
     use std::time::Duration;
-    use sundog_faults::Verb;
+    use sundog_faults::FaultCommand;
 
     /// Accepts every transaction, and lets each expire.
     struct Stalled;
@@ -225,10 +225,10 @@ mod tests {
         fn now(&self) -> Duration {
             Duration::ZERO
         }
-        fn act(&mut self, _: &Verb) -> Result<(), Refusal> {
+        fn act(&mut self, _: &FaultCommand) -> Result<(), Refusal> {
             Ok(())
         }
-        fn undo(&mut self, _: &Verb) -> Result<(), Refusal> {
+        fn undo(&mut self, _: &FaultCommand) -> Result<(), Refusal> {
             Ok(())
         }
         fn life(&self, _: usize) -> Life {

@@ -44,7 +44,7 @@ mod shrink;
 mod stage;
 mod story;
 
-pub use action::Deed;
+pub use action::Action;
 pub use cheating::{Activation, Cheating};
 pub use command::{CommandEvent, CommandStep};
 pub use consensus::{Consensus, Without};
@@ -60,3 +60,6 @@ pub use runs::NO_COMMAND_FAILS;
 pub use settings::{NodeSettings, Settings};
 pub use shrink::shrink;
 pub use stage::{Level, Life, Sending, Stage};
+
+#[doc(hidden)]
+pub use compat::Deed;

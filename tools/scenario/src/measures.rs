@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_telemetry::{BlockKey, Note, What, Who};
+use sundog_telemetry::{BlockKey, NodeId, Note, NoteKind};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// The most blocks above the finalized one that are followed. When full, the lowest is left out of the figures.
@@ -46,7 +46,7 @@ pub(crate) struct Gauge {
     /// Recent skipped slots for which no block was seen. A node that is cut off can still make one.
     empty: BoundedMap<u64, ()>,
     /// The block that each node last voted for.
-    voted: BTreeMap<Who, BlockKey>,
+    voted: BTreeMap<NodeId, BlockKey>,
     finalized: u64,
     /// When the newest finalized block was made.
     finalized_made: u64,
@@ -78,15 +78,15 @@ impl Gauge {
         let now = note.at.saturating_sub(*self.began.get_or_insert(note.at));
         self.now = now;
         match &note.what {
-            What::Block { key, parent, .. } if key.0 > self.finalized => {
+            NoteKind::Block { key, parent, .. } if key.0 > self.finalized => {
                 self.open.get_or_insert_with(*key, || (*parent, now));
             }
-            What::Block { key, .. } if self.empty.contains_key(&key.0) => {
+            NoteKind::Block { key, .. } if self.empty.contains_key(&key.0) => {
                 self.empty.remove(&key.0);
                 self.decide(now, Decided::RolledBack);
             }
-            What::Vote(vote) if vote.voter == note.node => drop(self.voted.insert(note.node, vote.block)),
-            What::State(state) if state.finalized > self.finalized => self.finalize(note.node, state.finalized),
+            NoteKind::Vote(vote) if vote.voter == note.node => drop(self.voted.insert(note.node, vote.block)),
+            NoteKind::State(state) if state.finalized > self.finalized => self.finalize(note.node, state.finalized),
             _ => {}
         }
     }
@@ -125,7 +125,7 @@ impl Gauge {
         }
     }
 
-    fn finalize(&mut self, node: Who, slot: u64) {
+    fn finalize(&mut self, node: NodeId, slot: u64) {
         // A state names only the slot. If that has two versions, the node's last vote tells which one it means.
         let by_vote = self.chain(self.voted.get(&node).copied()).find(|block| block.0 == slot);
         let Some(tip) = by_vote.or_else(|| self.open.keys().rfind(|block| block.0 == slot).copied()) else { return };
@@ -178,16 +178,16 @@ mod tests {
     use super::*;
     use sundog_telemetry::State;
 
-    fn block(slot: u64, parent: u64) -> What {
-        What::Block { key: BlockKey(slot, 1), parent: BlockKey(parent, 1), transactions: 0, last: None }
+    fn block(slot: u64, parent: u64) -> NoteKind {
+        NoteKind::Block { key: BlockKey(slot, 1), parent: BlockKey(parent, 1), transactions: 0, last: None }
     }
 
-    fn finalized(finalized: u64) -> What {
-        What::State(State { finalized, ..State::default() })
+    fn finalized(finalized: u64) -> NoteKind {
+        NoteKind::State(State { finalized, ..State::default() })
     }
 
-    fn take(gauge: &mut Gauge, notes: impl IntoIterator<Item = (u64, What)>) {
-        notes.into_iter().for_each(|(at, what)| gauge.take(&Note { at, node: Who(1), what }));
+    fn take(gauge: &mut Gauge, notes: impl IntoIterator<Item = (u64, NoteKind)>) {
+        notes.into_iter().for_each(|(at, what)| gauge.take(&Note { at, node: NodeId(1), what }));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::{Broken, Level, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS};
 use std::collections::BTreeMap;
-use sundog_telemetry::{Batch, BlockKey, State, Vote, What, Who, event::Event};
+use sundog_telemetry::{Batch, BlockKey, NodeId, NoteKind, State, Vote, event::Event};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// The most blocks, leaders and events that are kept. The oldest go, and nothing is concluded from them any more.
@@ -55,19 +55,19 @@ impl Picture {
 
     /// Takes new notes, and judges the votes among them.
     pub fn take(&mut self, batch: Batch) -> Result<(), Broken> {
-        let places: BTreeMap<Who, usize> =
+        let places: BTreeMap<NodeId, usize> =
             batch.about.members.iter().map(|member| member.id).zip(0..self.nodes.len()).collect();
         for note in batch.notes {
             let Some(&node) = places.get(&note.node) else { continue };
             match note.what {
-                What::Leaders { from, leaders } => {
+                NoteKind::Leaders { from, leaders } => {
                     for (slot, leader) in
                         (from..).zip(leaders).filter_map(|(slot, who)| Some((slot, *places.get(&who)?)))
                     {
                         self.leaders.insert(slot, leader);
                     }
                 }
-                What::Block { key, parent, .. } => {
+                NoteKind::Block { key, parent, .. } => {
                     // A node that has just started does not know the hash of its root.
                     if parent.1 != 0 || !self.parents.contains_key(&key) {
                         self.parents.insert(key, parent);
@@ -76,9 +76,9 @@ impl Picture {
                         leader.made = leader.made.max(key.0);
                     }
                 }
-                What::Vote(vote) if vote.voter == note.node => self.vote(node, vote)?,
-                What::State(state) => self.nodes[node].state = state,
-                What::Event(words) => self.hear(node, &words),
+                NoteKind::Vote(vote) if vote.voter == note.node => self.vote(node, vote)?,
+                NoteKind::State(state) => self.nodes[node].state = state,
+                NoteKind::Event(words) => self.hear(node, &words),
                 _ => {}
             }
         }
@@ -162,7 +162,7 @@ mod tests {
         for (slot, parent) in [(2, 1), (4, 2), (3, 1), (5, 3), (6, 5), (7, 6)] {
             picture.parents.insert(BlockKey(slot, 9), BlockKey(parent, 9));
         }
-        let vote = |slot, root| Vote { voter: Who(1), block: BlockKey(slot, 9), root, tower: vec![[slot, 1, 1]] };
+        let vote = |slot, root| Vote { voter: NodeId(1), block: BlockKey(slot, 9), root, tower: vec![[slot, 1, 1]] };
         votes
             .iter()
             .try_for_each(|&(node, slot, root)| picture.vote(node, vote(slot, root)))

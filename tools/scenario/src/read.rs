@@ -1,6 +1,6 @@
 //! Reads a scenario file, and names line and key of what is wrong in it.
 
-use crate::{Deed, Scenario};
+use crate::{Action, Scenario};
 use std::{ops::Range, str::FromStr};
 use toml::{
     Spanned,
@@ -83,7 +83,7 @@ impl Scenario {
             self.cluster.stakes = (0..nodes).map(|node: usize| STAKES[node.min(STAKES.len() - 1)]).collect();
         }
         for step in &mut self.steps {
-            if let Some(Deed::Order(order)) = &mut step.deed {
+            if let Some(Action::Order(order)) = &mut step.deed {
                 step.span = step.span.or_else(|| order.span.take());
             }
         }

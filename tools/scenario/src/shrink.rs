@@ -1,6 +1,6 @@
 //! Makes a scenario of the search smaller, for as long as it fails in the same way.
 
-use crate::{At, Deed, Scenario};
+use crate::{Action, At, Scenario};
 use sundog_faults::Span;
 use sundog_types::schedule::LEADER_WINDOW_SLOTS;
 
@@ -54,7 +54,7 @@ impl Scenario {
     fn forget(&mut self, gone: usize, heir: usize) {
         let number = |node: usize| (node != gone).then(|| node - usize::from(node > gone));
         self.steps.retain_mut(|step| {
-            let Some(Deed::Order(order)) = &mut step.deed else { return true };
+            let Some(Action::Order(order)) = &mut step.deed else { return true };
             order.verb.clone().renumbered(number).map(|verb| order.verb = verb).is_some()
         });
         if let Some(alone) = &mut self.consensus {
@@ -144,17 +144,18 @@ fn shorter(best: &Scenario, slot: u64) -> Vec<Scenario> {
 mod tests {
     use super::*;
     use crate::Step;
-    use sundog_faults::{Act, Fault, Verb};
+    use sundog_faults::{Act, Fault, FaultCommand};
 
     #[test]
     fn only_the_nodes_steps_and_slots_that_matter_are_left() {
         let mut scenario: Scenario = "slots = 200\ncluster.nodes = 6".parse().unwrap();
         scenario.steps = (0..20).map(|at| Step::timed(at * 8 + 1, Fault::Skip.of(at as usize % 6), Some(9))).collect();
-        scenario.steps[7] = Step::timed(57, Verb::Act(4, Act::Kill), Some(40));
+        scenario.steps[7] = Step::timed(57, FaultCommand::Act(4, Act::Kill), Some(40));
         // It breaks when one of at least two nodes has been dead for five slots.
         let breaks = |scenario: &Scenario| {
-            let is_cause =
-                |step: &&Step| matches!((step.verb(), step.span), (Some(Verb::Act(..)), Some(Span::Slots(5..))));
+            let is_cause = |step: &&Step| {
+                matches!((step.verb(), step.span), (Some(FaultCommand::Act(..)), Some(Span::Slots(5..))))
+            };
             let slot = scenario.steps.iter().find(is_cause)?.at?.0 + 5;
             (scenario.nodes() >= 2 && scenario.slots >= Some(slot)).then_some(u64::from(slot))
         };
@@ -162,7 +163,7 @@ mod tests {
             shrink(scenario, 62, 999, |tries| tries.iter().enumerate().find_map(|(at, one)| Some((at, breaks(one)?))));
         assert_eq!(
             (shrunk.nodes(), shrunk.slots, shrunk.steps),
-            (2, Some(8), vec![Step::timed(1, Verb::Act(1, Act::Kill), Some(5))])
+            (2, Some(8), vec![Step::timed(1, FaultCommand::Act(1, Act::Kill), Some(5))])
         );
     }
 }

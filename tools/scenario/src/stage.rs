@@ -4,7 +4,7 @@ use crate::{Broken, CommandEvent};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
-use sundog_faults::{Refusal, Verb};
+use sundog_faults::{FaultCommand, Refusal};
 use sundog_telemetry::Batch;
 use sundog_types::{Hash, Pubkey, Signature};
 
@@ -62,13 +62,13 @@ pub trait Stage {
     ///
     /// # Errors
     /// If the verb cannot be carried out.
-    fn act(&mut self, verb: &Verb) -> Result<(), Refusal>;
+    fn act(&mut self, verb: &FaultCommand) -> Result<(), Refusal>;
 
     /// Ends what a verb has begun.
     ///
     /// # Errors
     /// As [`Self::act`].
-    fn undo(&mut self, verb: &Verb) -> Result<(), Refusal>;
+    fn undo(&mut self, verb: &FaultCommand) -> Result<(), Refusal>;
 
     /// Waits for a new root everywhere and judges how long that took, if the stage can. `Ok(false)`: the cluster has
     /// halted in a way that the protocol permits. That fails the run unless the file has `allow-halt = true`.

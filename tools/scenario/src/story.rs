@@ -1,7 +1,7 @@
 //! A scenario in plain words: its background, its actions and its lesson.
 
-use crate::{Deed, Scenario, Step};
-use sundog_faults::{Order, Verb, notation::listed};
+use crate::{Action, Scenario, Step};
+use sundog_faults::{FaultCommand, Order, notation::listed};
 
 /// Begins the last paragraph of `about`, if that is a lesson.
 const LESSON: &str = "Lesson for apps:";
@@ -20,25 +20,25 @@ impl Step {
     /// Its command, followed by what the command does unless that is obvious.
     #[must_use]
     pub fn narration(&self) -> Option<String> {
-        let deed = self.deed.as_ref()?;
+        let action = self.deed.as_ref()?;
         let command = match self.verb() {
             Some(verb) => Order { verb: verb.clone(), span: self.span }.to_string(),
-            None => deed.to_string(),
+            None => action.to_string(),
         };
-        let meaning = match deed {
-            Deed::Order(Order { verb: Verb::Fault(fault), .. }) => fault.sentence(),
-            Deed::Order(Order { verb: Verb::Partition(groups), .. }) => match &groups[..] {
+        let meaning = match action {
+            Action::Order(Order { verb: FaultCommand::Fault(fault), .. }) => fault.sentence(),
+            Action::Order(Order { verb: FaultCommand::Partition(groups), .. }) => match &groups[..] {
                 [group] if group.len() == 1 => format!("node-{} is cut off from the others", group[0]),
                 [group] => format!("nodes {} are cut off from the others", listed(group)),
                 _ => "these groups cannot reach each other".to_owned(),
             },
-            Deed::Order(Order { verb: Verb::Heal, .. }) => "the injected faults end".to_owned(),
-            Deed::Order(Order { verb: Verb::Add, .. }) => "an unstaked node joins".to_owned(),
-            Deed::Sign(how) if how.nonce => format!("the app signs transfer \"{}\" with a durable nonce", how.name),
-            Deed::Sign(how) => {
+            Action::Order(Order { verb: FaultCommand::Heal, .. }) => "the injected faults end".to_owned(),
+            Action::Order(Order { verb: FaultCommand::Add, .. }) => "an unstaked node joins".to_owned(),
+            Action::Sign(how) if how.nonce => format!("the app signs transfer \"{}\" with a durable nonce", how.name),
+            Action::Sign(how) => {
                 format!("the app signs transfer \"{}\" with a blockhash from node-{}", how.name, how.node)
             }
-            Deed::Send { name, node, .. } => format!("the app sends transfer \"{name}\" to node-{node}"),
+            Action::Send { name, node, .. } => format!("the app sends transfer \"{name}\" to node-{node}"),
             _ => return Some(command),
         };
         Some(format!("{command}: {meaning}"))

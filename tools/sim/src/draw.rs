@@ -2,7 +2,7 @@
 
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
-use sundog_faults::{LinkOrder, Treatment, Verb};
+use sundog_faults::{FaultCommand, LinkFaults, LinkOrder};
 use sundog_scenario::{At, RECOVERS, Scenario, Step};
 use sundog_types::compact::CompactSort;
 
@@ -17,13 +17,13 @@ pub fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, 
                 let mut groups = vec![Vec::new(); parts.into()];
                 (0..hosts).for_each(|host| groups[usize::from(rng.gen_range(0..parts))].push(host));
                 groups.retain(|group| !group.is_empty());
-                Vec::from_iter((groups.len() > 1).then_some(Verb::Partition(groups)))
+                Vec::from_iter((groups.len() > 1).then_some(FaultCommand::Partition(groups)))
             }
             _ => {
                 let ends = (0..rng.gen_range(1..=hosts)).map(|_| (rng.gen_range(0..hosts), rng.gen_range(0..hosts)));
-                let block = Treatment { block: true, ..Treatment::default() };
+                let block = LinkFaults { block: true, ..LinkFaults::default() };
                 ends.filter(|(from, to)| from != to)
-                    .map(|(from, to)| Verb::Link(LinkOrder::one_way(Some(from), Some(to), block)))
+                    .map(|(from, to)| FaultCommand::Link(LinkOrder::one_way(Some(from), Some(to), block)))
                     .collect()
             }
         };

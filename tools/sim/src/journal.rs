@@ -1,7 +1,7 @@
 //! What the simulations share to record a *film*: a journal of notes that the dashboard can play back.
 
 use crate::cuts::Cuts;
-use sundog_watch::{About, Batch, Journal, Link, Member, Network, Note, What, Who};
+use sundog_watch::{About, Batch, Journal, Link, Member, Network, NodeId, Note, NoteKind};
 
 /// About what 200 nodes produce in 1,500 slots, which a browser can still open. When full, the oldest notes are dropped.
 const NOTES_MAX: usize = 1 << 20;
@@ -14,7 +14,7 @@ pub(super) fn start(seed: u64, began: u64, members: Vec<Member>) -> Journal {
 /// All notes of a run, ending with the `broken` rule if there is one.
 pub(super) fn end(mut journal: Journal, at: u64, broken: Option<String>) -> Batch {
     if let Some(rule) = broken {
-        journal.push(Note { at, node: Who::ALL, what: What::Broken(rule) });
+        journal.push(Note { at, node: NodeId::ALL, what: NoteKind::Broken(rule) });
     }
     journal.into_batch()
 }

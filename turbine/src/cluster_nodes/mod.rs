@@ -10,7 +10,7 @@ pub mod shuffle;
 pub mod tree;
 pub mod tree_cache;
 
-use crate::{EpochInfo, How, Route, TurbineConfig, sigverify::shares::Share};
+use crate::{ArrivalPath, EpochInfo, Route, TurbineConfig, sigverify::shares::Share};
 use std::{
     collections::BTreeSet,
     net::{IpAddr, SocketAddr},
@@ -94,7 +94,7 @@ impl ClusterNodesCache {
     }
 
     /// The share of the verification queue that a shred from `source` is charged to.
-    pub(crate) fn share(&self, slot: Slot, source: How) -> Share {
+    pub(crate) fn share(&self, slot: Slot, source: ArrivalPath) -> Share {
         Share::of(source, |peer| self.is_staked(slot, peer), |host| self.staked_ips.contains(host))
     }
 

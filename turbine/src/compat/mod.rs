@@ -12,6 +12,8 @@ use crate::{
 use std::sync::Arc;
 use sundog_types::{Pubkey, ShredIndex, Slot, shred, sign::Sign};
 
+pub use crate::ArrivalPath as How;
+
 /// The number of layers in the retransmit tree, including the root.
 pub const PLACES: usize = 4;
 

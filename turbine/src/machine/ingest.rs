@@ -13,21 +13,21 @@
 
 use super::Turbine;
 use crate::sigverify::{Signer, queue::Unverified};
-use crate::{DropReason, FecSet, How, RecoverError, Refusal, SendKind};
+use crate::{ArrivalPath, DropReason, FecSet, RecoverError, Refusal, SendKind};
 use crate::{retransmit::should_retransmit_rejected, set_id::SetId};
 use bytes::Bytes;
 use sundog_types::shred::{DropReason as ShredDrop, Shred, Signed, View, hash_roots};
 
 impl Turbine {
     /// Handles an unverified shred from the tree or from repair.
-    pub(super) fn receive_shred(&mut self, bytes: Bytes, source: How) -> Result<(), Refusal> {
+    pub(super) fn receive_shred(&mut self, bytes: Bytes, source: ArrivalPath) -> Result<(), Refusal> {
         let view = View::read(&bytes)?;
         let set = SetId::of(view);
         let slot = set.slot;
         let leader = self.filter.check(&self.cx, view, self.window.root(), &self.nodes)?;
 
         // A leader is not part of its own trees, but it may have to repair its own block after a restart.
-        let is_from_tree = matches!(source, How::Turbine { .. });
+        let is_from_tree = matches!(source, ArrivalPath::Turbine { .. });
         if is_from_tree && leader == self.nodes.identity() {
             return Err(DropReason::OwnSlot.into());
         }
@@ -61,7 +61,7 @@ impl Turbine {
         }
     }
 
-    fn verify_retransmitter(&mut self, shred: Shred<Signed>, source: How) {
+    fn verify_retransmitter(&mut self, shred: Shred<Signed>, source: ArrivalPath) {
         if self.broadcast.is_direct(&self.nodes) {
             self.insert(shred, source);
         } else if let Some(shred) = self.sigverify.verify_retransmitter(&mut self.cx, shred, source, &mut self.nodes) {
@@ -69,7 +69,7 @@ impl Turbine {
         }
     }
 
-    pub(super) fn insert_above_root(&mut self, shred: Shred<Signed>, source: How) {
+    pub(super) fn insert_above_root(&mut self, shred: Shred<Signed>, source: ArrivalPath) {
         if shred.slot() > self.window.root() {
             self.insert(shred, source);
         } else {
@@ -78,10 +78,10 @@ impl Turbine {
     }
 
     /// Inserts a verified shred into the window, and sends it down its tree.
-    fn insert(&mut self, mut shred: Shred<Signed>, source: How) {
+    fn insert(&mut self, mut shred: Shred<Signed>, source: ArrivalPath) {
         let Self { cx, nodes, window, retransmit, broadcast, repair, .. } = self;
         let uses_tree = !broadcast.is_direct(nodes);
-        if uses_tree && !matches!(source, How::Own | How::Stored) {
+        if uses_tree && !matches!(source, ArrivalPath::Own | ArrivalPath::Stored) {
             shred = retransmit.resign(shred);
         }
 
@@ -94,7 +94,7 @@ impl Turbine {
         if let Err(why) = inserted {
             cx.metrics.refuse(why);
             // This peer holds the wrong block of a duplicate slot, so repair should ask someone else.
-            if let (DropReason::NotChosen, How::Repair { from }) = (why, source) {
+            if let (DropReason::NotChosen, ArrivalPath::Repair { from }) = (why, source) {
                 repair.on_wrong_block(cx.now, from, shred.id());
             }
             if !should_retransmit_rejected(why) {
@@ -105,12 +105,14 @@ impl Turbine {
         let mut layer = 0;
         if uses_tree {
             match source {
-                How::Own => broadcast.broadcast(cx, &shred, nodes),
-                How::Turbine { .. } => layer = retransmit.retransmit(cx, &shred, SendKind::Retransmit, nodes),
+                ArrivalPath::Own => broadcast.broadcast(cx, &shred, nodes),
+                ArrivalPath::Turbine { .. } => layer = retransmit.retransmit(cx, &shred, SendKind::Retransmit, nodes),
                 // Our children missed whatever we missed.
-                How::Recovered => layer = retransmit.retransmit(cx, &shred, SendKind::RetransmitRecovered, nodes),
+                ArrivalPath::Recovered => {
+                    layer = retransmit.retransmit(cx, &shred, SendKind::RetransmitRecovered, nodes)
+                }
                 // These are old enough that our children have repaired them too.
-                How::Repair { .. } | How::Stored | How::Synced { .. } => {}
+                ArrivalPath::Repair { .. } | ArrivalPath::Stored | ArrivalPath::Synced { .. } => {}
             }
         }
 
@@ -119,7 +121,7 @@ impl Turbine {
         }
         repair.on_shred_inserted(cx.now, set.slot, window);
         window.record_arrival(cx, &shred, source.in_layer(layer), nodes.leader(set.slot).unwrap_or_default());
-        if source != How::Recovered {
+        if source != ArrivalPath::Recovered {
             window.try_recover(cx, set);
         }
     }
@@ -130,7 +132,7 @@ impl Turbine {
         let Some((set, shreds)) = self.window.finish_recovery(&mut self.cx, job, outcome, are_valid) else { return };
 
         for shred in shreds {
-            self.insert(shred, How::Recovered);
+            self.insert(shred, ArrivalPath::Recovered);
         }
         self.window.try_recover(&mut self.cx, set);
     }
@@ -144,7 +146,7 @@ impl Turbine {
         }
 
         for shred in set.data.into_iter().chain(set.code) {
-            self.insert(shred, How::Own);
+            self.insert(shred, ArrivalPath::Own);
         }
     }
 
@@ -155,7 +157,7 @@ impl Turbine {
 
         for shred in parsed {
             match shred.and_then(Shred::trust_own_ledger) {
-                Ok(shred) => self.insert_above_root(shred, How::Stored),
+                Ok(shred) => self.insert_above_root(shred, ArrivalPath::Stored),
                 Err(why) => self.cx.metrics.refuse(why),
             }
         }

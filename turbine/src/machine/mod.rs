@@ -6,7 +6,7 @@ mod ingest;
 
 use crate::cluster_nodes::{ClusterNodesCache, tree_cache::TreeCache};
 use crate::serve_repair::{Serve, ServedKind, ShredSource};
-use crate::{Effect, How, Input, Metrics, Refusal, RepairKind, RepairPeer, Status, TurbineConfig, Versions};
+use crate::{ArrivalPath, Effect, Input, Metrics, Refusal, RepairKind, RepairPeer, Status, TurbineConfig, Versions};
 use crate::{broadcast::BroadcastStage, context::Context, filter::ShredFilter, repair::RepairService};
 use crate::{retransmit::RetransmitStage, sigverify::ShredSigVerifier, window::WindowService};
 use bytes::Bytes;
@@ -166,7 +166,7 @@ impl Turbine {
     fn dispatch(&mut self, input: Input) -> Result<(), Refusal> {
         let Self { cx, nodes, window, repair, .. } = self;
         match input {
-            Input::Shred { bytes, from } => self.receive_shred(bytes, How::Turbine { layer: 0, from })?,
+            Input::Shred { bytes, from } => self.receive_shred(bytes, ArrivalPath::Turbine { layer: 0, from })?,
             Input::Verified { id, valid } => self.handle_verified(id, valid == [true]),
             Input::Recovered { id, outcome } => self.insert_recovered(id, outcome),
             Input::Own { set } => self.insert_own(set),
@@ -174,14 +174,14 @@ impl Turbine {
             Input::Stored { shreds } => self.insert_stored(shreds),
             Input::Synced { from, shreds } => {
                 for shred in shreds {
-                    self.insert_above_root(shred, How::Synced { from });
+                    self.insert_above_root(shred, ArrivalPath::Synced { from });
                 }
             }
 
             Input::RepairRequest { from, bytes } => self.serve(from, &bytes)?,
             Input::RepairResponse { from, bytes } => {
                 if let Some((shred, peer)) = repair.handle_response(cx, from, &bytes)? {
-                    self.receive_shred(shred, How::Repair { from: peer })?;
+                    self.receive_shred(shred, ArrivalPath::Repair { from: peer })?;
                 }
             }
             Input::RepairFrom(slot) => repair.set_first_slot(slot),

@@ -190,7 +190,7 @@ fn overdue_requests(slot: Slot, block: &Block, due: Due, round: u32) -> Vec<Ask>
 mod tests {
     use super::*;
     use crate::cluster_nodes::tests::{cluster, signer};
-    use crate::{How, TurbineConfig};
+    use crate::{ArrivalPath, TurbineConfig};
 
     #[test]
     fn a_backoff_is_reset_by_a_new_shred_and_leaves_with_its_block() {
@@ -198,7 +198,7 @@ mod tests {
         let slot = set.data[0].slot();
         let mut window = WindowService::new(TurbineConfig::new(7));
         let mut repair = RepairService::new(signer(), TurbineConfig::new(7), [[0; 32]; 3]);
-        window.insert(&mut cx, &set.data[0], How::Stored).unwrap();
+        window.insert(&mut cx, &set.data[0], ArrivalPath::Stored).unwrap();
 
         cx.now = cx.now.after(Duration::from_secs(1));
         repair.request_missing(&mut cx, &window);

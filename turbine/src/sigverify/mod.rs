@@ -11,7 +11,7 @@ pub(crate) mod shares;
 mod tests;
 
 use crate::config::WAITING_MAX;
-use crate::{DropReason, Effect, How, Metrics, Refusal, VerifyItem};
+use crate::{ArrivalPath, DropReason, Effect, Metrics, Refusal, VerifyItem};
 use crate::{cluster_nodes::ClusterNodesCache, context::Context, set_id::SetId};
 use queue::{Admission, Unverified, VerifyQueue};
 use sundog_types::{
@@ -59,7 +59,7 @@ pub(crate) enum Signer {
 }
 
 /// The outcome for each shred that waited for a check.
-type Released = Vec<Result<(Shred<Signed>, How), Refusal>>;
+type Released = Vec<Result<(Shred<Signed>, ArrivalPath), Refusal>>;
 
 impl ShredSigVerifier {
     pub(crate) fn new(waiting_max: usize) -> Self {
@@ -107,12 +107,12 @@ impl ShredSigVerifier {
         &mut self,
         cx: &mut Context,
         shred: Shred<Signed>,
-        source: How,
+        source: ArrivalPath,
         nodes: &mut ClusterNodesCache,
     ) -> Option<Shred<Signed>> {
         // Nodes agree only on the staked part of a tree, so an unstaked node cannot know its parent.
         let slot = shred.slot();
-        let is_required = matches!(source, How::Turbine { .. })
+        let is_required = matches!(source, ArrivalPath::Turbine { .. })
             && shred.resigned()
             && nodes.gates(slot).is_some_and(|gates| gates.has(Gate::RetransmitterSignature))
             && nodes.is_staked(slot, &nodes.identity());

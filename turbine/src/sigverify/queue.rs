@@ -5,7 +5,7 @@
 //! the queue is ever evicted, because we cannot tell yet which shreds are honest.
 
 use super::shares::{Share, Shares};
-use crate::{DropReason, How, Refusal, VerifyItem, set_id::SetId};
+use crate::{ArrivalPath, DropReason, Refusal, VerifyItem, set_id::SetId};
 use std::collections::BTreeMap;
 use sundog_types::{
     Hash, Pubkey, Signature,
@@ -36,7 +36,7 @@ pub(crate) struct Unverified<S> {
     pub(crate) set: SetId,
     pub(crate) id: ShredId,
     pub(crate) shred: Shred<S>,
-    pub(crate) source: How,
+    pub(crate) source: ArrivalPath,
     pub(crate) share: Share,
 }
 

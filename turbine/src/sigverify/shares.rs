@@ -1,6 +1,6 @@
 //! Divides the verification queue between senders, so that a flood from one leaves room for the others.
 
-use crate::{How, Sender};
+use crate::{ArrivalPath, Sender};
 use std::{collections::BTreeMap, net::IpAddr};
 use sundog_types::{Pubkey, rate::Host};
 
@@ -21,8 +21,12 @@ pub(crate) enum Share {
 
 impl Share {
     /// The share for a shred from `source`.
-    pub(crate) fn of(source: How, is_staked: impl Fn(&Pubkey) -> bool, is_staked_ip: impl Fn(&IpAddr) -> bool) -> Self {
-        let How::Turbine { from, .. } = source else { return Self::Repair };
+    pub(crate) fn of(
+        source: ArrivalPath,
+        is_staked: impl Fn(&Pubkey) -> bool,
+        is_staked_ip: impl Fn(&IpAddr) -> bool,
+    ) -> Self {
+        let ArrivalPath::Turbine { from, .. } = source else { return Self::Repair };
         match from {
             Sender::Peer(peer) if is_staked(&peer) => Self::Staked(peer),
             Sender::Peer(_) => Self::Unstaked,
@@ -112,7 +116,7 @@ mod tests {
     fn over_udp_each_host_of_a_staked_node_has_its_own_share() {
         let home = IpAddr::from([10, 0, 0, 1]);
         let share = |ip: [u8; 4], port| {
-            let source = How::Turbine { layer: 0, from: Sender::Address((ip, port).into()) };
+            let source = ArrivalPath::Turbine { layer: 0, from: Sender::Address((ip, port).into()) };
             Share::of(source, |_| false, |host| *host == home || host.is_loopback())
         };
         assert_eq!(share([10, 0, 0, 1], 1), share([10, 0, 0, 1], 2), "ports cost nothing");

@@ -38,7 +38,7 @@ fn peer(number: u8) -> Share {
 }
 
 fn offer(verifier: &mut ShredSigVerifier, shred: &Shred<Parsed>, share: Share) -> Result<Admission, Refusal> {
-    let source = How::Turbine { layer: 0, from: Sender::Peer(Pubkey::default()) };
+    let source = ArrivalPath::Turbine { layer: 0, from: Sender::Peer(Pubkey::default()) };
     let (set, id) = (SetId::of(shred.view()), shred.id());
     verifier.admit_leader(Unverified { set, id, shred: shred.clone(), source, share }, leader().identity())
 }
@@ -128,7 +128,7 @@ fn last_set(slot: u64) -> Vec<Shred<Signed>> {
 }
 
 fn offer_resigned(verifier: &mut ShredSigVerifier, shred: Shred<Signed>, parent: Pubkey) -> Result<Admission, Refusal> {
-    let source = How::Turbine { layer: 0, from: Sender::Peer(Pubkey::new_from_array([2; 32])) };
+    let source = ArrivalPath::Turbine { layer: 0, from: Sender::Peer(Pubkey::new_from_array([2; 32])) };
     let (set, id) = (SetId::of(shred.view()), shred.id());
     verifier.admit_retransmitter(Unverified { set, id, shred, source, share: Share::Unstaked }, parent)
 }
@@ -176,7 +176,7 @@ fn what_is_remembered_and_what_waits_is_bounded() {
 #[test]
 fn one_signature_check_covers_a_set_until_its_slot_is_purged() {
     let (mut cx, nodes, set) = cluster(2);
-    let (slot, source) = (Slot::new(33), How::Repair { from: key(3) });
+    let (slot, source) = (Slot::new(33), ArrivalPath::Repair { from: key(3) });
     let candidate = |index: usize| {
         let shred = Shred::raw(set.data[index].payload().clone()).parse().unwrap();
         Unverified { set: SetId::first_of(slot), id: shred.id(), shred, source, share: nodes.share(slot, source) }

@@ -3,7 +3,7 @@
 //! A timeline is reported when its block is complete. If more shreds arrive after that, it is reported again at the
 //! root.
 
-use super::timeline::{ARRIVALS_MAX, Arrival, How, Timeline, read_arrival, write_arrival};
+use super::timeline::{ARRIVALS_MAX, Arrival, ArrivalPath, Timeline, read_arrival, write_arrival};
 use crate::Sender;
 use std::collections::BTreeMap;
 use sundog_types::{
@@ -51,7 +51,7 @@ impl Arrivals {
     }
 
     /// Records a shred that the window accepted.
-    pub(crate) fn record(&mut self, now: Now, leader: Pubkey, shred: &Shred<Signed>, how: How) {
+    pub(crate) fn record(&mut self, now: Now, leader: Pubkey, shred: &Shred<Signed>, how: ArrivalPath) {
         let slot = shred.slot();
         if !self.slots.contains_key(&slot) {
             if !self.make_room(slot, RECORD_BYTES) {
@@ -68,7 +68,7 @@ impl Arrivals {
 
         let Some(record) = self.slots.get_mut(&slot) else { return };
         record.parent = record.parent.or(shred.parent());
-        record.has_unreported |= how != How::Stored;
+        record.has_unreported |= how != ArrivalPath::Stored;
         if has_room {
             record.push(now, shred, how);
             self.bytes += cost;
@@ -124,7 +124,7 @@ impl Record {
         u32::try_from(now.since(self.first_shred_at).as_millis()).unwrap_or(u32::MAX)
     }
 
-    fn push(&mut self, now: Now, shred: &Shred<Signed>, how: How) {
+    fn push(&mut self, now: Now, shred: &Shred<Signed>, how: ArrivalPath) {
         let arrival = Arrival { at_ms: self.elapsed_ms(now), kind: shred.kind(), index: shred.index().get(), how };
         write_arrival(&mut self.arrivals, &arrival, |sender| {
             *self.sender_indexes.entry(sender).or_insert_with(|| {
@@ -173,17 +173,17 @@ mod tests {
     fn a_timeline_leaves_when_the_block_is_complete_and_again_if_more_came() {
         let mut arrivals = Arrivals::new(ARRIVALS_BYTES_MAX);
         let leader = Pubkey::new_from_array([9; 32]);
-        let how = How::Turbine { layer: 2, from: Sender::Peer(PEER) };
+        let how = ArrivalPath::Turbine { layer: 2, from: Sender::Peer(PEER) };
         arrivals.record(at(10), leader, &shred(5), how);
-        arrivals.record(at(25), leader, &shred(5), How::Recovered);
+        arrivals.record(at(25), leader, &shred(5), ArrivalPath::Recovered);
         let timeline = arrivals.complete(at(30), Slot::new(5)).expect("complete");
         let came = timeline.arrivals.iter().map(|arrival| (arrival.at_ms, arrival.how)).collect::<Vec<_>>();
-        assert_eq!(came, [(0, how), (15, How::Recovered)]);
+        assert_eq!(came, [(0, how), (15, ArrivalPath::Recovered)]);
         assert_eq!((timeline.parent, timeline.leader), (Some(Slot::new(4)), leader));
         assert_eq!((timeline.first_unix_ms, timeline.complete_ms), (1_700_000_000_010, Some(20)));
         assert!(arrivals.complete(at(31), Slot::new(5)).is_none(), "once");
-        arrivals.record(at(40), leader, &shred(5), How::Repair { from: PEER });
-        arrivals.record(at(41), leader, &shred(6), How::Stored);
+        arrivals.record(at(40), leader, &shred(5), ArrivalPath::Repair { from: PEER });
+        arrivals.record(at(41), leader, &shred(6), ArrivalPath::Stored);
         let fuller = arrivals.set_root(Slot::new(7));
         assert_eq!(fuller.len(), 1, "what came out of the ledger has its timeline there");
         assert_eq!(fuller[0].arrivals.len(), 3);
@@ -194,7 +194,7 @@ mod tests {
     fn a_full_record_gives_up_the_farthest_slot_and_counts_the_rest() {
         let one = RECORD_BYTES + SENDER_BYTES + ENTRY_BYTES;
         let mut arrivals = Arrivals::new(2 * one);
-        let how = How::Repair { from: PEER };
+        let how = ArrivalPath::Repair { from: PEER };
         for slot in [8, 9, 7] {
             arrivals.record(at(0), PEER, &shred(slot), how);
         }
@@ -207,7 +207,7 @@ mod tests {
         let mut arrivals = Arrivals::new(ARRIVALS_BYTES_MAX);
         let own = shred(5);
         for _ in 0..ARRIVALS_MAX + 3 {
-            arrivals.record(at(0), PEER, &own, How::Own);
+            arrivals.record(at(0), PEER, &own, ArrivalPath::Own);
         }
         let timeline = arrivals.complete(at(1), Slot::new(5)).unwrap();
         assert_eq!((timeline.arrivals.len(), timeline.left_out), (ARRIVALS_MAX, 3));

@@ -6,7 +6,7 @@
 use super::choice::{Choice, Membership};
 use super::conflict::{SlotBounds, Verdict};
 use super::fec_set::{FecSetState, chain_conflict};
-use crate::{DeadReason, DropReason, Effect, How, shredder::SET_LEN};
+use crate::{ArrivalPath, DeadReason, DropReason, Effect, shredder::SET_LEN};
 use bytes::{Bytes, BytesMut};
 use std::{collections::BTreeMap, ops::Range};
 use sundog_types::{
@@ -170,7 +170,7 @@ impl Block {
     }
 
     /// Adds a shred that [`Self::check_conflicts`] accepted. Returns whether it belongs in the ledger.
-    pub(super) fn insert(&mut self, shred: &Shred<Signed>, source: How) -> bool {
+    pub(super) fn insert(&mut self, shred: &Shred<Signed>, source: ArrivalPath) -> bool {
         let index = shred.fec_set_index();
         self.known_end = self.known_end.max(index.get() + SET_LEN);
 
@@ -186,14 +186,14 @@ impl Block {
         // Coding shreds are stored only in case we restart before their set is recovered.
         let is_chosen = self.choice.as_ref().is_none_or(|choice| choice.classify(shred) == Membership::Chosen);
         if shred.kind() == Kind::Code {
-            return is_chosen && !set.has_all_data() && source != How::Recovered;
+            return is_chosen && !set.has_all_data() && source != ArrivalPath::Recovered;
         }
 
         if is_chosen {
             self.bounds.record(shred);
         }
-        self.num_recovered += u32::from(source == How::Recovered);
-        self.num_repaired += u32::from(matches!(source, How::Repair { .. }));
+        self.num_recovered += u32::from(source == ArrivalPath::Recovered);
+        self.num_repaired += u32::from(matches!(source, ArrivalPath::Repair { .. }));
         is_chosen
     }
 

@@ -128,7 +128,7 @@ mod tests {
         context::Context,
         ports::Effect,
         shredder::Shredder,
-        window::{WindowService, timeline::How},
+        window::{WindowService, timeline::ArrivalPath},
     };
     use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
     use rand_chacha::ChaCha8Rng;
@@ -184,7 +184,7 @@ mod tests {
     fn feed<'a>(window: &mut WindowService, shreds: impl IntoIterator<Item = &'a Shred<Signed>>, to: &mut Outcome) {
         for shred in shreds {
             let mut cx = Context { now: NOW, ..Context::default() };
-            let _ = window.insert(&mut cx, shred, How::Own);
+            let _ = window.insert(&mut cx, shred, ArrivalPath::Own);
             to.stored.extend(window.unstored.drain(..).map(|shred| shred.merkle_root()));
             for effect in cx.effects {
                 match effect {

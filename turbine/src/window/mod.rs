@@ -24,7 +24,7 @@ pub mod recovery;
 pub mod timeline;
 
 use crate::config::{MARKS_MAX, SETS_MAX, SLOTS_MAX, TurbineConfig};
-use crate::{DeadReason, DropReason, DuplicateReason, Effect, How, Metrics, RecoverError};
+use crate::{ArrivalPath, DeadReason, DropReason, DuplicateReason, Effect, Metrics, RecoverError};
 use crate::{context::Context, set_id::SetId};
 use arrivals::{ARRIVALS_BYTES_MAX, Arrivals};
 use block::{BLOCK_BYTES, Block, SHRED_BYTES, Status};
@@ -142,7 +142,12 @@ impl WindowService {
     }
 
     /// Inserts a verified shred, queues it for the ledger, and emits the entry batches that it completes.
-    pub(crate) fn insert(&mut self, cx: &mut Context, shred: &Shred<Signed>, source: How) -> Result<(), DropReason> {
+    pub(crate) fn insert(
+        &mut self,
+        cx: &mut Context,
+        shred: &Shred<Signed>,
+        source: ArrivalPath,
+    ) -> Result<(), DropReason> {
         let set = SetId::of(shred.view());
         self.check_room(set)?;
         self.create_block(cx, set.slot);
@@ -231,11 +236,11 @@ impl WindowService {
     }
 
     /// Adds a shred to its block, and brings the indexes of sets up to date.
-    fn add_to_block(&mut self, cx: &mut Context, shred: &Shred<Signed>, source: How) {
+    fn add_to_block(&mut self, cx: &mut Context, shred: &Shred<Signed>, source: ArrivalPath) {
         let set = SetId::of(shred.view());
         let Some(block) = self.blocks.get_mut(&set.slot) else { return };
         let is_worth_storing = block.insert(shred, source);
-        if is_worth_storing && source != How::Stored {
+        if is_worth_storing && source != ArrivalPath::Stored {
             self.unstored.push(shred.clone());
         }
 
@@ -298,12 +303,18 @@ impl WindowService {
     }
 
     /// Adds an inserted shred to its slot's timeline, and reports the timeline once the slot is complete.
-    pub(crate) fn record_arrival(&mut self, cx: &mut Context, shred: &Shred<Signed>, source: How, leader: Pubkey) {
+    pub(crate) fn record_arrival(
+        &mut self,
+        cx: &mut Context,
+        shred: &Shred<Signed>,
+        source: ArrivalPath,
+        leader: Pubkey,
+    ) {
         match source {
-            How::Repair { .. } => cx.metrics.repaired += 1,
-            How::Recovered => cx.metrics.recovered += 1,
-            How::Synced { .. } => cx.metrics.synced += 1,
-            How::Turbine { .. } | How::Own | How::Stored => {}
+            ArrivalPath::Repair { .. } => cx.metrics.repaired += 1,
+            ArrivalPath::Recovered => cx.metrics.recovered += 1,
+            ArrivalPath::Synced { .. } => cx.metrics.synced += 1,
+            ArrivalPath::Turbine { .. } | ArrivalPath::Own | ArrivalPath::Stored => {}
         }
         self.arrivals.record(cx.now, leader, shred, source);
 
@@ -475,7 +486,7 @@ mod tests {
         let (mut cx, _, set) = cluster(2);
         let mut window = WindowService::new(TurbineConfig::new(7));
         for shred in &set.code {
-            window.insert(&mut cx, shred, How::Stored).unwrap();
+            window.insert(&mut cx, shred, ArrivalPath::Stored).unwrap();
             window.try_recover(&mut cx, SetId::of(shred.view()));
         }
 

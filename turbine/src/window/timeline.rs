@@ -19,6 +19,9 @@ pub const ARRIVALS_MAX: usize = 4_096;
 /// The version of the encoding.
 const VERSION: u8 = 1;
 
+// Released signatures fix the name of the definition.
+pub use self::How as ArrivalPath;
+
 /// How a shred reached this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum How {
@@ -51,7 +54,7 @@ pub struct Arrival {
     /// Its index among the shreds of its kind in the slot.
     pub index: u32,
     /// How it arrived.
-    pub how: How,
+    pub how: ArrivalPath,
 }
 
 /// How the shreds of a slot arrived, in order of arrival.
@@ -143,7 +146,7 @@ impl Timeline {
     }
 }
 
-impl How {
+impl ArrivalPath {
     /// Its name, as one word.
     #[must_use]
     pub const fn name(&self) -> &'static str {
@@ -183,7 +186,7 @@ pub(crate) fn write_arrival(out: &mut Vec<u8>, arrival: &Arrival, index_of: impl
     write_varint(arrival.at_ms.into(), out);
     write_varint(u64::from(arrival.index) << 1 | u64::from(arrival.kind == Kind::Code), out);
     out.push(arrival.how.tag());
-    if let How::Turbine { layer, .. } = arrival.how {
+    if let ArrivalPath::Turbine { layer, .. } = arrival.how {
         out.push(layer);
     }
     if let Some(sender) = arrival.how.sender() {
@@ -239,12 +242,12 @@ pub(crate) fn read_arrival(input: &mut Reader<'_>, senders: &[Sender]) -> Result
     let index = to_u32(index_and_kind >> 1)?;
 
     let how = match input.u8()? {
-        0 => How::Own,
-        1 => How::Turbine { layer: input.u8()?, from: look_up_sender(input, senders)? },
-        2 => How::Repair { from: look_up_peer(input, senders)? },
-        3 => How::Recovered,
-        4 => How::Stored,
-        5 => How::Synced { from: look_up_peer(input, senders)? },
+        0 => ArrivalPath::Own,
+        1 => ArrivalPath::Turbine { layer: input.u8()?, from: look_up_sender(input, senders)? },
+        2 => ArrivalPath::Repair { from: look_up_peer(input, senders)? },
+        3 => ArrivalPath::Recovered,
+        4 => ArrivalPath::Stored,
+        5 => ArrivalPath::Synced { from: look_up_peer(input, senders)? },
         _ => return Err(TimelineError::Malformed),
     };
     Ok(Arrival { at_ms, kind, index, how })
@@ -274,15 +277,15 @@ mod tests {
         ]
     }
 
-    fn how() -> impl Strategy<Value = How> {
+    fn how() -> impl Strategy<Value = ArrivalPath> {
         let key = any::<[u8; 32]>().prop_map(Pubkey::from);
         prop_oneof![
-            Just(How::Own),
-            (any::<u8>(), sender()).prop_map(|(layer, from)| How::Turbine { layer, from }),
-            key.clone().prop_map(|from| How::Repair { from }),
-            Just(How::Recovered),
-            Just(How::Stored),
-            key.prop_map(|from| How::Synced { from }),
+            Just(ArrivalPath::Own),
+            (any::<u8>(), sender()).prop_map(|(layer, from)| ArrivalPath::Turbine { layer, from }),
+            key.clone().prop_map(|from| ArrivalPath::Repair { from }),
+            Just(ArrivalPath::Recovered),
+            Just(ArrivalPath::Stored),
+            key.prop_map(|from| ArrivalPath::Synced { from }),
         ]
     }
 
@@ -311,7 +314,7 @@ mod tests {
 
     #[test]
     fn what_does_not_fit_is_counted() {
-        let one = Arrival { at_ms: 5, kind: Kind::Data, index: 3, how: How::Own };
+        let one = Arrival { at_ms: 5, kind: Kind::Data, index: 3, how: ArrivalPath::Own };
         let full = Timeline {
             slot: Slot::new(9),
             parent: Some(Slot::new(8)),

@@ -4,7 +4,8 @@ use crate::network::{FOUR, config, dropped, follower, receive, world::World};
 use bytes::{Bytes, BytesMut};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_turbine::{
-    DeadReason, DropReason, DuplicateReason, Effect, FecSet, HELD_BYTES_MAX, How, Input, Sender, Shredder, Status,
+    ArrivalPath, DeadReason, DropReason, DuplicateReason, Effect, FecSet, HELD_BYTES_MAX, Input, Sender, Shredder,
+    Status,
     window::duplicate_proof::{ProofKind, conflicts, decode},
 };
 use sundog_types::{
@@ -344,9 +345,13 @@ fn a_timeline_tells_how_each_shred_came() {
     let [timeline] = &world.nodes[1].timelines[..] else { panic!("one, when the block is complete") };
     assert_eq!((timeline.slot, timeline.parent, timeline.left_out), (slot, Some(parent), 0));
     assert_eq!(timeline.leader, world.nodes[0].key());
-    let count = |wanted: fn(&How) -> bool| timeline.arrivals.iter().filter(|arrival| wanted(&arrival.how)).count();
-    assert_eq!(count(|how| matches!(how, How::Turbine { from, .. } if *from == crate::network::world::SOMEBODY)), 32);
-    assert!(count(|how| *how == How::Recovered) >= 12);
+    let count =
+        |wanted: fn(&ArrivalPath) -> bool| timeline.arrivals.iter().filter(|arrival| wanted(&arrival.how)).count();
+    assert_eq!(
+        count(|how| matches!(how, ArrivalPath::Turbine { from, .. } if *from == crate::network::world::SOMEBODY)),
+        32
+    );
+    assert!(count(|how| *how == ArrivalPath::Recovered) >= 12);
     assert!(timeline.arrivals.iter().any(|arrival| arrival.kind == Kind::Code));
     receive(&mut world, 1, set.code[31].payload());
     world.input(1, Input::Root(slot));

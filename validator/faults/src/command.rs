@@ -1,4 +1,4 @@
-//! All that can be done to a cluster.
+//! The commands that inject and end faults.
 
 use crate::{
     Fault, LinkOrder, NodeFault,
@@ -6,6 +6,9 @@ use crate::{
 };
 use clap::{Subcommand, ValueEnum};
 use std::fmt;
+
+// Released signatures fix the name of the definition.
+pub use self::Verb as FaultCommand;
 
 /// Something that is done to a cluster.
 #[derive(Clone, Debug, PartialEq)]
@@ -79,14 +82,14 @@ impl Act {
 }
 
 impl Fault {
-    /// The verb that gives a node this fault.
+    /// The command that gives a node this fault.
     #[must_use]
-    pub const fn of(self, node: usize) -> Verb {
-        Verb::Fault(NodeFault { node, fault: self })
+    pub const fn of(self, node: usize) -> FaultCommand {
+        FaultCommand::Fault(NodeFault { node, fault: self })
     }
 }
 
-impl Verb {
+impl FaultCommand {
     /// Whether `heal` ends it.
     #[must_use]
     pub const fn heals(&self) -> bool {
@@ -126,7 +129,7 @@ impl Verb {
         nodes
     }
 
-    /// The same verb after nodes have got other numbers or, with `None`, have gone. `None` if it was about such a node.
+    /// The same command after nodes have got other numbers or, with `None`, have gone. `None` if it was about such a node.
     #[must_use]
     pub fn renumbered(mut self, mut number: impl FnMut(usize) -> Option<usize>) -> Option<Self> {
         let mut stays = |node: &mut usize| number(*node).map(|new| *node = new).is_some();
@@ -148,7 +151,7 @@ impl Verb {
     }
 }
 
-impl fmt::Display for Verb {
+impl fmt::Display for FaultCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Partition(groups) => {

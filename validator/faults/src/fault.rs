@@ -295,6 +295,9 @@ impl<'de> Deserialize<'de> for Fault {
     }
 }
 
+// Released signatures fix the name of the definition.
+pub use self::Conduct as NodeFaults;
+
 /// All that one node does wrong. By default nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -305,7 +308,7 @@ pub struct Conduct {
     pub identities: Vec<String>,
 }
 
-impl Conduct {
+impl NodeFaults {
     /// Whether it has this fault.
     #[must_use]
     pub fn has(&self, fault: &Fault) -> bool {
@@ -345,7 +348,7 @@ mod tests {
     use super::*;
     use crate::{Network, Order, Rules};
 
-    fn conduct_after(lines: &[&str]) -> Result<Conduct, Refusal> {
+    fn conduct_after(lines: &[&str]) -> Result<NodeFaults, Refusal> {
         let mut network = Network::default();
         for line in lines {
             network.apply(&line.parse::<Order>()?.verb, 3)?;

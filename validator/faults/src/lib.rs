@@ -3,20 +3,21 @@
 //! # Design
 //!
 //! ```text
-//!   "lag 2 20 --for 5s" --> Order --> Network (all that is wrong now) --> Rules of each node: its packets, its Conduct
+//!   "lag 2 20 --for 5s" --> Order --> Network (all that is wrong now) --> Rules of each node: LinkFaults, NodeFaults
 //!                             `-----> Timers --(when due)--> undone
 //! ```
 //!
-//! A localnet and the simulator both keep a [`Network`], so a verb means the same in both.
+//! A localnet and the simulator both keep a [`Network`], so a command means the same in both.
 //!
 //! # Invariants
-//! - What a verb prints reads back as the same verb.
+//! - What a command prints reads back as the same command.
 //! - When a fault's time is over, only that fault ends, and not one that has replaced it.
 //!
 //! # What this crate does not know
 //! How a fault is brought about.
 
 mod command;
+mod compat;
 mod diversion;
 mod extra;
 mod fault;
@@ -30,19 +31,22 @@ mod rules;
 mod target;
 mod timers;
 
-pub use command::{Act, File, Verb};
+pub use command::{Act, FaultCommand, File};
 pub use diversion::{Diversion, DiversionStep};
 pub use extra::ExtraFault;
-pub use fault::{Conduct, Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, Withheld};
+pub use fault::{Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, NodeFaults, Withheld};
 pub use link::{End, Link, LinkOrder};
 pub use network::{Endpoint, Network};
 pub use notation::Span;
 pub use order::Order;
-pub use rules::{Flow, LINE_BYTES_MAX, PeerRules, Rules, RulesError, Treatment};
+pub use rules::{Flow, LINE_BYTES_MAX, LinkFaults, PeerRules, Rules, RulesError};
 pub use target::Target;
 pub use timers::Timers;
 
-/// Why a verb cannot be read or carried out, with the remedy.
+#[doc(hidden)]
+pub use compat::{Conduct, Treatment, Verb};
+
+/// Why a command cannot be read or carried out, with the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Refusal(pub String);

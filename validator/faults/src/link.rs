@@ -1,7 +1,7 @@
 //! Faults of the links between nodes.
 
 use crate::{
-    Flow, Refusal, Treatment,
+    Flow, LinkFaults, Refusal,
     notation::{self, listed, word},
     refuse,
 };
@@ -19,7 +19,7 @@ pub struct Link {
     /// The protocols affected; all, if none is named.
     pub protocols: Vec<Flow>,
     /// What happens to the traffic.
-    pub treatment: Treatment,
+    pub treatment: LinkFaults,
 }
 
 impl Link {
@@ -32,7 +32,7 @@ impl Link {
 
 impl fmt::Display for Link {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Treatment { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
+        let LinkFaults { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
         write!(f, "{} to {}:", self.from, self.to)?;
         let facts = [
             block.then(|| "blocked".to_owned()),
@@ -75,13 +75,13 @@ pub struct LinkOrder {
     /// The protocols affected; all, if none is named.
     pub protocols: Vec<Flow>,
     /// What happens to the traffic.
-    pub treatment: Treatment,
+    pub treatment: LinkFaults,
 }
 
 impl LinkOrder {
     /// A treatment of all that one end sends to the other.
     #[must_use]
-    pub const fn one_way(from: Option<usize>, to: Option<usize>, treatment: Treatment) -> Self {
+    pub const fn one_way(from: Option<usize>, to: Option<usize>, treatment: LinkFaults) -> Self {
         Self { ends: (End(from), End(to)), one_way: true, protocols: Vec::new(), treatment }
     }
 
@@ -98,7 +98,7 @@ impl LinkOrder {
     /// Whether it blocks or mends, and does nothing else.
     #[must_use]
     pub fn only_blocks(&self) -> bool {
-        self.treatment == Treatment { block: self.treatment.block, ..Treatment::default() }
+        self.treatment == LinkFaults { block: self.treatment.block, ..LinkFaults::default() }
     }
 
     pub(crate) fn check(&self) -> Result<(), Refusal> {
@@ -118,7 +118,7 @@ impl fmt::Display for LinkOrder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let end = |end: End| end.0.map_or_else(|| "all".to_owned(), |node| node.to_string());
         write!(f, "link {} {}", end(self.ends.0), end(self.ends.1))?;
-        let Treatment { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
+        let LinkFaults { block, loss_percent, delay_ms, jitter_ms, duplicate_percent, rate_kbit } = self.treatment;
         let number = |name, number: f64| (number != 0.0).then(|| format!("{name}={number}"));
         let flags = [
             self.one_way.then(|| "one-way".to_owned()),
@@ -179,7 +179,7 @@ pub(crate) struct LinkArgs {
 
 impl LinkArgs {
     pub(crate) fn order(&self) -> LinkOrder {
-        let treatment = Treatment {
+        let treatment = LinkFaults {
             block: self.block,
             loss_percent: self.loss,
             delay_ms: self.delay,

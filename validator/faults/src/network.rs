@@ -1,6 +1,8 @@
 //! The faults set on purpose in a cluster, and the rules that each node must follow for them.
 
-use crate::{Act, Conduct, Fault, File, Flow, Link, NodeFault, PeerRules, Refusal, Rules, Treatment, Verb, refuse};
+use crate::{
+    Act, Fault, FaultCommand, File, Flow, Link, LinkFaults, NodeFault, NodeFaults, PeerRules, Refusal, Rules, refuse,
+};
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
@@ -33,55 +35,55 @@ impl Network {
         *self == Self::default()
     }
 
-    /// Takes what a verb leaves behind among so many nodes.
+    /// Takes what a command leaves behind among so many nodes.
     ///
     /// # Errors
-    /// If the verb does not fit these nodes. Nothing is changed then.
-    pub fn apply(&mut self, verb: &Verb, nodes: usize) -> Result<(), Refusal> {
+    /// If the command does not fit these nodes. Nothing is changed then.
+    pub fn apply(&mut self, verb: &FaultCommand, nodes: usize) -> Result<(), Refusal> {
         if let Some(node) = verb.nodes().into_iter().find(|node| *node >= nodes) {
             refuse!("there is no node {node}; nodes are 0 to {}", nodes.saturating_sub(1));
         }
         match verb {
-            Verb::Partition(groups) => self.partition(groups, nodes)?,
-            Verb::Heal => self.heal(),
-            Verb::Link(order) => {
+            FaultCommand::Partition(groups) => self.partition(groups, nodes)?,
+            FaultCommand::Heal => self.heal(),
+            FaultCommand::Link(order) => {
                 order.check()?;
                 order.links(nodes).for_each(|link| self.treat(link));
             }
-            Verb::Fault(new) => {
+            FaultCommand::Fault(new) => {
                 new.check(nodes)?;
                 self.faults.retain(|old| !new.replaces(old));
                 self.faults.push(new.clone());
             }
-            Verb::Act(node, Act::Lose { what: File::Ledger }) => self.undo(&Fault::Corrupt.of(*node), nodes),
-            Verb::Act(..) | Verb::Add | Verb::HardFork(_) => {}
+            FaultCommand::Act(node, Act::Lose { what: File::Ledger }) => self.undo(&Fault::Corrupt.of(*node), nodes),
+            FaultCommand::Act(..) | FaultCommand::Add | FaultCommand::HardFork(_) => {}
         }
         Ok(())
     }
 
-    /// Removes what a verb has left behind, unless a later one has replaced it.
-    pub fn undo(&mut self, verb: &Verb, nodes: usize) {
+    /// Removes what a command has left behind, unless a later one has replaced it.
+    pub fn undo(&mut self, verb: &FaultCommand, nodes: usize) {
         match verb {
-            Verb::Partition(groups) if *groups == self.groups => self.groups.clear(),
-            Verb::Link(order) => {
+            FaultCommand::Partition(groups) if *groups == self.groups => self.groups.clear(),
+            FaultCommand::Link(order) => {
                 for mut link in order.links(nodes) {
                     let lasts = |flow: &Flow| {
                         link.carries(*flow) && self.treatment(link.from, link.to, *flow) == Some(link.treatment)
                     };
                     link.protocols = Flow::ALL.into_iter().filter(lasts).collect();
                     if !link.protocols.is_empty() {
-                        self.treat(Link { treatment: Treatment::default(), ..link });
+                        self.treat(Link { treatment: LinkFaults::default(), ..link });
                     }
                 }
             }
-            Verb::Fault(fault) => self.faults.retain(|other| other != fault),
+            FaultCommand::Fault(fault) => self.faults.retain(|other| other != fault),
             _ => {}
         }
     }
 
     /// What is done to one protocol on one direction of a link, apart from a partition.
     #[must_use]
-    pub fn treatment(&self, from: usize, to: usize, flow: Flow) -> Option<Treatment> {
+    pub fn treatment(&self, from: usize, to: usize, flow: Flow) -> Option<LinkFaults> {
         self.links
             .iter()
             .find(|link| (link.from, link.to) == (from, to) && link.carries(flow))
@@ -96,10 +98,10 @@ impl Network {
 
     /// What a node does wrong among the nodes with these identities.
     #[must_use]
-    pub fn conduct(&self, node: usize, identities: impl Iterator<Item = String>) -> Conduct {
+    pub fn conduct(&self, node: usize, identities: impl Iterator<Item = String>) -> NodeFaults {
         let faults: Vec<_> =
             self.faults.iter().filter(|fault| fault.node == node).map(|own| own.fault.clone()).collect();
-        Conduct { identities: identities.filter(|_| !faults.is_empty()).collect(), faults }
+        NodeFaults { identities: identities.filter(|_| !faults.is_empty()).collect(), faults }
     }
 
     /// Splits `nodes` nodes into groups, which replace the previous ones.
@@ -128,11 +130,11 @@ impl Network {
         for old in self.links.iter_mut().filter(|old| (old.from, old.to) == (link.from, link.to)) {
             let rest: Vec<Flow> = named(old).into_iter().filter(|flow| !new.contains(flow)).collect();
             // An empty list means all protocols, so an old treatment with none left must be removed.
-            old.treatment = if rest.is_empty() { Treatment::default() } else { old.treatment };
+            old.treatment = if rest.is_empty() { LinkFaults::default() } else { old.treatment };
             old.protocols = rest;
         }
-        self.links.retain(|old| old.treatment != Treatment::default());
-        if link.treatment != Treatment::default() {
+        self.links.retain(|old| old.treatment != LinkFaults::default());
+        if link.treatment != LinkFaults::default() {
             self.links.push(link);
         }
     }
@@ -175,7 +177,7 @@ impl Network {
                 }
             }
             if self.group_of(node) != self.group_of(other) {
-                let block = Treatment { block: true, ..Treatment::default() };
+                let block = LinkFaults { block: true, ..LinkFaults::default() };
                 peer.outbound.extend(Flow::ALL.map(|flow| (flow, block)));
                 peer.unheard.extend(Flow::ALL);
             }
@@ -217,7 +219,7 @@ impl Network {
 mod tests {
     use super::*;
 
-    const BLOCK: Treatment = Treatment {
+    const BLOCK: LinkFaults = LinkFaults {
         block: true,
         loss_percent: 0.0,
         delay_ms: 0,
@@ -289,7 +291,7 @@ mod tests {
         let mut network = Network::default();
         network.treat(Link { from: 0, to: 1, protocols: Vec::new(), treatment: BLOCK });
         assert_eq!(heard(&network, 2), "1>0");
-        let slow = Treatment { delay_ms: 9, ..Treatment::default() };
+        let slow = LinkFaults { delay_ms: 9, ..LinkFaults::default() };
         network.treat(Link { from: 0, to: 1, protocols: Vec::new(), treatment: slow });
         assert_eq!((heard(&network, 2).as_str(), network.links.len()), ("0>1 1>0", 1));
         network.partition(&[vec![0], vec![1]], 2).expect("two groups");
@@ -301,13 +303,13 @@ mod tests {
     #[test]
     fn a_link_is_treated_in_the_named_protocols_until_it_is_treated_otherwise() {
         let mut network = Network::default();
-        let slow = Treatment { delay_ms: 9, loss_percent: 2.5, ..Treatment::default() };
+        let slow = LinkFaults { delay_ms: 9, loss_percent: 2.5, ..LinkFaults::default() };
         network.treat(Link { from: 1, to: 0, protocols: vec![Flow::Turbine], treatment: slow });
         let rules = network.rules(1, 7, &endpoints(2));
         assert_eq!((rules.order, rules.peers[0].outbound.get(&Flow::Turbine)), (7, Some(&slow)));
         assert_eq!(rules.peers[0].outbound.len(), 1);
         assert_eq!(network.links[0].to_string(), "1 to 0: loses 2.5 %, 9 ms late (turbine)");
-        network.treat(Link { from: 1, to: 0, protocols: Vec::new(), treatment: Treatment::default() });
+        network.treat(Link { from: 1, to: 0, protocols: Vec::new(), treatment: LinkFaults::default() });
         assert!(network.is_whole());
     }
 
@@ -315,7 +317,7 @@ mod tests {
     fn of_two_treatments_the_newest_counts_in_each_protocol_and_the_other_in_the_rest() {
         let mut network = Network::default();
         let lay = |network: &mut Network, protocols: &[Flow], loss_percent: f64, delay_ms: u32| {
-            let treatment = Treatment { loss_percent, delay_ms, ..Treatment::default() };
+            let treatment = LinkFaults { loss_percent, delay_ms, ..LinkFaults::default() };
             network.treat(Link { from: 0, to: 1, protocols: protocols.to_vec(), treatment });
         };
         let does = |network: &Network, flow: Flow| {

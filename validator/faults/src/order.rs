@@ -1,6 +1,6 @@
 //! Reads a verb and its time, from the command line or from a line of a file.
 
-use crate::{Act, ExtraFault, Fault, Refusal, Span, Verb, link::LinkArgs, notation};
+use crate::{Act, ExtraFault, Fault, FaultCommand, Refusal, Span, link::LinkArgs, notation};
 use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand, error::ErrorKind};
 use std::{fmt, str::FromStr};
 
@@ -10,7 +10,7 @@ const AT_ONCE: [&str; 5] = ["restart", "resume", "lose", "heal", "add"];
 /// A verb, and after what time it is undone.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Order {
-    pub verb: Verb,
+    pub verb: FaultCommand,
     pub span: Option<Span>,
 }
 
@@ -88,20 +88,20 @@ impl FromArgMatches for Order {
         let verb = if Other::has_subcommand(name) {
             match Other::from_arg_matches(matches)? {
                 Other::Restart { node: Some(node), vote_without_tower, .. } => {
-                    Verb::Act(node, Act::Restart { vote_without_tower })
+                    FaultCommand::Act(node, Act::Restart { vote_without_tower })
                 }
-                Other::Restart { hard_fork, .. } => Verb::HardFork(hard_fork.flatten()),
-                Other::Partition { groups } => Verb::Partition(notation::groups(&groups).map_err(invalid)?),
-                Other::Heal => Verb::Heal,
-                Other::Link(link) => Verb::Link(link.order()),
-                Other::Add => Verb::Add,
+                Other::Restart { hard_fork, .. } => FaultCommand::HardFork(hard_fork.flatten()),
+                Other::Partition { groups } => FaultCommand::Partition(notation::groups(&groups).map_err(invalid)?),
+                Other::Heal => FaultCommand::Heal,
+                Other::Link(link) => FaultCommand::Link(link.order()),
+                Other::Add => FaultCommand::Add,
             }
         } else if Fault::has_subcommand(name) {
             Fault::from_arg_matches(matches)?.of(node())
         } else if ExtraFault::has_subcommand(name) {
             Fault::from(ExtraFault::from_arg_matches(matches)?).of(node())
         } else {
-            Verb::Act(node(), Act::from_arg_matches(matches)?)
+            FaultCommand::Act(node(), Act::from_arg_matches(matches)?)
         };
         let words = own.try_get_many::<String>("for").ok().flatten();
         let span = words.map(|words| words.cloned().collect::<Vec<_>>().join(" ").parse()).transpose();

@@ -1,15 +1,15 @@
 //! Tells which faults can halt a cluster beyond what `heal` repairs.
 
-use crate::{Act, Fault, File, Flaw, Network, NodeFault, Verb, Withheld};
+use crate::{Act, Fault, FaultCommand, File, Flaw, Network, NodeFault, Withheld};
 use sundog_types::ConsensusKind;
 
 impl Network {
     /// Under Alpenglow, a warning if `verb` gives Byzantine validators a fifth of the stake or more.
     #[must_use]
-    pub fn byzantine_risk(&self, verb: &Verb, stakes: &[u64]) -> Option<String> {
+    pub fn byzantine_risk(&self, verb: &FaultCommand, stakes: &[u64]) -> Option<String> {
         let is_byzantine = |one: &NodeFault| one.fault.is_lie() || one.fault == Fault::Diverge;
         let mut after = self.clone();
-        if !matches!(verb, Verb::Fault(new) if is_byzantine(new)) || after.apply(verb, stakes.len()).is_err() {
+        if !matches!(verb, FaultCommand::Fault(new) if is_byzantine(new)) || after.apply(verb, stakes.len()).is_err() {
             return None;
         }
         let lies = |node: &usize| after.faults.iter().any(|one| one.node == *node && is_byzantine(one));
@@ -26,7 +26,7 @@ impl Network {
 
     /// Whether `verb` leaves no connected supermajority of voters. `stakes` is as for [`Self::halt_risk`].
     #[must_use]
-    pub fn stops_rooting(&self, verb: &Verb, stakes: &[(u64, bool)]) -> bool {
+    pub fn stops_rooting(&self, verb: &FaultCommand, stakes: &[(u64, bool)]) -> bool {
         let mut after = self.clone();
         if !verb.lasts() || after.apply(verb, stakes.len()).is_err() {
             return false;
@@ -34,7 +34,7 @@ impl Network {
         let mut groups = std::collections::BTreeMap::<_, u128>::new();
         for (node, (stake, runs)) in stakes.iter().enumerate() {
             let is_stopped =
-                matches!(verb, Verb::Act(target, _) if *target == node) || after.has(node, Fault::FullDisk);
+                matches!(verb, FaultCommand::Act(target, _) if *target == node) || after.has(node, Fault::FullDisk);
             if *runs && !is_stopped && !after.has(node, Fault::Withhold { what: Withheld::Votes }) {
                 *groups.entry(after.group_of(node)).or_default() += u128::from(*stake);
             }
@@ -46,7 +46,7 @@ impl Network {
     /// A warning if `verb`, on top of these faults, can halt a cluster with these stakes for good. `stakes` pairs each
     /// node's stake with whether the node is running.
     #[must_use]
-    pub fn halt_risk(&self, verb: &Verb, stakes: &[(u64, bool)]) -> Option<String> {
+    pub fn halt_risk(&self, verb: &FaultCommand, stakes: &[(u64, bool)]) -> Option<String> {
         let mut after = self.clone();
         after.apply(verb, stakes.len()).ok()?;
         let total: u128 = stakes.iter().map(|(stake, _)| u128::from(*stake)).sum();
@@ -58,7 +58,7 @@ impl Network {
             fault => *fault == Fault::Diverge,
         };
         let why = match verb {
-            Verb::Fault(NodeFault { node: leader, fault: Fault::Equivocate { to } }) => {
+            FaultCommand::Fault(NodeFault { node: leader, fault: Fault::Equivocate { to } }) => {
                 let every_other = (0..stakes.len()).filter(|node| node != leader).step_by(2).collect();
                 let second = if to.is_empty() { &every_other } else { to };
                 let side = |gets_second| stake_of(&|node| stakes[node].1 && second.contains(&node) == gets_second);
@@ -70,12 +70,12 @@ impl Network {
                     return None;
                 }
             }
-            Verb::Fault(new) if strays(&new.fault) => {
+            FaultCommand::Fault(new) if strays(&new.fault) => {
                 let astray = stake_of(&|node| after.faults.iter().any(|one| one.node == node && strays(&one.fault)));
                 (astray * 3 >= total)
                     .then_some("a third of the stake or more will vote for banks that the rest rejects")?
             }
-            Verb::Act(node, Act::Lose { what: File::Tower | File::Votes })
+            FaultCommand::Act(node, Act::Lose { what: File::Tower | File::Votes })
                 if u128::from(stakes[*node].0) * 3 >= total =>
             {
                 "a third of the stake or more will refuse to vote without its tower"

@@ -1,6 +1,6 @@
 //! What one node is to do wrong: plain data, checked before it takes effect.
 
-use crate::Conduct;
+use crate::NodeFaults;
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,6 +41,9 @@ impl Flow {
     pub const ALL: [Self; 6] = [Self::Gossip, Self::Turbine, Self::Repair, Self::Votes, Self::Transactions, Self::Sync];
 }
 
+// Released signatures fix the name of the definition.
+pub use self::Treatment as LinkFaults;
+
 /// What is done to packets that are sent to a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -59,7 +62,7 @@ pub struct Treatment {
     pub rate_kbit: Option<u32>,
 }
 
-impl Treatment {
+impl LinkFaults {
     /// Checks the ranges.
     ///
     /// # Errors
@@ -91,7 +94,7 @@ pub struct PeerRules {
     /// Protocols in which packets from it are ignored.
     pub unheard: BTreeSet<Flow>,
     /// What is done to the packets that are sent to it.
-    pub outbound: BTreeMap<Flow, Treatment>,
+    pub outbound: BTreeMap<Flow, LinkFaults>,
 }
 
 /// All fault rules of a node. A new table replaces the one before it.
@@ -104,7 +107,7 @@ pub struct Rules {
     pub peers: Vec<PeerRules>,
     /// The faults of the node itself.
     #[serde(default)]
-    pub conduct: Conduct,
+    pub conduct: NodeFaults,
 }
 
 /// Why rules cannot be followed.
@@ -162,7 +165,7 @@ impl Rules {
         if self.peers.iter().any(|peer| peer.addresses.len() > ADDRESSES_MAX) {
             return Err(RulesError::TooMany { what: "addresses per peer", most: ADDRESSES_MAX });
         }
-        self.peers.iter().flat_map(|peer| peer.outbound.values()).try_for_each(Treatment::validate)
+        self.peers.iter().flat_map(|peer| peer.outbound.values()).try_for_each(LinkFaults::validate)
     }
 }
 
@@ -172,7 +175,7 @@ mod tests {
 
     #[test]
     fn rules_are_read_as_they_were_written() {
-        let treatment = Treatment { loss_percent: 12.5, delay_ms: 50, rate_kbit: Some(100), ..Treatment::default() };
+        let treatment = LinkFaults { loss_percent: 12.5, delay_ms: 50, rate_kbit: Some(100), ..LinkFaults::default() };
         let peer = PeerRules {
             identity: "x".into(),
             addresses: vec![([127, 0, 0, 1], 8_000).into()],
@@ -202,10 +205,10 @@ mod tests {
         refused(&peers(&PeerRules { addresses, ..PeerRules::default() }, 1), "addresses");
         let with = |treatment| PeerRules { outbound: [(Flow::Votes, treatment)].into(), ..PeerRules::default() };
         let bad = [
-            (Treatment { loss_percent: 100.1, ..Treatment::default() }, "loss"),
-            (Treatment { duplicate_percent: -1.0, ..Treatment::default() }, "duplicate"),
-            (Treatment { delay_ms: 1, jitter_ms: DELAY_MS_MAX, ..Treatment::default() }, "delay"),
-            (Treatment { rate_kbit: Some(7), ..Treatment::default() }, "rate"),
+            (LinkFaults { loss_percent: 100.1, ..LinkFaults::default() }, "loss"),
+            (LinkFaults { duplicate_percent: -1.0, ..LinkFaults::default() }, "duplicate"),
+            (LinkFaults { delay_ms: 1, jitter_ms: DELAY_MS_MAX, ..LinkFaults::default() }, "delay"),
+            (LinkFaults { rate_kbit: Some(7), ..LinkFaults::default() }, "rate"),
         ];
         for (treatment, part) in bad {
             refused(&peers(&with(treatment), 1), part);

@@ -2,7 +2,7 @@
 
 use std::{fmt, net::IpAddr, str::FromStr};
 
-/// An entry of [`Conduct::identities`](crate::Conduct::identities): `IDENTITY`, or `IDENTITY@IP`.
+/// An entry of [`NodeFaults::identities`](crate::NodeFaults::identities): `IDENTITY`, or `IDENTITY@IP`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Target {

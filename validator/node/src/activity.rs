@@ -14,7 +14,7 @@ use std::{
 use sundog_gossip::machine::message_log::MessageLog;
 use sundog_ledger::FrozenBlock;
 use sundog_telemetry::{
-    BlockKey, Who,
+    BlockKey, NodeId,
     trace::{Milestone, Record, Route, VoteKind, VoteLog},
 };
 use sundog_types::{
@@ -199,7 +199,7 @@ fn is_gossip_vote(done: &Done) -> bool {
 
 fn tower_vote(vote: &VoteOnWire, route: Route) -> Record {
     let block = (Slot::new(vote.last_slot().unwrap_or_default()), vote.hash).into();
-    Record::Vote { voter: Who::of(&vote.vote_account), block, kind: VoteKind::Tower, route }
+    Record::Vote { voter: NodeId::of(&vote.vote_account), block, kind: VoteKind::Tower, route }
 }
 
 fn ballot(voter: &Pubkey, vote: alpenglow::Vote, route: Route) -> Record {
@@ -209,7 +209,7 @@ fn ballot(voter: &Pubkey, vote: alpenglow::Vote, route: Route) -> Record {
         alpenglow::Vote::Finalize(_) => VoteKind::Finalize,
         alpenglow::Vote::Skip(_) | alpenglow::Vote::SkipFallback(_) => VoteKind::Skip,
     };
-    Record::Vote { voter: Who::of(voter), block: BlockKey(vote.slot().get(), 0), kind, route }
+    Record::Vote { voter: NodeId::of(voter), block: BlockKey(vote.slot().get(), 0), kind, route }
 }
 
 #[cfg(test)]

@@ -7,7 +7,8 @@ use sundog_cheats::Timeline;
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
 use sundog_telemetry::{
-    Cause, Failure, FailureKind, Hold, LEADERS_AT_ONCE, Member, Note, State, Totals, Vote, What, Who, event::Code,
+    Cause, Failure, FailureKind, Hold, LEADERS_AT_ONCE, Member, NodeId, Note, NoteKind, State, Totals, Vote,
+    event::Code,
 };
 use sundog_types::{
     Hash, Pubkey, Slot, alpenglow,
@@ -39,7 +40,7 @@ impl Observer {
     /// An observer of the node with this identity.
     #[must_use]
     pub fn new(identity: &Pubkey) -> Self {
-        let (witness, hashes) = (Witness::new(Who::of(identity)), BoundedMap::new(HASHES_MAX, Evict::Lowest));
+        let (witness, hashes) = (Witness::new(NodeId::of(identity)), BoundedMap::new(HASHES_MAX, Evict::Lowest));
         Self { witness, view: None, hashes, leaders_end: 0, gossip_at: 0 }
     }
 
@@ -105,13 +106,14 @@ impl Observer {
         self.witness.reached(state, totals, view.vote_view.tower().and_then(|tower| tower.decision.as_ref()));
         if self.witness.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {
             self.gossip_at = self.witness.at;
-            let knows = view.peers.iter().map(|peer| Who::of(&peer.identity)).filter(|peer| *peer != self.witness.me);
-            let pushes = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| Who::of(peer)).collect_set();
-            self.witness.note(What::Gossip { knows: knows.collect(), pushes: pushes.into_iter().collect() });
+            let knows =
+                view.peers.iter().map(|peer| NodeId::of(&peer.identity)).filter(|peer| *peer != self.witness.me);
+            let pushes = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| NodeId::of(peer)).collect_set();
+            self.witness.note(NoteKind::Gossip { knows: knows.collect(), pushes: pushes.into_iter().collect() });
         }
         let noted = self.view.as_ref().map_or(&[][..], |before| before.rounds());
         for round in view.rounds().iter().rev().filter(|round| !noted.contains(round)) {
-            self.witness.note(What::Round(round.clone()));
+            self.witness.note(NoteKind::Round(round.clone()));
         }
         self.view = Some(Arc::clone(view));
     }
@@ -120,9 +122,9 @@ impl Observer {
         self.leaders_end = self.leaders_end.max(clock - clock % LEADERS_AT_ONCE);
         while self.leaders_end < clock + 2 * LEADERS_AT_ONCE {
             let from = self.leaders_end;
-            let leader = |slot| Some(Who::of(&view.leaders.leader(Slot::new(slot))?));
+            let leader = |slot| Some(NodeId::of(&view.leaders.leader(Slot::new(slot))?));
             let Some(leaders) = (from..from + LEADERS_AT_ONCE).map(leader).collect() else { return };
-            self.witness.note(What::Leaders { from, leaders });
+            self.witness.note(NoteKind::Leaders { from, leaders });
             self.leaders_end += LEADERS_AT_ONCE;
         }
     }
@@ -135,16 +137,16 @@ impl Observer {
             }
             (Event::VoteSeen { vote, .. }, Some(view)) => {
                 let stakes = view.processed.current_epoch_stakes();
-                let voter = stakes.by_vote_account.get(&vote.vote_account).map(|stake| Who::of(&stake.node));
+                let voter = stakes.by_vote_account.get(&vote.vote_account).map(|stake| NodeId::of(&stake.node));
                 if let Some(voter) = voter.filter(|voter| *voter != self.witness.me) {
-                    self.witness.note(What::Vote(Vote::new(voter, vote)));
+                    self.witness.note(NoteKind::Vote(Vote::new(voter, vote)));
                 }
             }
             (Event::Ballot { voter, vote: alpenglow::Vote::Notarize(block), .. }, Some(view)) => {
                 // A vote may leave after its block has lost, and then says nothing about the root.
                 let root = if view.fork.contains(&block.slot) { view.finalized.slot().get() } else { 0 };
                 let block = (block.slot, self.hashes.get(&block.slot).copied().unwrap_or_default()).into();
-                self.witness.note(What::Vote(Vote { voter: Who::of(voter), block, root, tower: Vec::new() }));
+                self.witness.note(NoteKind::Vote(Vote { voter: NodeId::of(voter), block, root, tower: Vec::new() }));
             }
             _ => describe(event, &self.witness.timeline).into_iter().for_each(|what| self.witness.note(what)),
         }
@@ -153,7 +155,7 @@ impl Observer {
     fn block(&mut self, FrozenBlock { slot, meta, transactions, .. }: &FrozenBlock) {
         self.hashes.insert(*slot, meta.bank_hash);
         let others = || transactions.iter().filter(|executed| !is_simple_vote(&executed.transaction));
-        self.witness.note(What::Block {
+        self.witness.note(NoteKind::Block {
             key: (*slot, meta.bank_hash).into(),
             parent: (meta.parent, self.hashes.get(&meta.parent).copied().unwrap_or_default()).into(),
             transactions: others().count() as u64,
@@ -165,7 +167,7 @@ impl Observer {
                 .view
                 .as_ref()
                 .and_then(|view| view.leaders.leader(*slot))
-                .is_some_and(|leader| Who::of(&leader) == self.witness.me)
+                .is_some_and(|leader| NodeId::of(&leader) == self.witness.me)
         {
             self.witness.made(*slot, meta.parent);
         }
@@ -193,7 +195,7 @@ fn trouble(view: &View) -> Option<&'static str> {
 }
 
 /// The code and the text of an event that is not routine. The text has RPC's slot numbers.
-fn describe(event: &Event, timeline: &Timeline) -> Option<What> {
+fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
     let number = |slot: &Slot| timeline.rpc_slot(*slot);
     Some(match event {
         Event::Lost { slot, .. } => Code::BlockDumped

@@ -10,7 +10,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_localnet::nodes::Nodes;
 use sundog_queries::{
     Unanswered, query,
-    shreds::{Arrival, How, ShredKind},
+    shreds::{Arrival, ArrivalPath, ShredKind},
 };
 use sundog_terminal::{
     say_json,
@@ -62,7 +62,7 @@ struct Receiver {
     first_ms: u64,
     complete_ms: Option<u64>,
     /// By how they arrived.
-    data_shreds: BTreeMap<How, u64>,
+    data_shreds: BTreeMap<ArrivalPath, u64>,
 }
 
 /// The data and coding shreds that one node accepted from another through the tree.
@@ -127,7 +127,7 @@ impl Spread {
                 if *kind == ShredKind::Data {
                     *data_shreds.entry(*how).or_default() += 1;
                 }
-                if let Some(from) = from.as_ref().filter(|_| *how == How::Turbine) {
+                if let Some(from) = from.as_ref().filter(|_| *how == ArrivalPath::Turbine) {
                     *senders.entry(names.of_identity(from).to_owned()).or_default() += 1;
                 }
             }
@@ -160,7 +160,7 @@ impl Spread {
             let rest = if self.direct { "which nodes fill in without receiving it" } else { "which fills up the sets" };
             lines.push(format!("{} of the data shreds are empty padding, {rest}.", grouped(self.padding_shreds)));
         }
-        if self.nodes.iter().any(|node| node.data_shreds.contains_key(&How::Recovered)) {
+        if self.nodes.iter().any(|node| node.data_shreds.contains_key(&ArrivalPath::Recovered)) {
             lines.push(
                 "A node recovers a set as soon as it can, so a recovered shred may only have been late.".to_owned(),
             );
@@ -204,14 +204,14 @@ impl Spread {
 
 impl Receiver {
     fn row(&self) -> [String; 4] {
-        const VERBS: [(How, &str); 7] = [
-            (How::Own, "produced"),
-            (How::Turbine, "received"),
-            (How::Recovered, "recovered"),
-            (How::Repair, "repaired"),
-            (How::Synced, "fetched while catching up"),
-            (How::Stored, "read from disk"),
-            (How::Padding, "of padding filled in"),
+        const VERBS: [(ArrivalPath, &str); 7] = [
+            (ArrivalPath::Own, "produced"),
+            (ArrivalPath::Turbine, "received"),
+            (ArrivalPath::Recovered, "recovered"),
+            (ArrivalPath::Repair, "repaired"),
+            (ArrivalPath::Synced, "fetched while catching up"),
+            (ArrivalPath::Stored, "read from disk"),
+            (ArrivalPath::Padding, "of padding filled in"),
         ];
         let mut counts = Vec::new();
         for (how, verb) in VERBS {

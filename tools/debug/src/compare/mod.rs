@@ -272,14 +272,14 @@ impl Comparer {
 mod tests {
     use super::*;
     use serde_json::{Value, json};
-    use sundog_queries::{Silence, Unanswered, Who};
+    use sundog_queries::{NodeId, Silence, Unanswered};
 
     /// A node that has evicted every recording.
     struct Forgetful;
 
     impl Source for Forgetful {
-        fn get(&self, _: &str, _: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
-            Ok(vec![Reply { node: Who(0), name: "node-0".to_owned(), facts: json!({"recording": null}) }])
+        fn get(&self, _: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
+            Ok(vec![Reply { node: NodeId(0), name: "node-0".to_owned(), facts: json!({"recording": null}) }])
         }
 
         fn miss(&self, _: Silence) {}
@@ -290,7 +290,7 @@ mod tests {
         let run = |id: u64| json!({"id": id, "message_hash": id.to_string(), "kind": "block", "slot": 1, "parent_hash": "", "units": 1});
         let facts = serde_json::from_value(json!({"executions": [run(0), run(1), run(2)]})).unwrap();
         let mut comparer = Comparer { capacity: 2, ..Comparer::new(&Workspace::new("".as_ref()), None) };
-        comparer.read_page(&Forgetful, &Reply { node: Who(0), name: String::new(), facts });
+        comparer.read_page(&Forgetful, &Reply { node: NodeId(0), name: String::new(), facts });
 
         let Comparison { transactions, incomplete, .. } = comparer.finish();
         assert_eq!((transactions, incomplete.len()), (0, 2));

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use std::cell::Cell;
-use sundog_queries::{Reply, Silence, Source, Unanswered, Who};
+use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
 
 /// How often a request is sent. A node that is too slow has used up the whole timeout, so there is no pause.
 pub(super) const ATTEMPTS: usize = 3;
@@ -21,7 +21,7 @@ impl<'a> Retrying<'a> {
 }
 
 impl Source for Retrying<'_> {
-    fn get(&self, path: &str, only: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
+    fn get(&self, path: &str, only: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
         let mut response = self.node.get(path, only);
         for _ in 1..ATTEMPTS {
             if response.is_err() && !self.is_silent.get() {

@@ -8,7 +8,7 @@ use sundog_debug::{
     Workspace,
     coverage::{BranchShare, Collector, Coverage, FileCoverage, Survey},
 };
-use sundog_queries::{Reply, Silence, Source, Unanswered, Who};
+use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
 
 const SHOP: &[u8] = include_bytes!("../shop/shop.so");
 const SHOP_SOURCE: &str = include_str!("../shop/shop.rs");
@@ -18,12 +18,12 @@ const RESTOCK: u64 = 1;
 struct Node<'a>(&'a Chain, Cell<usize>);
 
 impl Source for Node<'_> {
-    fn get(&self, path: &str, _: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
+    fn get(&self, path: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
         let path = path.trim_start_matches("explore/").replace("?from=", "/from=");
         if path.starts_with("recording") && self.1.replace(self.1.get().saturating_sub(1)) > 0 {
             return Err(Unanswered::by_this_node("did not respond in time"));
         }
-        Ok(vec![Reply { node: Who(0), name: "node-0".to_owned(), facts: self.0.respond(&path) }])
+        Ok(vec![Reply { node: NodeId(0), name: "node-0".to_owned(), facts: self.0.respond(&path) }])
     }
 
     fn miss(&self, _: Silence) {}

@@ -10,7 +10,7 @@ use sundog_debug::{
         report::{Cause, Comparison},
     },
 };
-use sundog_queries::{Reply, Silence, Source, Unanswered, Who, query};
+use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered, query};
 use sundog_runtime::{
     bank::retained::{self, Replayer},
     genesis::code_address,
@@ -34,9 +34,9 @@ const DATA: i16 = 96;
 struct Node<'a>(&'a Chain);
 
 impl Source for Node<'_> {
-    fn get(&self, path: &str, _: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
+    fn get(&self, path: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
         let facts = self.0.respond(path.trim_start_matches("explore/"));
-        Ok(vec![Reply { node: Who(0), name: "node-0".to_owned(), facts }])
+        Ok(vec![Reply { node: NodeId(0), name: "node-0".to_owned(), facts }])
     }
 
     fn miss(&self, _: Silence) {}

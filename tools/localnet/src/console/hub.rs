@@ -26,7 +26,8 @@ use sundog_queries::{Facts as _, Unanswered, pages::Abilities};
 use sundog_terminal::invocation::Invocation;
 use sundog_types::Pubkey;
 use sundog_watch::{
-    About, Answer, Batch, Cause, Hold, Journal, Member, Note, Numbering, OverloadWatch, Question, State, What, Who,
+    About, Answer, Batch, Cause, Hold, Journal, Member, NodeId, Note, NoteKind, Numbering, OverloadWatch, Question,
+    State,
 };
 
 /// Notes that are kept: ten minutes of three nodes, in 5 MB.
@@ -88,11 +89,11 @@ impl Gathered {
         let lags_on_purpose = self.gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&place));
         for mut note in notes {
             // A console finds nodes that have long been running, and its timeline has no place for their earlier events.
-            if self.console.is_some() && note.at < self.journal.about.began && matches!(note.what, What::Event(_)) {
+            if self.console.is_some() && note.at < self.journal.about.began && matches!(note.what, NoteKind::Event(_)) {
                 continue;
             }
             self.saturation.iter_mut().for_each(|watch| watch.note(place, is_first, &note));
-            if let What::State(state) = &mut note.what {
+            if let NoteKind::State(state) = &mut note.what {
                 amend_holds(state, self.cluster.nodes[place].stake, vacant);
                 if is_first && let Some(saturation) = self.saturation.as_ref().and_then(SaturationWatch::saturation) {
                     saturation.amend(state);
@@ -155,7 +156,7 @@ impl Hub {
         let mut watch = OverloadWatch::default();
         while let Some((load, cpus)) = load_average() {
             if let Some(event) = watch.update(unix_ms(), load, cpus) {
-                let note = Note { at: unix_ms(), node: Who::ALL, what: watch.code().event(event) };
+                let note = Note { at: unix_ms(), node: NodeId::ALL, what: watch.code().event(event) };
                 lock(&self.gathered).journal.push(note);
             }
             thread::sleep(LOAD_EVERY);
@@ -278,7 +279,7 @@ impl Hub {
                 Some(_) => Source::Rpc(Box::new(Stock::new(&node.rpc))),
             });
             let note = |what| Note { at: unix_ms(), node: id, what };
-            let silence = |state| note(What::State(State { trouble: Some("silent".to_owned()), ..state }));
+            let silence = |state| note(NoteKind::State(State { trouble: Some("silent".to_owned()), ..state }));
             let on_our_clock = |note: Note| Note { at: clock_shift::time(note.at, offset_ms), ..note };
             let mut notes = match source.notes() {
                 Ok(batch) => Vec::from_iter(batch.notes.into_iter().map(on_our_clock)),
@@ -287,21 +288,21 @@ impl Hub {
             last = notes
                 .iter()
                 .rev()
-                .find_map(|note| if let What::State(state) = &note.what { Some(state.clone()) } else { None })
+                .find_map(|note| if let NoteKind::State(state) = &note.what { Some(state.clone()) } else { None })
                 .or(last);
             let confirmed = last.as_ref().map_or(0, |state| state.confirmed);
             if let Source::Rpc(_) = source {
                 // Sundog's nodes hear votes sooner, and with their towers.
                 notes.retain_mut(|note| match note.what {
-                    What::Vote(_) => {
-                        note.node = Who::ALL;
+                    NoteKind::Vote(_) => {
+                        note.node = NodeId::ALL;
                         !is_heard
                     }
-                    What::Event(_) => false,
+                    NoteKind::Event(_) => false,
                     _ => true,
                 });
                 let usage = node.pid.and_then(|pid| gauge.read(pid, &self.layout.dir.join(&node.ledger)));
-                notes.extend(usage.map(What::Usage).map(note));
+                notes.extend(usage.map(NoteKind::Usage).map(note));
             }
 
             let mut gathered = lock(&self.gathered);
@@ -348,7 +349,7 @@ impl Site for Hub {
             let mut facts = Abilities { faults: *has_faults, command }.to_json();
             // The released struct cannot gain a field.
             facts["engine_owns_processes"] = console.is_some().into();
-            return Ok([Answer { node: Who::ALL, facts }].into_iter().collect());
+            return Ok([Answer { node: NodeId::ALL, facts }].into_iter().collect());
         }
         self.relay.explore(&self.layout, &self.nodes(), lookup)
     }

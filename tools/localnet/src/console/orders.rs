@@ -5,15 +5,17 @@ use crate::{
     events::{Code, Problem},
 };
 use std::{fmt::Display, time::Duration};
-use sundog_faults::{Act, Fault, Network, NodeFault, Order, Timers, Verb};
+use sundog_faults::{Act, Fault, FaultCommand, Network, NodeFault, Order, Timers};
 use sundog_platform::clock::unix_ms;
 
 /// Whether only the owner of a node's process or files can carry out a verb.
-pub fn needs_processes(verb: &Verb) -> bool {
+pub fn needs_processes(verb: &FaultCommand) -> bool {
     match verb {
-        Verb::Act(..) | Verb::Add | Verb::HardFork(_) => true,
-        Verb::Fault(NodeFault { fault, .. }) => matches!(fault, Fault::FullDisk | Fault::Corrupt | Fault::Foreign),
-        Verb::Partition(_) | Verb::Link(_) | Verb::Heal => false,
+        FaultCommand::Act(..) | FaultCommand::Add | FaultCommand::HardFork(_) => true,
+        FaultCommand::Fault(NodeFault { fault, .. }) => {
+            matches!(fault, Fault::FullDisk | Fault::Corrupt | Fault::Foreign)
+        }
+        FaultCommand::Partition(_) | FaultCommand::Link(_) | FaultCommand::Heal => false,
     }
 }
 
@@ -25,7 +27,7 @@ pub fn engine_owns_processes(command: impl Display) -> Problem {
     ))
 }
 
-pub(crate) fn check_is_real(verb: &Verb) -> anyhow::Result<()> {
+pub(crate) fn check_is_real(verb: &FaultCommand) -> anyhow::Result<()> {
     anyhow::ensure!(
         !verb.is_simulated(),
         "only the simulator supports `{verb}`; put it in a file for `sundog scenario run`"
@@ -34,16 +36,16 @@ pub(crate) fn check_is_real(verb: &Verb) -> anyhow::Result<()> {
 }
 
 /// The cluster's faults after `heal` or a verb that it ends, and the text that reports them.
-pub(crate) fn changed_network(cluster: &Cluster, verb: &Verb) -> anyhow::Result<(Network, String)> {
+pub(crate) fn changed_network(cluster: &Cluster, verb: &FaultCommand) -> anyhow::Result<(Network, String)> {
     let (mut network, count) = (cluster.network.clone(), cluster.nodes.len());
     network.apply(verb, count)?;
     let message = match verb {
-        Verb::Partition(_) => format!("partitioned: {}", network.partitioned(count).unwrap_or_default()),
-        Verb::Link(_) => {
+        FaultCommand::Partition(_) => format!("partitioned: {}", network.partitioned(count).unwrap_or_default()),
+        FaultCommand::Link(_) => {
             let links: Vec<String> = network.links.iter().map(|link| format!("link {link}")).collect();
             if links.is_empty() { "no link has faults".into() } else { links.join("\n") }
         }
-        Verb::Fault(fault) => fault.sentence(),
+        FaultCommand::Fault(fault) => fault.sentence(),
         _ if cluster.network.faults.is_empty() => "all nodes can reach each other again".into(),
         _ => "all nodes can reach each other again, and all faults are cleared".into(),
     };
@@ -54,9 +56,9 @@ pub(crate) fn changed_network(cluster: &Cluster, verb: &Verb) -> anyhow::Result<
 pub(crate) fn with_ending(done: String, Order { verb, span }: &Order) -> String {
     match (span, verb) {
         (Some(span), _) => format!("{done}; it will be undone in {span}"),
-        (_, Verb::Partition(_) | Verb::Fault(_)) => format!("{done}; `sundog localnet heal` clears it"),
-        (_, Verb::Act(node, Act::Pause)) => format!("{done}; `sundog localnet resume {node}` resumes it"),
-        (_, Verb::Act(node, Act::Kill | Act::Stop)) => {
+        (_, FaultCommand::Partition(_) | FaultCommand::Fault(_)) => format!("{done}; `sundog localnet heal` clears it"),
+        (_, FaultCommand::Act(node, Act::Pause)) => format!("{done}; `sundog localnet resume {node}` resumes it"),
+        (_, FaultCommand::Act(node, Act::Kill | Act::Stop)) => {
             format!("{done}; `sundog localnet restart {node}` brings it back")
         }
         _ => done,
@@ -88,7 +90,7 @@ impl OrderTimers {
     }
 
     /// Removes and returns the verbs whose time is over.
-    pub(crate) fn take_due(&mut self, cluster: &mut Cluster) -> Vec<Verb> {
+    pub(crate) fn take_due(&mut self, cluster: &mut Cluster) -> Vec<FaultCommand> {
         let due = self.timers.due(unix_ms());
         self.list(cluster);
         due

@@ -9,7 +9,7 @@ use std::{
 use sundog_net::page::{Lookup, Subject, WorkspaceIdls};
 use sundog_platform::lock;
 use sundog_queries::decodable::{self, Part};
-use sundog_queries::{Answer, Gathered, Question, Reply, Source as _, Unanswered, Who, query::amend};
+use sundog_queries::{Answer, Gathered, NodeId, Question, Reply, Source as _, Unanswered, query::amend};
 use sundog_types::RpcSlot;
 
 /// How long IDLs are used before they are read again, since a build rewrites them.
@@ -36,7 +36,7 @@ impl Relay {
         if let Subject::Debug { signature, slot } = &lookup.subject {
             let _turn = lock(&self.tracing);
             let facts = json!(debugging::trace_on(Some(layout), nodes, signature, slot.map(RpcSlot::new)));
-            return Ok(Gathered { answers: vec![Answer { node: Who::ALL, facts }], silent: nodes.silent() });
+            return Ok(Gathered { answers: vec![Answer { node: NodeId::ALL, facts }], silent: nodes.silent() });
         }
 
         let mut gathered = gather(nodes, &format!("explore/{lookup}"), lookup.node)?;
@@ -52,7 +52,7 @@ impl Relay {
     }
 }
 
-fn gather(nodes: &Nodes, path: &str, only: Option<Who>) -> Result<Gathered, Unanswered> {
+fn gather(nodes: &Nodes, path: &str, only: Option<NodeId>) -> Result<Gathered, Unanswered> {
     let answers = nodes.get(path, only)?.into_iter().map(|Reply { node, facts, .. }| Answer { node, facts }).collect();
     Ok(Gathered { answers, silent: nodes.silent() })
 }

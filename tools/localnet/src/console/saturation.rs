@@ -7,7 +7,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
 };
-use sundog_watch::{Cause, Hold, Note, State, What};
+use sundog_watch::{Cause, Hold, Note, NoteKind, State};
 
 /// The slot time is measured over at least this long.
 const WINDOW_MS: u64 = 8_000;
@@ -95,9 +95,9 @@ impl SaturationWatch {
     /// Takes a note of any node. `is_timed`: this is the one whose clock is followed.
     pub(super) fn note(&mut self, node: usize, is_timed: bool, note: &Note) {
         match &note.what {
-            What::Usage(usage) => drop(self.usage.insert(node, usage.cpu_percent)),
-            What::Block { transactions, .. } if is_timed => self.transactions += transactions,
-            What::State(state) if is_timed => self.note_state(note.at, state),
+            NoteKind::Usage(usage) => drop(self.usage.insert(node, usage.cpu_percent)),
+            NoteKind::Block { transactions, .. } if is_timed => self.transactions += transactions,
+            NoteKind::State(state) if is_timed => self.note_state(note.at, state),
             _ => {}
         }
     }
@@ -153,16 +153,17 @@ impl SaturationWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_watch::{BlockKey, Usage, Who};
+    use sundog_watch::{BlockKey, NodeId, Usage};
 
     /// Ten nodes on two CPUs, which should have 400 ms slots.
     fn watched(slot_ms: u64, slots: u64, cpu_percent: f32, transactions: u64) -> SaturationWatch {
         let mut watch = SaturationWatch::new(400, 2);
         for (clock, node) in (0..=slots).flat_map(|clock| (0..10).map(move |node| (clock, node))) {
-            let block = What::Block { key: BlockKey(clock, 0), parent: BlockKey::default(), transactions, last: None };
-            let usage = What::Usage(Usage { cpu_percent, memory_bytes: 0, disk_bytes: 0 });
-            for what in [usage, block, What::State(State { clock, ..State::default() })] {
-                watch.note(node, node == 0, &Note { at: clock * slot_ms, node: Who::ALL, what });
+            let block =
+                NoteKind::Block { key: BlockKey(clock, 0), parent: BlockKey::default(), transactions, last: None };
+            let usage = NoteKind::Usage(Usage { cpu_percent, memory_bytes: 0, disk_bytes: 0 });
+            for what in [usage, block, NoteKind::State(State { clock, ..State::default() })] {
+                watch.note(node, node == 0, &Note { at: clock * slot_ms, node: NodeId::ALL, what });
             }
         }
         watch

@@ -2,7 +2,7 @@
 
 use crate::Layout;
 use serde::{Deserialize, Serialize};
-use sundog_faults::Verb;
+use sundog_faults::FaultCommand;
 use sundog_types::ConsensusKind;
 
 /// Only `sundog console` writes this, so it also tells that an engine owns the processes.
@@ -38,13 +38,13 @@ impl ConsoleInfo {
     }
 
     /// Why a fault would not take full effect, if a node that it involves takes no orders or has not reported its ports.
-    pub fn obstacle(&self, verb: &Verb, is_up: impl Fn(usize) -> bool) -> Option<String> {
+    pub fn obstacle(&self, verb: &FaultCommand, is_up: impl Fn(usize) -> bool) -> Option<String> {
         let count = self.hosts.len();
         let (enforcers, peers) = match verb {
-            Verb::Link(order) => order.links(count).map(|link| (link.from, link.to)).unzip(),
-            Verb::Fault(fault) => (vec![fault.node], Vec::new()),
+            FaultCommand::Link(order) => order.links(count).map(|link| (link.from, link.to)).unzip(),
+            FaultCommand::Fault(fault) => (vec![fault.node], Vec::new()),
             // The nodes in the groups also shut out those that are in none.
-            Verb::Partition(_) => (verb.nodes(), Vec::from_iter(0..count)),
+            FaultCommand::Partition(_) => (verb.nodes(), Vec::from_iter(0..count)),
             // Healing needs only some node that takes orders.
             _ if self.hosts.iter().any(|host| host.refuses_faults.is_none()) => return None,
             _ => (Vec::from_iter(0..count), Vec::new()),

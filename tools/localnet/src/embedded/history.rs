@@ -8,7 +8,7 @@ use sundog_net::{
     scrape,
 };
 use sundog_platform::clock::unix_ms;
-use sundog_watch::{Note, What};
+use sundog_watch::{Note, NoteKind};
 
 pub(super) struct History {
     /// The newest slot that a node had processed.
@@ -44,7 +44,7 @@ impl History {
     pub(super) fn filter(&self, node: usize, notes: &mut Vec<Note>) {
         notes.retain_mut(|note| {
             note.at = clock_shift::time(note.at, self.console.clock_offset_ms(node));
-            note.at >= self.ended_ms || !matches!(note.what, What::Event(_) | What::Broken(_))
+            note.at >= self.ended_ms || !matches!(note.what, NoteKind::Event(_) | NoteKind::Broken(_))
         });
     }
 

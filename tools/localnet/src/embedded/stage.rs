@@ -17,7 +17,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
-use sundog_faults::{Refusal, Verb, notation::listed, refuse};
+use sundog_faults::{FaultCommand, Refusal, notation::listed, refuse};
 use sundog_net::{
     client::{Client, Commitment, Preflight, RequestError, SignatureStatus},
     page::Remote,
@@ -155,10 +155,10 @@ impl LocalStage {
         Ok(())
     }
 
-    fn ask(&mut self, verb: &Verb, request: &Request) -> Result<(), Refusal> {
+    fn ask(&mut self, verb: &FaultCommand, request: &Request) -> Result<(), Refusal> {
         let done = control::ask(&self.layout, request);
         match self.read_cluster().and(done) {
-            Err(_) if matches!(verb, Verb::Act(node, _) if verb.needs_down().is_none() && matches!(self.life(*node), Life::Failed(_))) => {
+            Err(_) if matches!(verb, FaultCommand::Act(node, _) if verb.needs_down().is_none() && matches!(self.life(*node), Life::Failed(_))) => {
                 Ok(())
             }
             done => done.map(drop).map_err(|error| Refusal(format!("{error:#}"))),
@@ -247,11 +247,11 @@ impl Stage for LocalStage {
         true
     }
 
-    fn act(&mut self, verb: &Verb) -> Result<(), Refusal> {
+    fn act(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
         self.ask(verb, &Request::Order { line: verb.to_string() })
     }
 
-    fn undo(&mut self, verb: &Verb) -> Result<(), Refusal> {
+    fn undo(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
         self.ask(verb, &Request::Undo { line: verb.to_string() })
     }
 

@@ -8,7 +8,7 @@ use crate::{
     events::{Code, Problem},
 };
 use anyhow::{bail, ensure};
-use sundog_faults::{Act, Fault, File, Network, NodeFault, Order, Verb};
+use sundog_faults::{Act, Fault, FaultCommand, File, Network, NodeFault, Order};
 
 impl Localnet {
     /// Carries out an order, and returns what was done.
@@ -18,20 +18,22 @@ impl Localnet {
         self.timers.check(order)?;
 
         let done = match verb {
-            Verb::Partition(_) | Verb::Fault(_) | Verb::Link(_) | Verb::Heal => self.set_fault(verb)?,
-            Verb::Act(node, act) => self.act(*node, *act)?,
-            Verb::Add => {
+            FaultCommand::Partition(_) | FaultCommand::Fault(_) | FaultCommand::Link(_) | FaultCommand::Heal => {
+                self.set_fault(verb)?
+            }
+            FaultCommand::Act(node, act) => self.act(*node, *act)?,
+            FaultCommand::Add => {
                 let node = self.add(None)?;
                 format!(
                     "node-{node} was added as an unstaked node; its RPC is {}",
                     self.registry.cluster.nodes[node].rpc
                 )
             }
-            Verb::HardFork(slot) => hard_fork::restart(self, ledgers, *slot)?.to_string(),
+            FaultCommand::HardFork(slot) => hard_fork::restart(self, ledgers, *slot)?.to_string(),
         };
         self.timers.set(&mut self.registry.cluster, order)?;
 
-        if *verb == Verb::Heal && self.registry.gateway.is_some() {
+        if *verb == FaultCommand::Heal && self.registry.gateway.is_some() {
             return Ok(format!("{done}; the gateway's profile still applies"));
         }
         Ok(orders::with_ending(done, order))
@@ -47,13 +49,14 @@ impl Localnet {
         let boot = if vote_without_tower { Boot::VoteWithoutTower } else { Boot::Normal };
         let done = setups::restart(self, node, boot, change)?;
         // As after any restart, an earlier `kill --for` has nothing left to undo.
-        self.timers.set(&mut self.registry.cluster, &Order { verb: Verb::Act(node, Act::RESTART), span: None })?;
+        self.timers
+            .set(&mut self.registry.cluster, &Order { verb: FaultCommand::Act(node, Act::RESTART), span: None })?;
         Ok(done)
     }
 
-    fn can_do(&self, verb: &Verb) -> anyhow::Result<()> {
+    fn can_do(&self, verb: &FaultCommand) -> anyhow::Result<()> {
         orders::check_is_real(verb)?;
-        if let Verb::Fault(NodeFault { node, .. }) | Verb::Act(node, Act::Lose { .. }) = verb {
+        if let FaultCommand::Fault(NodeFault { node, .. }) | FaultCommand::Act(node, Act::Lose { .. }) = verb {
             self.faults.check_enabled().and(self.registry.check_exists(*node))?;
             ensure!(
                 !self.registry.is_agave(*node),
@@ -104,12 +107,12 @@ impl Localnet {
     }
 
     /// Carries out `heal`, or a verb that it ends. Returns what is wrong now.
-    fn set_fault(&mut self, verb: &Verb) -> anyhow::Result<String> {
+    fn set_fault(&mut self, verb: &FaultCommand) -> anyhow::Result<String> {
         self.faults.check_enabled()?;
         let (network, message) = orders::changed_network(&self.registry.cluster, verb)?;
         match verb {
-            Verb::Partition(_) => faults::check_partition(&self.registry, &network)?,
-            Verb::Link(order) => faults::check_link(&self.registry, order)?,
+            FaultCommand::Partition(_) => faults::check_partition(&self.registry, &network)?,
+            FaultCommand::Link(order) => faults::check_link(&self.registry, order)?,
             _ => {}
         }
         self.set_network(network).map(|()| message)
@@ -139,8 +142,8 @@ impl Localnet {
     }
 
     /// Ends what a verb has begun, as far as it still lasts.
-    pub fn undo(&mut self, verb: &Verb) -> anyhow::Result<String> {
-        if let Verb::Act(node, act) = *verb {
+    pub fn undo(&mut self, verb: &FaultCommand) -> anyhow::Result<String> {
+        if let FaultCommand::Act(node, act) = *verb {
             self.registry.check_exists(node)?;
             let lasts = if act == Act::Pause { self.registry.is_paused(node) } else { !self.registry.is_running(node) };
             act.opposite().filter(|_| lasts).map(|opposite| self.act(node, opposite)).transpose()?;

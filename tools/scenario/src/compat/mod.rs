@@ -7,6 +7,8 @@ pub(crate) mod wording;
 
 use crate::{NodeSettings, Protocol, Rule, Rules, Scenario, Settings, rule::Fact};
 
+pub use crate::Action as Deed;
+
 impl Rules {
     /// The rules under `always`.
     pub(crate) fn always_rules(&self) -> impl Iterator<Item = &Rule> + Clone {

@@ -2,10 +2,10 @@
 
 mod tables;
 
-use crate::{Cheating, CommandStep, Consensus, Deed, Protocol, Rule};
+use crate::{Action, Cheating, CommandStep, Consensus, Protocol, Rule};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
-use sundog_faults::{Order, Refusal, Span, Verb, in_words};
+use sundog_faults::{FaultCommand, Order, Refusal, Span, in_words};
 use sundog_types::ConsensusKind;
 use tables::{RulesTable, ScenarioFile};
 
@@ -79,7 +79,7 @@ pub struct Step {
     pub after: Option<Span>,
     pub when: Option<Rule>,
     #[serde(rename = "do")]
-    pub deed: Option<Deed>,
+    pub deed: Option<Action>,
     #[serde(rename = "for")]
     pub span: Option<Span>,
     pub expect: Option<Rule>,
@@ -118,22 +118,22 @@ in_words!(At, "slot 40");
 impl Step {
     /// A verb at a slot, for so many slots.
     #[must_use]
-    pub fn timed(at: u64, verb: Verb, slots: Option<u64>) -> Self {
+    pub fn timed(at: u64, verb: FaultCommand, slots: Option<u64>) -> Self {
         let (deed, span) =
-            (Some(Deed::Order(Order { verb, span: None })), slots.map(|slots| Span::Slots(slots as u32)));
+            (Some(Action::Order(Order { verb, span: None })), slots.map(|slots| Span::Slots(slots as u32)));
         Self { at: Some(At(at as u32)), deed, span, ..Self::default() }
     }
 
     /// What it does to the cluster.
     #[must_use]
-    pub const fn verb(&self) -> Option<&Verb> {
-        if let Some(Deed::Order(order)) = &self.deed { Some(&order.verb) } else { None }
+    pub const fn verb(&self) -> Option<&FaultCommand> {
+        if let Some(Action::Order(order)) = &self.deed { Some(&order.verb) } else { None }
     }
 
     /// What it does with the user's command.
     #[must_use]
     pub const fn command(&self) -> Option<&CommandStep> {
-        if let Some(Deed::Cheat(Cheating::Command(step))) = &self.deed { Some(step) } else { None }
+        if let Some(Action::Cheat(Cheating::Command(step))) = &self.deed { Some(step) } else { None }
     }
 }
 
@@ -163,14 +163,14 @@ impl Scenario {
     }
 
     /// What its steps do to the cluster.
-    pub fn verbs(&self) -> impl Iterator<Item = &Verb> {
+    pub fn verbs(&self) -> impl Iterator<Item = &FaultCommand> {
         self.steps.iter().filter_map(Step::verb)
     }
 
     /// Whether its chain needs cheatcodes.
     #[must_use]
     pub fn cheats(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step.deed, Some(Deed::Cheat(_))) && step.command().is_none())
+        self.steps.iter().any(|step| matches!(step.deed, Some(Action::Cheat(_))) && step.command().is_none())
     }
 
     /// Whether any of its steps runs the user's command.
@@ -194,7 +194,7 @@ impl Scenario {
             nodes.extend(consensus.equivocate.iter().chain(&consensus.twin).chain(&consensus.free_voter));
         }
         for verb in self.verbs() {
-            if let Verb::Fault(order) = verb
+            if let FaultCommand::Fault(order) = verb
                 && order.fault.is_lie()
             {
                 nodes.insert(order.node);
@@ -206,7 +206,7 @@ impl Scenario {
     /// Its nodes, with those that are added.
     #[must_use]
     pub fn nodes(&self) -> usize {
-        self.cluster.stakes.len() + self.verbs().filter(|verb| **verb == Verb::Add).count()
+        self.cluster.stakes.len() + self.verbs().filter(|verb| **verb == FaultCommand::Add).count()
     }
 
     /// What in it a localnet cannot do, if anything.

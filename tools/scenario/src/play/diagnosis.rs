@@ -2,7 +2,7 @@
 
 use super::Run;
 use crate::{Broken, Life};
-use sundog_telemetry::{Batch, Cause, Condition, Network, Note, What, Who, event::Code};
+use sundog_telemetry::{Batch, Cause, Condition, Network, NodeId, Note, NoteKind, event::Code};
 
 impl Run<'_> {
     /// Takes the stage's notes. The faults come from the run itself, because not every stage notes them.
@@ -20,9 +20,9 @@ impl Run<'_> {
         let stopped = (0..nodes).filter(|node| self.facts.stage.life(*node) != Life::Runs);
         let (paused, down) = stopped.partition(|node| self.facts.stage.life(*node) == Life::Paused);
         let network = Network { paused, ..self.faults.shown(nodes, down) };
-        batch.notes.retain(|note| matches!(note.what, What::State(_) | What::Round(_)));
+        batch.notes.retain(|note| matches!(note.what, NoteKind::State(_) | NoteKind::Round(_)));
         if network != self.glance.network {
-            batch.notes.insert(0, Note { at: 0, node: Who::ALL, what: What::Network(Box::new(network)) });
+            batch.notes.insert(0, Note { at: 0, node: NodeId::ALL, what: NoteKind::Network(Box::new(network)) });
         }
         self.glance.take(batch);
         Ok(())

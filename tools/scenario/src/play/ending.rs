@@ -3,7 +3,7 @@
 use super::{PATIENCE_SLOTS, Run};
 use crate::{Broken, NO_HALT, Rule, Verdict, check::SLOTS_MAX, measures::Gauge};
 use std::time::Duration;
-use sundog_faults::{Act, Timers, Verb};
+use sundog_faults::{Act, FaultCommand, Timers};
 use sundog_telemetry::{Batch, Cause};
 
 /// A halt that is expected or certain is reported after so many slots without a confirmed block.
@@ -15,11 +15,13 @@ impl Run<'_> {
     /// Ends all faults and waits for a new root. Returns `false` if the cluster has halted instead.
     pub(super) fn recover(&mut self, rule: &Rule) -> Result<bool, Broken> {
         self.timers = Timers::default();
-        self.act(&Verb::Heal, None)?;
+        self.act(&FaultCommand::Heal, None)?;
         if self.facts.running().len() < self.failed.len() {
             self.gauge.faults_changed();
         }
-        for verb in (0..self.failed.len()).flat_map(|node| [Act::Pause, Act::Kill].map(|act| Verb::Act(node, act))) {
+        for verb in
+            (0..self.failed.len()).flat_map(|node| [Act::Pause, Act::Kill].map(|act| FaultCommand::Act(node, act)))
+        {
             self.undo(&verb)?;
         }
         let began = self.facts.stage.now();

@@ -5,7 +5,7 @@ mod diagnosis;
 mod ending;
 
 use crate::{
-    Broken, Cheating, Check, Deed, Life, NO_BROKEN_LOCKOUT, NO_COMMAND_FAILS, NO_NODE_FAILS, NO_TWO_ROOTS, Report,
+    Action, Broken, Cheating, Check, Life, NO_BROKEN_LOCKOUT, NO_COMMAND_FAILS, NO_NODE_FAILS, NO_TWO_ROOTS, Report,
     Rule, Scenario, Sending, Stage, Step, Verdict,
     always::Always,
     check::SLOTS_MAX,
@@ -17,7 +17,7 @@ use crate::{
     runs::Runs,
 };
 use std::{collections::BTreeSet, time::Duration};
-use sundog_faults::{Act, Fault, Network, Refusal, Timers, Verb};
+use sundog_faults::{Act, Fault, FaultCommand, Network, Refusal, Timers};
 use sundog_telemetry::{Glance, event::Code};
 
 /// How many slots a rule is waited for that names no time. Forks part nodes for at most 512.
@@ -185,12 +185,12 @@ impl Run<'_> {
         self.pass_to(step.at.map_or(0, |at| at.0.into()))?;
         self.pass_to(self.clock.slot + step.after.map_or(0, |after| after.slots(self.scenario.slot())))?;
         step.when.iter().try_for_each(|rule| self.expect(rule))?;
-        if let Some((deed, narration)) = step.deed.as_ref().zip(step.narration()) {
+        if let Some((action, narration)) = step.deed.as_ref().zip(step.narration()) {
             self.event = self.facts.picture.events;
             self.narrated.clear();
             self.log(narration);
             let began = self.facts.stage.now();
-            self.carry_out(deed, step.span.map(|span| span.slots(self.scenario.slot())))?;
+            self.carry_out(action, step.span.map(|span| span.slots(self.scenario.slot())))?;
 
             // A localnet goes on while a command runs. Those slots must not come off the next deadline.
             if self.facts.stage.runs_in_real_time() && self.facts.stage.now() > began + self.scenario.slot() {
@@ -202,12 +202,12 @@ impl Run<'_> {
         step.expect.iter().try_for_each(|rule| self.expect(rule))
     }
 
-    fn carry_out(&mut self, deed: &Deed, slots: Option<u64>) -> Result<(), Broken> {
-        let refused = |why: Refusal| Broken::new(deed, why);
-        match deed {
-            Deed::Order(order) => self.act(&order.verb, slots),
-            Deed::Cheat(Cheating::Command(step)) => self.command(step, slots),
-            Deed::Cheat(cheating) => {
+    fn carry_out(&mut self, action: &Action, slots: Option<u64>) -> Result<(), Broken> {
+        let refused = |why: Refusal| Broken::new(action, why);
+        match action {
+            Action::Order(order) => self.act(&order.verb, slots),
+            Action::Cheat(Cheating::Command(step)) => self.command(step, slots),
+            Action::Cheat(cheating) => {
                 let node = self.facts.best();
                 let sent = self.facts.client.cheat(self.facts.stage, node, cheating, self.report.log.len() as u64);
                 sent.map(|answer| self.log(answer)).map_err(refused)?;
@@ -216,20 +216,20 @@ impl Run<'_> {
                     _ => Ok(()),
                 }
             }
-            Deed::Sign(how) => {
+            Action::Sign(how) => {
                 if how.nonce && self.facts.client.nonce.is_none() {
                     self.facts.client.open_nonce(self.facts.stage, how.node).map_err(refused)?;
                     let end = self.clock.slot + PATIENCE_SLOTS;
                     while !self.facts.client.read_nonce(self.facts.stage, how.node) {
                         if self.clock.slot > end {
-                            return Err(Broken::new(deed, "the nonce account is not confirmed"));
+                            return Err(Broken::new(action, "the nonce account is not confirmed"));
                         }
                         self.look()?;
                     }
                 }
                 self.facts.client.sign(self.facts.stage, how).map_err(refused)
             }
-            Deed::Send { name, node, retries, skip_preflight } => {
+            Action::Send { name, node, retries, skip_preflight } => {
                 let how = Sending { retries: *retries, skip_preflight: *skip_preflight };
                 self.facts
                     .client
@@ -240,9 +240,9 @@ impl Run<'_> {
         }
     }
 
-    fn act(&mut self, verb: &Verb, slots: Option<u64>) -> Result<(), Broken> {
+    fn act(&mut self, verb: &FaultCommand, slots: Option<u64>) -> Result<(), Broken> {
         // Times overlap by chance, and then a node may be as a step wants it already.
-        let is_done = matches!(verb, Verb::Act(node, act) if matches!(
+        let is_done = matches!(verb, FaultCommand::Act(node, act) if matches!(
             (act, self.facts.stage.life(*node)),
             (Act::Kill | Act::Stop | Act::Pause | Act::Resume | Act::PowerCut { .. }, Life::Down | Life::Failed(_))
                 | (Act::Pause, Life::Paused)
@@ -260,13 +260,13 @@ impl Run<'_> {
         let refused = |why| Broken::new(verb, why);
         self.timers.set(verb, slots.map(|slots| self.clock.slot + slots)).map_err(refused)?;
         self.faults.apply(verb, self.failed.len()).and_then(|()| self.facts.stage.act(verb)).map_err(refused)?;
-        if *verb != Verb::Heal || self.faults != before {
+        if *verb != FaultCommand::Heal || self.faults != before {
             self.gauge.faults_changed();
         }
         match verb {
             // No promise binds beyond a restart of the cluster.
-            Verb::HardFork(_) => self.facts.picture.restart(),
-            Verb::Act(node, Act::Restart { .. }) => self.failed[*node] = false,
+            FaultCommand::HardFork(_) => self.facts.picture.restart(),
+            FaultCommand::Act(node, Act::Restart { .. }) => self.failed[*node] = false,
             _ => {}
         }
         self.note_failures()
@@ -317,7 +317,7 @@ impl Run<'_> {
         }
     }
 
-    fn undo(&mut self, verb: &Verb) -> Result<(), Broken> {
+    fn undo(&mut self, verb: &FaultCommand) -> Result<(), Broken> {
         self.faults.undo(verb, self.failed.len());
         self.facts.stage.undo(verb).map_err(|why| Broken::new(verb, why))
     }

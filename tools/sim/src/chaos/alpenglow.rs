@@ -2,8 +2,8 @@
 
 use super::ChaosConfig;
 use std::collections::BTreeSet;
-use sundog_faults::{Order, Verb};
-use sundog_scenario::{Deed, Protocol, Scenario};
+use sundog_faults::{FaultCommand, Order};
+use sundog_scenario::{Action, Protocol, Scenario};
 
 /// Tower BFT's scenario for the seed, without the lies that would make a fifth of the stake Byzantine. Beyond that bound
 /// Alpenglow promises nothing: a leader with 40 % gets its own invalid block certified.
@@ -14,7 +14,7 @@ pub fn alpenglow_scenario(config: &ChaosConfig) -> Scenario {
     let stakes = scenario.cluster.stakes.clone();
     let mut liars = BTreeSet::new();
     scenario.steps.retain(|step| {
-        let Some(Deed::Order(Order { verb: Verb::Fault(one), .. })) = &step.deed else { return true };
+        let Some(Action::Order(Order { verb: FaultCommand::Fault(one), .. })) = &step.deed else { return true };
         if !one.fault.is_lie() || liars.contains(&one.node) {
             return true;
         }

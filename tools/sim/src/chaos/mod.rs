@@ -21,7 +21,7 @@ pub use plan::scenario;
 
 use super::{SimStage, World};
 use serde::Serialize;
-use sundog_faults::{Act, Fault, Flaw, NodeFault, Verb};
+use sundog_faults::{Act, Fault, FaultCommand, Flaw, NodeFault};
 use sundog_scenario::{Report, Scenario};
 use sundog_types::compact::CompactCollect;
 
@@ -88,7 +88,7 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
     let report = stage.play(scenario, &|_, _| {});
     let SimStage { world, recovery, .. } = stage;
     let blocks = world.hosts.iter().flat_map(|host| host.blocks.iter().chain(&host.lost));
-    let count = |is: fn(&&Verb) -> bool| scenario.verbs().filter(is).count() as u64;
+    let count = |is: fn(&&FaultCommand) -> bool| scenario.verbs().filter(is).count() as u64;
     let outcome = ChaosOutcome {
         seed: scenario.sim.seed,
         stakes: scenario.cluster.stakes.clone(),
@@ -96,9 +96,10 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
         slots: world.clock_slot().get(),
         blocks: blocks.collect_set().len(),
         votes: world.hosts.iter().map(|host| host.voted.len()).sum(),
-        crashes: count(|verb| matches!(verb, Verb::Act(_, Act::Kill | Act::PowerCut { .. }))),
+        crashes: count(|verb| matches!(verb, FaultCommand::Act(_, Act::Kill | Act::PowerCut { .. }))),
         cuts: count(|verb| {
-            matches!(verb, Verb::Partition(_)) || matches!(verb, Verb::Link(order) if order.treatment.block)
+            matches!(verb, FaultCommand::Partition(_))
+                || matches!(verb, FaultCommand::Link(order) if order.treatment.block)
         }),
         roots: world.hosts.iter().map(|host| host.root().get()).collect(),
         recovered_in: recovery.and_then(|recovery| recovery.slots),
@@ -110,8 +111,8 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
     (outcome, report, world)
 }
 
-const fn lie(verb: &Verb) -> Option<&'static str> {
-    let Verb::Fault(NodeFault { fault, .. }) = verb else { return None };
+const fn lie(verb: &FaultCommand) -> Option<&'static str> {
+    let FaultCommand::Fault(NodeFault { fault, .. }) = verb else { return None };
     Some(match fault {
         Fault::Equivocate { .. } => "two versions",
         Fault::Spoil { how: Flaw::Hash } => "wrong entry hash",

@@ -8,7 +8,7 @@ use rand::{
 };
 use rand_chacha::ChaCha8Rng;
 use std::ops::Range;
-use sundog_faults::{Act, Fault, Flaw, LinkOrder, Treatment, Verb, Withheld};
+use sundog_faults::{Act, Fault, FaultCommand, Flaw, LinkFaults, LinkOrder, Withheld};
 use sundog_scenario::{Cluster, Scenario, Sim, Step};
 
 /// Long enough for a block to cross the slowest sound network in a fraction of a slot.
@@ -55,8 +55,11 @@ fn dominant_leader(rng: &mut ChaCha8Rng, stakes: &mut [u64], slots: Range<u64>) 
     stakes[leader] = (stakes.iter().sum::<u64>() - stakes[leader]) * percent / (100 - percent);
     let start = rng.gen_range(slots.start..=slots.start.midpoint(slots.end));
     let mut steps = vec![Step::timed(start, lie(rng, leader, stakes.len()).of(leader), Some(rng.gen_range(5..40)))];
-    let outages: [fn(usize) -> Verb; 3] =
-        [|node| Fault::Skip.of(node), |node| Verb::Act(node, Act::Pause), |node| Verb::Act(node, Act::Kill)];
+    let outages: [fn(usize) -> FaultCommand; 3] = [
+        |node| Fault::Skip.of(node),
+        |node| FaultCommand::Act(node, Act::Pause),
+        |node| FaultCommand::Act(node, Act::Kill),
+    ];
     let outage = outages.choose(rng).expect("some");
     let from = start + rng.gen_range(0..8);
     let length = rng.gen_range(20..80);
@@ -72,7 +75,7 @@ fn crashes(rng: &mut ChaCha8Rng, host: usize, slots: Range<u64>) -> Vec<Step> {
         let (cut, down, slot) = (Act::PowerCut { writes: rng.gen_range(0..24) }, rng.gen_range(1..25), next);
         next += down + rng.gen_range(1..40);
         let act = *[cut, cut, Act::Kill, Act::Kill, Act::Stop, Act::Pause].choose(rng).expect("some");
-        Step::timed(slot, Verb::Act(host, act), Some(down))
+        Step::timed(slot, FaultCommand::Act(host, act), Some(down))
     };
     (0..count).map(crash).collect()
 }
@@ -91,11 +94,11 @@ fn trouble(rng: &mut ChaCha8Rng) -> Fault {
 }
 
 /// All links are slow, and lose and double packets.
-fn weather(rng: &mut ChaCha8Rng) -> Verb {
+fn weather(rng: &mut ChaCha8Rng) -> FaultCommand {
     let [loss_percent, duplicate_percent] = [10, 20].map(|most: u8| rng.gen_range(0..most).into());
     let treatment =
-        Treatment { jitter_ms: rng.gen_range(40..400), loss_percent, duplicate_percent, ..Treatment::default() };
-    Verb::Link(LinkOrder::one_way(None, None, treatment))
+        LinkFaults { jitter_ms: rng.gen_range(40..400), loss_percent, duplicate_percent, ..LinkFaults::default() };
+    FaultCommand::Link(LinkOrder::one_way(None, None, treatment))
 }
 
 fn lie(rng: &mut ChaCha8Rng, liar: usize, nodes: usize) -> Fault {

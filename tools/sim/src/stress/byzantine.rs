@@ -3,7 +3,7 @@
 use crate::{Port, World};
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use sundog_faults::{Act, Fault, Verb};
+use sundog_faults::{Act, Fault, FaultCommand};
 use sundog_gossip::{
     CrdsData, CrdsValue,
     wire::{Protocol, kinds},
@@ -51,7 +51,7 @@ pub(super) fn start_twin(world: &mut World, host: usize, twin: usize) {
 
 /// Restarts a validator that has seen votes in its name which it did not cast, and has stopped voting because of them.
 pub(super) fn restart(world: &mut World, host: usize) {
-    world.act(&Verb::Act(host, Act::Restart { vote_without_tower: true })).expect("the host exists");
+    world.act(&FaultCommand::Act(host, Act::Restart { vote_without_tower: true })).expect("the host exists");
 }
 
 /// Keeps a leader from producing around the start of a window. Call it at least twice in each slot.

@@ -14,7 +14,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
-use sundog_faults::{Act, Fault, LinkOrder, Treatment, Verb};
+use sundog_faults::{Act, Fault, FaultCommand, LinkFaults, LinkOrder};
 use sundog_types::Now;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -156,7 +156,7 @@ impl<'a> Troubles<'a> {
             Trouble::Dawdle { host, batch_ms } => world.hosts[host].cpu.dawdling = Duration::from_millis(batch_ms),
             Trouble::DoubleVotes { host } => self.double_voter = Some(DoubleVoter::new(world, host)),
             Trouble::Twin { host, twin, .. } => byzantine::start_twin(world, host, twin),
-            Trouble::Join { host } => world.undo(&Verb::Act(host, Act::Kill)),
+            Trouble::Join { host } => world.undo(&FaultCommand::Act(host, Act::Kill)),
             Trouble::ForeignState { host } => drop(self.deceived.insert(host)),
             Trouble::Delegation { host, sol } => {
                 client.send_instructions(world, self.plan.healthy_host(), &delegation::delegate(world, host, sol));
@@ -178,13 +178,13 @@ impl<'a> Troubles<'a> {
         match *trouble {
             Trouble::Slow { ref hosts, .. } => hosts.iter().for_each(|host| world.slow_down(*host, 1)),
             Trouble::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.resume(*host)),
-            Trouble::Absence { host } => world.undo(&Verb::Act(host, Act::Kill)),
+            Trouble::Absence { host } => world.undo(&FaultCommand::Act(host, Act::Kill)),
             Trouble::Move { host } => {
                 world.kill(host);
                 client.disconnect(host);
                 world.relocate(host, self.free_location);
                 self.free_location += 1;
-                world.undo(&Verb::Act(host, Act::Kill));
+                world.undo(&FaultCommand::Act(host, Act::Kill));
             }
             Trouble::Dawdle { host, .. } => world.hosts[host].cpu.dawdling = Duration::ZERO,
             Trouble::DoubleVotes { host } => {
@@ -208,26 +208,28 @@ impl<'a> Troubles<'a> {
 }
 
 /// The command of `sundog localnet` that is part of a trouble, if one is.
-fn command(trouble: &Trouble, hosts: usize) -> Option<Verb> {
+fn command(trouble: &Trouble, hosts: usize) -> Option<FaultCommand> {
     let partition = |side: Vec<usize>| {
         let others = (0..hosts).filter(|host| !side.contains(host)).collect();
-        Verb::Partition(vec![side, others])
+        FaultCommand::Partition(vec![side, others])
     };
     Some(match *trouble {
         Trouble::Partition { ref hosts } => partition(hosts.clone()),
         // A node that starts leads only once it has seen most of the stake, so the twin gets the larger side.
         Trouble::Twin { host, ref side, .. } => partition([side, &[host][..]].concat()),
         Trouble::Loss { percent, jitter_ms } => {
-            let treatment = Treatment { loss_percent: percent.into(), jitter_ms, ..Treatment::default() };
-            Verb::Link(LinkOrder::one_way(None, None, treatment))
+            let treatment = LinkFaults { loss_percent: percent.into(), jitter_ms, ..LinkFaults::default() };
+            FaultCommand::Link(LinkOrder::one_way(None, None, treatment))
         }
-        Trouble::Cut { from, to } => {
-            Verb::Link(LinkOrder::one_way(Some(from), Some(to), Treatment { block: true, ..Treatment::default() }))
-        }
+        Trouble::Cut { from, to } => FaultCommand::Link(LinkOrder::one_way(
+            Some(from),
+            Some(to),
+            LinkFaults { block: true, ..LinkFaults::default() },
+        )),
         Trouble::Fault { host, ref fault } => fault.clone().of(host),
         Trouble::LateStart { host } => Fault::Skip.of(host),
-        Trouble::PowerCut { host, writes } => Verb::Act(host, Act::PowerCut { writes }),
-        Trouble::Pause { host } => Verb::Act(host, Act::Pause),
+        Trouble::PowerCut { host, writes } => FaultCommand::Act(host, Act::PowerCut { writes }),
+        Trouble::Pause { host } => FaultCommand::Act(host, Act::Pause),
         _ => return None,
     })
 }

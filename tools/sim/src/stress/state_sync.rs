@@ -3,7 +3,7 @@
 use crate::World;
 use solana_signer::Signer as _;
 use std::{error::Error, sync::Arc, time::Duration};
-use sundog_faults::{Act, Verb};
+use sundog_faults::{Act, FaultCommand};
 use sundog_ledger::MemoryStore;
 use sundog_node::rejoin::{self, Descent, DescentError};
 use sundog_runtime::{
@@ -89,7 +89,7 @@ pub fn offer_state(world: &mut World, index: usize, bank: &Bank) -> Result<Desce
     let root = rejoin::stored_root(world.hosts[index].store.clone()).expect("a running node has a root");
     let descent = rejoin::check_descent(&root, &fetched)?;
 
-    let stop = Verb::Act(index, Act::Stop);
+    let stop = FaultCommand::Act(index, Act::Stop);
     world.act(&stop).expect("the node is running");
     let host = &mut world.hosts[index];
     rejoin::carry_over(&host.ledger(), store.clone()).expect("memory does not fail");

@@ -7,7 +7,7 @@ use super::{
 use crate::draw;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
-use sundog_faults::{Act, Fault, LinkOrder, Treatment, Verb};
+use sundog_faults::{Act, Fault, FaultCommand, LinkFaults, LinkOrder};
 use sundog_scenario::{Cluster, Consensus, Scenario, Sim, Step};
 
 /// The total stake, in lamports.
@@ -64,13 +64,13 @@ fn troubles(rng: &mut ChaCha8Rng, host: usize, end: u64) -> Vec<Step> {
         if slot + down >= end {
             break;
         }
-        steps.push(Step::timed(slot, Verb::Act(host, Act::Kill), Some(down)));
+        steps.push(Step::timed(slot, FaultCommand::Act(host, Act::Kill), Some(down)));
         slot += down + rng.gen_range(1..60);
     }
     if rng.gen_bool(0.3) {
         let (from, delay_ms) = (rng.gen_range(CALM_START..end), rng.gen_range(200..2_500_u64) as u32);
-        let slow = LinkOrder::one_way(Some(host), None, Treatment { delay_ms, ..Treatment::default() });
-        steps.push(Step::timed(from, Verb::Link(slow), Some(rng.gen_range(4..40))));
+        let slow = LinkOrder::one_way(Some(host), None, LinkFaults { delay_ms, ..LinkFaults::default() });
+        steps.push(Step::timed(from, FaultCommand::Link(slow), Some(rng.gen_range(4..40))));
     }
     steps
 }

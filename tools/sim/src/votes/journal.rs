@@ -7,7 +7,7 @@ use solana_signer::Signer as _;
 use sundog_node::Witness;
 use sundog_tower::Effect;
 use sundog_types::{Now, Slot};
-use sundog_watch::{Journal, LEADERS_AT_ONCE, Member, Network, State, Totals, Vote, What, Who};
+use sundog_watch::{Journal, LEADERS_AT_ONCE, Member, Network, NodeId, NoteKind, State, Totals, Vote};
 
 pub(super) struct Film {
     pub(super) journal: Journal,
@@ -41,7 +41,7 @@ impl Film {
                 Some(Lie::Free) => "is Byzantine: it votes on every fork",
                 None => continue,
             };
-            film.record(now, host, |witness| witness.note(What::Event(text.to_owned())));
+            film.record(now, host, |witness| witness.note(NoteKind::Event(text.to_owned())));
         }
         film
     }
@@ -57,7 +57,7 @@ impl Film {
         let batch_start = slot - slot % LEADERS_AT_ONCE;
         for from in [batch_start, batch_start + LEADERS_AT_ONCE] {
             let leaders = (from..from + LEADERS_AT_ONCE).map(|slot| who(plan.leader(slot))).collect();
-            self.record(now, 0, |witness| witness.note(What::Leaders { from, leaders }));
+            self.record(now, 0, |witness| witness.note(NoteKind::Leaders { from, leaders }));
         }
     }
 
@@ -80,10 +80,10 @@ impl Film {
         let parent = chain.key(chain[block].parent);
 
         self.record(now, chain[block].notes.leader, |witness| {
-            witness.note(What::Block { key: key.into(), parent: parent.into(), transactions: 0, last: None });
+            witness.note(NoteKind::Block { key: key.into(), parent: parent.into(), transactions: 0, last: None });
             witness.made(key.0, parent.0);
             if chain.versions(key.0).count() > 1 {
-                witness.note(What::Event(format!("produced a duplicate block in slot {}", key.0)));
+                witness.note(NoteKind::Event(format!("produced a duplicate block in slot {}", key.0)));
             }
         });
     }
@@ -93,7 +93,7 @@ impl Film {
         let total = self.total_stake;
         self.record(now, index, |witness| match &host.machine {
             Some(consensus) if host.seat == cast.voter => witness.voted(&cast.vote, consensus.fork_choice(), total),
-            _ => witness.note(What::Vote(Vote::new(who(cast.voter), &cast.vote))),
+            _ => witness.note(NoteKind::Vote(Vote::new(who(cast.voter), &cast.vote))),
         });
     }
 
@@ -121,6 +121,6 @@ impl Film {
 }
 
 /// A host's id in the journal. Its identity would not do, because two instances of a validator share one.
-const fn who(host: usize) -> Who {
-    Who(host as u64 + 1)
+const fn who(host: usize) -> NodeId {
+    NodeId(host as u64 + 1)
 }

@@ -2,7 +2,7 @@
 
 use crate::Network;
 use std::collections::BTreeMap;
-use sundog_faults::Verb;
+use sundog_faults::FaultCommand;
 use sundog_scenario::{Scenario, Without};
 use sundog_tower::Checks;
 use sundog_types::compact::{CompactCollect, CompactSort};
@@ -111,7 +111,7 @@ impl Plan {
             network: Network::of(&scenario.sim),
             save_ms: alone.disk_ms.into(),
             leaders: alone.leaders,
-            has_equivocate_step: scenario.verbs().any(|verb| matches!(verb, Verb::Fault(_))),
+            has_equivocate_step: scenario.verbs().any(|verb| matches!(verb, FaultCommand::Fault(_))),
         }
     }
 
@@ -127,22 +127,22 @@ impl Plan {
 }
 
 /// What a verb does among so many hosts, when it begins or when it ends.
-fn steps_of(verb: &Verb, hosts: usize, begins: bool) -> Vec<Step> {
+fn steps_of(verb: &FaultCommand, hosts: usize, begins: bool) -> Vec<Step> {
     match verb {
-        Verb::Partition(groups) => {
+        FaultCommand::Partition(groups) => {
             let numbered =
                 groups.iter().zip(1..).flat_map(|(hosts, group)| hosts.iter().map(move |host| (*host, group)));
             vec![Step::Part(numbered.filter(|_| begins).collect_map())]
         }
-        Verb::Link(order) if order.treatment.block => {
+        FaultCommand::Link(order) if order.treatment.block => {
             order.links(hosts).map(|link| Step::Cut(link.from, link.to, begins)).collect()
         }
-        Verb::Link(order) => order
+        FaultCommand::Link(order) => order
             .links(hosts)
             .map(|link| Step::Slow(link.from, u64::from(begins) * u64::from(link.treatment.delay_ms)))
             .collect(),
-        Verb::Act(host, _) => vec![if begins { Step::Crash(*host) } else { Step::Start(*host) }],
-        Verb::Fault(fault) => vec![Step::Equivocate(fault.node, begins)],
+        FaultCommand::Act(host, _) => vec![if begins { Step::Crash(*host) } else { Step::Start(*host) }],
+        FaultCommand::Fault(fault) => vec![Step::Equivocate(fault.node, begins)],
         _ => Vec::new(),
     }
 }

@@ -3,7 +3,7 @@
 use crate::draw;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
-use sundog_faults::{Act, Verb};
+use sundog_faults::{Act, FaultCommand};
 use sundog_scenario::{Cluster, Consensus, Protocol, Scenario, Sim, Step};
 
 /// Stakes are whole percents, so that many runs sit exactly on a threshold.
@@ -25,14 +25,14 @@ pub fn scenario(seed: u64, nodes: Option<usize>, slots: u64) -> Scenario {
     }
     let mut steps = draw::outages(rng, nodes, 0..slots, 30);
     if offline > 0 {
-        steps.push(Step::timed(rng.gen_range(0..slots), Verb::Act(first_correct - 1, Act::Kill), None));
+        steps.push(Step::timed(rng.gen_range(0..slots), FaultCommand::Act(first_correct - 1, Act::Kill), None));
     }
     let blackout = rng.gen_bool(0.2).then(|| rng.gen_range(0..slots));
     for node in first_correct..nodes {
         let mut next = blackout.unwrap_or_else(|| rng.gen_range(0..slots));
         for _ in 0..rng.gen_range(usize::from(blackout.is_some())..4) {
             let down = rng.gen_range(1..6);
-            steps.push(Step::timed(next, Verb::Act(node, Act::Kill), Some(down)));
+            steps.push(Step::timed(next, FaultCommand::Act(node, Act::Kill), Some(down)));
             next += down + rng.gen_range(1..12);
         }
     }

@@ -15,7 +15,7 @@ use std::{
     sync::{Arc, LazyLock},
     time::Duration,
 };
-use sundog_faults::{Act, Flow, Verb};
+use sundog_faults::{Act, FaultCommand, Flow};
 use sundog_scenario::{Consensus, RECOVERS, Scenario};
 use sundog_types::{
     Effects, Hash, Now, Pubkey, Slot,
@@ -153,10 +153,12 @@ impl World {
         world
     }
 
-    fn change(&mut self, verb: &Verb, begins: bool) {
+    fn change(&mut self, verb: &FaultCommand, begins: bool) {
         match (verb, begins) {
-            (Verb::Act(host, Act::Restart { .. }), _) | (Verb::Act(host, _), false) => self.start(*host),
-            (Verb::Act(host, _), true) => {
+            (FaultCommand::Act(host, Act::Restart { .. }), _) | (FaultCommand::Act(host, _), false) => {
+                self.start(*host)
+            }
+            (FaultCommand::Act(host, _), true) => {
                 self.outcome.crashes += u64::from(self.hosts[*host].votor.take().is_some());
                 self.engine.forget(*host);
             }

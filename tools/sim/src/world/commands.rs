@@ -5,7 +5,7 @@ use super::{World, addresses::Dns, hard_fork};
 use crate::{Play as _, cuts::Cuts};
 use solana_signer::Signer as _;
 use std::{iter, sync::Arc, time::Duration};
-use sundog_faults::{Act, Fault, File, Flow, Network, Refusal, Verb, refuse};
+use sundog_faults::{Act, Fault, FaultCommand, File, Flow, Network, Refusal, refuse};
 use sundog_types::compact::CompactSort;
 
 impl World {
@@ -13,7 +13,7 @@ impl World {
     ///
     /// # Errors
     /// If the command does not fit the world's current state.
-    pub fn act(&mut self, verb: &Verb) -> Result<(), Refusal> {
+    pub fn act(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
         let mut faults = self.faults.table.clone();
         faults.apply(verb, self.hosts.len())?;
         if let Some(node) = verb.needs_down().filter(|node| self.hosts[*node].is_up()) {
@@ -22,20 +22,20 @@ impl World {
 
         self.set_faults(faults);
         match *verb {
-            Verb::Act(node, act) => self.act_on(node, act),
-            Verb::HardFork(slot) => return self.hard_fork(slot),
+            FaultCommand::Act(node, act) => self.act_on(node, act),
+            FaultCommand::HardFork(slot) => return self.hard_fork(slot),
             _ => {}
         }
         Ok(())
     }
 
     /// Ends the fault that a command started, if it is still in force.
-    pub fn undo(&mut self, verb: &Verb) {
+    pub fn undo(&mut self, verb: &FaultCommand) {
         match *verb {
-            Verb::Act(node, Act::Pause) => self.resume(node),
-            Verb::Act(node, _) if !self.hosts[node].is_up() => self.act_on(node, Act::RESTART),
+            FaultCommand::Act(node, Act::Pause) => self.resume(node),
+            FaultCommand::Act(node, _) if !self.hosts[node].is_up() => self.act_on(node, Act::RESTART),
             // The node is still up, so a power cut may be pending.
-            Verb::Act(node, _) => self.hosts[node].disk.writes_until_power_cut = None,
+            FaultCommand::Act(node, _) => self.hosts[node].disk.writes_until_power_cut = None,
             _ => {
                 let mut faults = self.faults.table.clone();
                 faults.undo(verb, self.hosts.len());

@@ -9,7 +9,7 @@ use crate::{Network, Recovery, votes::halt};
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
-use sundog_faults::{Act, Refusal, Verb, refuse};
+use sundog_faults::{Act, FaultCommand, Refusal, refuse};
 use sundog_node::View;
 use sundog_scenario::{Broken, Level, Life, Measures, NO_TWO_ROOTS, Report, Scenario, Sending, Stage};
 use sundog_types::{
@@ -136,15 +136,15 @@ impl Stage for SimStage {
         Duration::from_micros(self.world.engine.now().mono_us)
     }
 
-    fn act(&mut self, verb: &Verb) -> Result<(), Refusal> {
-        if *verb != Verb::Add {
+    fn act(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
+        if *verb != FaultCommand::Add {
             return self.world.act(verb);
         }
         self.next_host += 1;
-        self.world.act(&Verb::Act(self.next_host - 1, Act::RESTART))
+        self.world.act(&FaultCommand::Act(self.next_host - 1, Act::RESTART))
     }
 
-    fn undo(&mut self, verb: &Verb) -> Result<(), Refusal> {
+    fn undo(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
         self.world.undo(verb);
         Ok(())
     }

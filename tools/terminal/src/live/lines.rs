@@ -227,21 +227,21 @@ fn wrapped(text: &str, columns: usize, style: Style) -> Vec<Line<'static>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_watch::{About, Batch, Member, Note, Usage, Vote, What, Who};
+    use sundog_watch::{About, Batch, Member, NodeId, Note, NoteKind, Usage, Vote};
 
     fn view(nodes: u8) -> View {
         let members: Vec<_> =
             (0..nodes).map(|node| Member::new(&[node + 1; 32].into(), 5).numbered(node.into())).collect();
-        let notes = |node: Who| {
-            let state = What::State(State { clock: 120_001, tip: 120_000, ..State::default() });
-            let vote = What::Vote(Vote {
+        let notes = |node: NodeId| {
+            let state = NoteKind::State(State { clock: 120_001, tip: 120_000, ..State::default() });
+            let vote = NoteKind::Vote(Vote {
                 voter: node,
                 block: sundog_watch::BlockKey(120_000, 1),
                 root: 119_969,
                 tower: Vec::new(),
             });
-            let usage = What::Usage(Usage { cpu_percent: 104.0, memory_bytes: 150 << 20, disk_bytes: 0 });
-            let event = What::Event(format!("says \x1b[2J {}the end", "word ".repeat(20)));
+            let usage = NoteKind::Usage(Usage { cpu_percent: 104.0, memory_bytes: 150 << 20, disk_bytes: 0 });
+            let event = NoteKind::Event(format!("says \x1b[2J {}the end", "word ".repeat(20)));
             [state, vote, usage, event].map(|what| Note { at: 0, node, what })
         };
         let mut view = View {

@@ -1,8 +1,10 @@
-//! Released methods that have a successor.
+//! Released items that have a successor.
 
 use crate::feed::Feed;
 use std::sync::Arc;
 use sundog_node::View;
+
+pub use crate::notes::NoteWriter as Scribe;
 
 #[doc(hidden)]
 impl Feed {

@@ -10,6 +10,9 @@ use sundog_platform::{clock::unix_ms, usage::Gauge};
 use sundog_telemetry::{About, Failures, Journal, Note};
 use sundog_types::Pubkey;
 
+#[doc(hidden)]
+pub use crate::compat::Scribe;
+
 /// The most events that are kept: about three minutes of a three-node cluster, in half a megabyte.
 const NOTES_MAX: usize = 4_096;
 /// The most transaction steps that are kept, in 7 MB. A transaction has three or four. The oldest are evicted.
@@ -35,7 +38,7 @@ impl Default for Notes {
 }
 
 /// Writes [`Notes`] on the node's thread. New entries wait here until the lock is free, and are dropped if too many wait.
-pub struct Scribe {
+pub struct NoteWriter {
     observer: Observer,
     notes: Vec<Note>,
     marks: Vec<Mark>,
@@ -43,8 +46,8 @@ pub struct Scribe {
     kept: Arc<Mutex<Notes>>,
 }
 
-impl Scribe {
-    /// A scribe of the node with this identity.
+impl NoteWriter {
+    /// A writer for the node with this identity.
     #[must_use]
     pub fn new(identity: &Pubkey, kept: Arc<Mutex<Notes>>) -> Self {
         Self {
@@ -96,14 +99,14 @@ mod tests {
         (0..100).for_each(|_| trail.mark(Signature::default(), Step::Held));
         let view = World::new(WorldConfig::default()).hosts[0].view.clone().expect("a view");
         let publish = Effect::Publish(Arc::new(View { marks: trail.take(), ..(*view).clone() }));
-        let (mut scribe, reader) = (Scribe::new(&Pubkey::default(), Arc::clone(&kept)), lock(&kept));
+        let (mut note_writer, reader) = (NoteWriter::new(&Pubkey::default(), Arc::clone(&kept)), lock(&kept));
         for _ in 0..=NOTES_MAX {
-            scribe.see(0, &Effect::Event(Event::CaughtUp { slot: Slot::ZERO }));
-            scribe.see(0, &publish);
+            note_writer.see(0, &Effect::Event(Event::CaughtUp { slot: Slot::ZERO }));
+            note_writer.see(0, &publish);
         }
-        assert_eq!((scribe.notes.len(), scribe.marks.len()), (NOTES_MAX, MARKS_MAX));
+        assert_eq!((note_writer.notes.len(), note_writer.marks.len()), (NOTES_MAX, MARKS_MAX));
         drop(reader);
-        (0..2).for_each(|_| scribe.see(0, &publish));
+        (0..2).for_each(|_| note_writer.see(0, &publish));
         let kept = lock(&kept);
         assert_eq!((kept.journal.since(0).notes.len(), kept.marks.len()), (NOTES_MAX, MARKS_MAX));
     }

@@ -5,12 +5,12 @@
 use super::Node;
 use crate::ports::{Effect, Input};
 use crate::saboteur::{Saboteur, view::Moment, view::NodeView};
-use sundog_faults::{Conduct, Diversion, Fault};
+use sundog_faults::{Diversion, Fault, NodeFaults};
 use sundog_types::{Effects, Machine as _, Now, machine::earliest};
 
 impl Saboteur {
     /// Replaces the node's faults. The caller must apply those of the clock, the CPU and the disk.
-    pub fn set(&mut self, node: &mut Node, conduct: Conduct) {
+    pub fn set(&mut self, node: &mut Node, conduct: NodeFaults) {
         node.producer.is_disabled = conduct.has(&Fault::Skip) || conduct.lag().is_some();
         node.omissions.set(&conduct);
         node.slowdown.set(&conduct, node.running_time);

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
 use std::time::Duration;
-use sundog_faults::{Conduct, Fault, Flood, HOT_ACCOUNT};
+use sundog_faults::{Fault, Flood, HOT_ACCOUNT, NodeFaults};
 use sundog_gossip::{
     CrdsData, CrdsValue,
     wire::{Protocol, contact::ContactInfo, duplicate::DuplicateShred, kinds::Vote},
@@ -51,7 +51,7 @@ struct Stream {
 }
 
 impl Flooder {
-    pub(super) fn set(&mut self, now: Now, conduct: &Conduct) {
+    pub(super) fn set(&mut self, now: Now, conduct: &NodeFaults) {
         let stream = |fault: &Fault| match *fault {
             Fault::Flood { with, rate, price } => Some(Stream { with, rate: rate.into(), price, bursts: 0 }),
             _ => None,

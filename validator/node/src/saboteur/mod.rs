@@ -21,7 +21,7 @@ use diversions::Diversions;
 use flood::Flooder;
 use lag::Lag;
 use std::time::Duration;
-use sundog_faults::{Conduct, Fault, Withheld};
+use sundog_faults::{Fault, NodeFaults, Withheld};
 use sundog_gulfstream::Gulfstream;
 use sundog_turbine::{FecSet, Route, sync};
 use sundog_types::{
@@ -37,9 +37,9 @@ use view::{Moment, NodeView};
 /// Blocks for which it remembers who got the second version. An older one reaches them in the first version too.
 const DECEIVED_MAX: usize = 8;
 
-/// Drives a node, and makes it do what a [`Conduct`] says. By default that is nothing wrong.
+/// Drives a node, and makes it do what a [`NodeFaults`] says. By default that is nothing wrong.
 pub struct Saboteur {
-    conduct: Conduct,
+    conduct: NodeFaults,
     targets: Targets,
     /// The own block whose batch was shredded last, and the lie in it. A lie begins with a block and lasts to its end.
     block: (Slot, Option<Lie>),
@@ -62,7 +62,7 @@ impl Default for Saboteur {
 impl Saboteur {
     /// What the node does wrong.
     #[must_use]
-    pub const fn conduct(&self) -> &Conduct {
+    pub const fn conduct(&self) -> &NodeFaults {
         &self.conduct
     }
 
@@ -72,7 +72,7 @@ impl Saboteur {
         self.block.1.as_ref().map(|lie| lie.slot)
     }
 
-    pub(crate) fn set_conduct(&mut self, conduct: Conduct, now: Now, slot_time: Duration) {
+    pub(crate) fn set_conduct(&mut self, conduct: NodeFaults, now: Now, slot_time: Duration) {
         self.targets = Targets::of(&conduct);
         self.lag.set(conduct.lag().unwrap_or_default(), slot_time);
         self.flooder.set(now, &conduct);

@@ -2,7 +2,7 @@
 
 use crate::{consensus::ports::OurVote, ports::Effect};
 use std::collections::VecDeque;
-use sundog_faults::{Conduct, Fault, Withheld};
+use sundog_faults::{Fault, NodeFaults, Withheld};
 use sundog_types::{Effects, Hash};
 
 /// The most Alpenglow votes that are withheld. When full, the oldest is sent after all.
@@ -16,7 +16,7 @@ pub(crate) struct Omissions {
 }
 
 impl Omissions {
-    pub(crate) fn set(&mut self, conduct: &Conduct) {
+    pub(crate) fn set(&mut self, conduct: &NodeFaults) {
         self.votes = conduct.has(&Fault::Withhold { what: Withheld::Votes });
         self.block_ids = conduct.has(&Fault::Downgrade);
     }

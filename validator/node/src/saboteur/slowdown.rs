@@ -5,7 +5,7 @@
 
 use crate::stalls::Passed;
 use std::time::Duration;
-use sundog_faults::Conduct;
+use sundog_faults::NodeFaults;
 
 #[derive(Default)]
 pub(crate) struct Slowdown {
@@ -15,7 +15,7 @@ pub(crate) struct Slowdown {
 }
 
 impl Slowdown {
-    pub(crate) fn set(&mut self, conduct: &Conduct, running_time: Duration) {
+    pub(crate) fn set(&mut self, conduct: &NodeFaults, running_time: Duration) {
         if self.is_on {
             self.ended_at = running_time;
         }
@@ -44,15 +44,15 @@ mod tests {
 
     #[test]
     fn a_job_counts_as_slowed_if_it_began_before_the_fault_ended() {
-        let slow = Conduct { faults: vec![ExtraFault::SlowCpu { factor: 30 }.into()], ..Conduct::default() };
+        let slow = NodeFaults { faults: vec![ExtraFault::SlowCpu { factor: 30 }.into()], ..NodeFaults::default() };
         let (mut slowdown, seconds) = (Slowdown::default(), Duration::from_secs);
-        slowdown.set(&Conduct::default(), seconds(2));
+        slowdown.set(&NodeFaults::default(), seconds(2));
         assert!(!slowdown.has_slowed(seconds(3), seconds(3)));
 
         slowdown.set(&slow, seconds(4));
         assert!(slowdown.has_slowed(seconds(1), seconds(6)));
 
-        slowdown.set(&Conduct::default(), seconds(10));
+        slowdown.set(&NodeFaults::default(), seconds(10));
         assert_eq!([1, 3].map(|took| slowdown.has_slowed(seconds(took), seconds(12))), [false, true]);
     }
 }

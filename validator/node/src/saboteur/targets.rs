@@ -1,7 +1,7 @@
 //! Chooses the peers that a fault may send to. A flood must never reach a host outside the cluster.
 
 use std::{collections::BTreeMap, net::IpAddr};
-use sundog_faults::{Conduct, Target};
+use sundog_faults::{NodeFaults, Target};
 use sundog_types::{
     Pubkey,
     peer::{Addresses, Peer},
@@ -16,7 +16,7 @@ pub(super) struct Targets {
 }
 
 impl Targets {
-    pub(super) fn of(conduct: &Conduct) -> Self {
+    pub(super) fn of(conduct: &NodeFaults) -> Self {
         let mut targets = Self::default();
         for text in &conduct.identities {
             let target: Target = text.parse().unwrap_or_default();
@@ -86,7 +86,7 @@ mod tests {
         let mut identities = Vec::from([1, 2, 4, 5, 8].map(on_own_host));
         identities.extend([key(3).to_string(), key(7).to_string(), String::new()]);
 
-        let targets = Targets::of(&Conduct { faults: Vec::new(), identities });
+        let targets = Targets::of(&NodeFaults { faults: Vec::new(), identities });
         let chosen = targets.among(&peers, key(1), &targets.members);
         assert_eq!(Vec::from_iter(chosen.iter().map(|peer| peer.identity)), [key(2), key(7)]);
     }

@@ -7,7 +7,7 @@ use sundog_gulfstream::Mark;
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
 use sundog_queries::transaction::TransactionReport;
-use sundog_telemetry::{Failures, Note, Numbering, What};
+use sundog_telemetry::{Failures, Note, NoteKind, Numbering};
 use sundog_types::{RpcSlot, Signature, Slot};
 
 /// What a node knows of a transaction.
@@ -46,8 +46,8 @@ pub fn of_block(ledger: &Ledger, view: &View, number: Slot) -> Option<Value> {
 pub fn renumber_messages(notes: &mut [Note], numbering: &Numbering) {
     for note in notes {
         match &mut note.what {
-            What::Event(text) => *text = numbering.message(text),
-            What::State(state) => state.why = state.why.as_ref().map(|why| numbering.message(why)),
+            NoteKind::Event(text) => *text = numbering.message(text),
+            NoteKind::State(state) => state.why = state.why.as_ref().map(|why| numbering.message(why)),
             _ => {}
         }
     }

@@ -3,6 +3,8 @@
 use crate::{Numbering, gulfstream::GulfStreamReport};
 use sundog_types::Slot;
 
+pub use crate::NodeId as Who;
+
 /// In a node's messages, a number after one of these words is a slot, unless a unit follows it.
 const BEFORE_SLOT: [&str; 9] = ["slot", "block", "for", "on", "from", "until", "at", "rooted", "vote,"];
 const UNITS: [&str; 10] = ["%", "s", "ms", "seconds", "slot", "slots", "of", "lamports", "compute", "nodes"];

@@ -46,4 +46,7 @@ pub mod votes;
 pub use numbering::Numbering;
 pub use query::{Facts, Query};
 pub use question::Question;
-pub use replies::{Answer, Gathered, Reply, Silence, Source, Unanswered, Who};
+pub use replies::{Answer, Gathered, NodeId, Reply, Silence, Source, Unanswered};
+
+#[doc(hidden)]
+pub use compat::Who;

@@ -1,6 +1,6 @@
 //! A block's Proof of History, and whose report counts when its leader and the other nodes disagree.
 
-use crate::{Who, entries::PohSlot, forks::Standing};
+use crate::{NodeId, entries::PohSlot, forks::Standing};
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
 use sundog_types::{RpcSlot, Slot};
@@ -29,7 +29,7 @@ pub struct PohBlock {
     pub standing: Option<Standing>,
     pub invalid: Option<Invalid>,
     #[serde(default)]
-    pub rejected_by: Vec<Who>,
+    pub rejected_by: Vec<NodeId>,
     /// Whether the rest of the block is missing.
     #[serde(default)]
     pub is_partial: bool,
@@ -58,7 +58,7 @@ impl Invalid {
 ///
 /// A leader never replays its own block, so a rejection outranks its word. A confirmation outranks a rejection, which
 /// then came from a node that holds a duplicate block or a wrong state.
-pub fn rank(reports: &mut [(Who, PohReport)]) {
+pub fn rank(reports: &mut [(NodeId, PohReport)]) {
     let rejected_by = Vec::from_iter(reports.iter().filter(|(_, report)| report.is_dead).map(|(node, _)| *node));
     for (_, report) in reports.iter_mut() {
         report.block.rejected_by.clone_from(&rejected_by);
@@ -85,10 +85,10 @@ mod tests {
             facts["invalid"] = json!(standing.is_none().then(|| Invalid::new("no".to_owned(), None)));
             serde_json::from_value(facts).unwrap()
         };
-        for (standing, best) in [("processed", Who(2)), ("confirmed", Who(1))] {
-            let mut reports = [(Who(1), report(Some(standing))), (Who(2), report(None))];
+        for (standing, best) in [("processed", NodeId(2)), ("confirmed", NodeId(1))] {
+            let mut reports = [(NodeId(1), report(Some(standing))), (NodeId(2), report(None))];
             rank(&mut reports);
-            assert_eq!((reports[0].0, &reports[0].1.block.rejected_by[..]), (best, &[Who(2)][..]));
+            assert_eq!((reports[0].0, &reports[0].1.block.rejected_by[..]), (best, &[NodeId(2)][..]));
         }
     }
 }

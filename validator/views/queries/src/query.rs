@@ -2,7 +2,7 @@
 
 use crate::executions::{Executions, RecordingReport, WriterReport};
 use crate::pages::{Abilities, AccountPage, FeedPage, HistoryPage, HoldingsPage, SlotPage};
-use crate::{Answer, Question, Reply, Silence, Source, Unanswered, Who};
+use crate::{Answer, NodeId, Question, Reply, Silence, Source, Unanswered};
 use crate::{failures::FailureReport, features::FeatureReport, gossip::GossipReport, gulfstream::GulfStreamReport};
 use crate::{poh::PohReport, shreds::ShredsReport, transaction::TransactionReport};
 use serde_json::Value;
@@ -65,12 +65,12 @@ pub fn executions_from(id: u64) -> Query<Executions> {
 }
 
 /// The state that one of a node's executions saw.
-pub fn recording(node: Who, id: u64) -> Query<RecordingReport> {
+pub fn recording(node: NodeId, id: u64) -> Query<RecordingReport> {
     Query { only: Some(node), ..Query::of_all(format!("explore/recording/{id}?node={}", node.0)) }
 }
 
 /// What last changed an account before one of a node's executions.
-pub fn writer(node: Who, id: u64, account: &str) -> Query<WriterReport> {
+pub fn writer(node: NodeId, id: u64, account: &str) -> Query<WriterReport> {
     Query { only: Some(node), ..Query::of_all(format!("explore/writer/{id}?account={account}&node={}", node.0)) }
 }
 
@@ -79,7 +79,7 @@ pub fn writer(node: Who, id: u64, account: &str) -> Query<WriterReport> {
 pub struct Query<T> {
     /// Below `/watch/`.
     pub path: String,
-    only: Option<Who>,
+    only: Option<NodeId>,
     reply: PhantomData<T>,
 }
 
@@ -173,8 +173,8 @@ mod tests {
     struct Canned(Vec<Value>, RefCell<Vec<String>>);
 
     impl Source for Canned {
-        fn get(&self, _: &str, _: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered> {
-            let reply = |(number, facts)| Reply { node: Who(number), name: format!("node-{number}"), facts };
+        fn get(&self, _: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
+            let reply = |(number, facts)| Reply { node: NodeId(number), name: format!("node-{number}"), facts };
             Ok((0..).zip(self.0.clone()).map(reply).collect())
         }
 

@@ -5,11 +5,14 @@ use serde_json::Value;
 use std::{fmt, ops::Deref};
 use sundog_types::Pubkey;
 
+// Released signatures fix the name of the definition.
+pub use self::Who as NodeId;
+
 /// A node, as a number that JavaScript holds exactly.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Who(pub u64);
 
-impl Who {
+impl NodeId {
     /// Stands for the cluster as a whole.
     pub const ALL: Self = Self(0);
 
@@ -24,14 +27,14 @@ impl Who {
 /// One node's reply as it is sent. A node that has nothing on the subject sends none.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
-    pub node: Who,
+    pub node: NodeId,
     pub facts: Value,
 }
 
 /// One node's reply.
 #[derive(Clone, Debug)]
 pub struct Reply<T> {
-    pub node: Who,
+    pub node: NodeId,
     /// What messages call the node.
     pub name: String,
     pub facts: T,
@@ -101,7 +104,7 @@ pub trait Source {
     ///
     /// # Errors
     /// If none of them responds.
-    fn get(&self, path: &str, only: Option<Who>) -> Result<Vec<Reply<Value>>, Unanswered>;
+    fn get(&self, path: &str, only: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered>;
 
     /// Records that a node's reply is missing.
     fn miss(&self, silence: Silence);

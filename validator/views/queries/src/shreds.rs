@@ -17,7 +17,7 @@ pub struct ShredsReport {
     /// Whether the ledger has a duplicate block proof for the slot.
     pub two_versions: bool,
     pub arrivals: Vec<Arrival>,
-    pub counts: BTreeMap<How, u32>,
+    pub counts: BTreeMap<ArrivalPath, u32>,
     /// Arrivals beyond the number that is recorded for a slot.
     pub left_out: u32,
     /// How many data shreds are empty.
@@ -35,12 +35,15 @@ pub struct Arrival {
     pub at_ms: u32,
     pub kind: ShredKind,
     pub index: u32,
-    pub how: How,
+    pub how: ArrivalPath,
     /// The node's layer in the shred's tree, if it came by Turbine. The root is in layer 0.
     pub layer: Option<u8>,
     /// An identity, or the address of a UDP sender.
     pub from: Option<String>,
 }
+
+// Released signatures fix the name of the definition.
+pub use self::How as ArrivalPath;
 
 /// How a node got a shred.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -83,12 +86,12 @@ impl fmt::Display for ShredKind {
 #[serde(default)]
 pub struct Delivery {
     pub at: u64,
-    pub how: How,
+    pub how: ArrivalPath,
     /// An identity, or the address of a UDP sender.
     pub from: Option<String>,
     pub layer: Option<u8>,
     /// The data shreds of its FEC set, by how they arrived.
-    pub set: BTreeMap<How, u32>,
+    pub set: BTreeMap<ArrivalPath, u32>,
     /// The shreds of that set that had arrived before it, by sender.
     pub senders: BTreeMap<String, u32>,
 }

@@ -2,7 +2,7 @@
 
 use crate::explanation::{Explanation, InstructionDetails};
 use crate::forks::{LostFork, Standing};
-use crate::{Who, entries::PohPosition, queue::LeaderQueue, shreds::Delivery, votes::BlockVotes};
+use crate::{NodeId, entries::PohPosition, queue::LeaderQueue, shreds::Delivery, votes::BlockVotes};
 use serde::{Deserialize, Serialize};
 use sundog_types::{RpcSlot, Slot};
 
@@ -32,7 +32,7 @@ pub struct Mark {
     /// The slot in which it was executed, or the next slot of the leader that it was forwarded to.
     pub slot: Option<RpcSlot>,
     pub words: String,
-    pub peer: Option<Who>,
+    pub peer: Option<NodeId>,
     /// How well it explains why the transaction did not land, or 0 if nothing went wrong here.
     pub blame: u8,
     /// The later times at which the same thing happened.
@@ -105,7 +105,7 @@ pub struct BlockReport {
     pub ledger_slot: Option<Slot>,
     /// The same as `slot`, if that differs from the ledger's.
     pub app_slot: Option<RpcSlot>,
-    pub leader: Option<Who>,
+    pub leader: Option<NodeId>,
     pub fate: Fate,
     pub standing: Option<Standing>,
     /// The competing forks, if the block was rolled back.

@@ -1,6 +1,6 @@
 //! The votes on a block, as one node saw them.
 
-use crate::{Numbering, Who};
+use crate::{NodeId, Numbering};
 use serde::{Deserialize, Serialize};
 
 /// How a vote reached a node.
@@ -68,7 +68,7 @@ impl BlockVotes {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct SeenVote {
     pub at: u64,
-    pub voter: Who,
+    pub voter: NodeId,
     pub stake_percent: f64,
     /// The block's slot, or a descendant's.
     pub slot: u64,

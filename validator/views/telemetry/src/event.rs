@@ -47,7 +47,7 @@ impl fmt::Display for Code {
     }
 }
 
-/// The typed successor of the string in [`crate::What::Event`].
+/// The typed successor of the string in [`crate::NoteKind::Event`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Event {

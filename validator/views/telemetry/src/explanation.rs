@@ -67,7 +67,7 @@ mod tests {
             let error = json!({"text": "0x1770", "code": 6000});
             let explanation = json!({"error": error, "instructions": [call], "logs": [], "fee": 0, "balances": []});
             let facts = json!({"blocks": [], "rejection": {"explanation": explanation}});
-            let mut answer = Answer { node: crate::Who::ALL, facts };
+            let mut answer = Answer { node: crate::NodeId::ALL, facts };
             idls.annotate_answer(&mut answer);
             let named = &answer.facts["rejection"]["explanation"];
             json!([named["instructions"][0]["program_name"], named["instructions"][0]["name"], named["error"]["name"]])

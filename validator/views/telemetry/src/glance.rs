@@ -1,8 +1,8 @@
 //! The cluster as it is now, from its notes.
 
 use crate::{
-    About, Batch, Network, Note, Numbering, Pace, State, Usage, Vote, What, Who, diagnosis::Progress, event::Event,
-    overload,
+    About, Batch, Network, NodeId, Note, NoteKind, Numbering, Pace, State, Usage, Vote, diagnosis::Progress,
+    event::Event, overload,
 };
 use std::collections::{BTreeMap, VecDeque};
 use sundog_types::{
@@ -29,15 +29,15 @@ pub struct Row {
 pub struct Glance {
     pub about: About,
     /// For members only.
-    rows: BTreeMap<Who, Row>,
+    rows: BTreeMap<NodeId, Row>,
     pub network: Network,
-    pub leaders: BTreeMap<u64, Who>,
+    pub leaders: BTreeMap<u64, NodeId>,
     /// Times and sentences, oldest first.
     pub events: VecDeque<(u64, String)>,
     /// How slots are shown. The other fields hold ledger slots.
     pub numbering: Numbering,
     /// For members that have reported their state.
-    pub(crate) progress: BTreeMap<Who, Progress>,
+    pub(crate) progress: BTreeMap<NodeId, Progress>,
     pub(crate) unhealthy_since: Option<u64>,
     /// Whether the cluster was ever healthy after all its members had reported.
     pub(crate) has_started: bool,
@@ -66,16 +66,16 @@ impl Glance {
     }
 
     fn note(&mut self, Note { at, node, what }: Note) {
-        let of = if let What::Vote(vote) = &what { vote.voter } else { node };
+        let of = if let NoteKind::Vote(vote) = &what { vote.voter } else { node };
         match &what {
-            What::Round(_) => self.protocol = Some(ConsensusKind::Alpenglow),
-            What::Vote(vote) if !vote.tower.is_empty() => self.protocol = Some(ConsensusKind::Tower),
-            What::Event(words) if node == Who::ALL => overload::follow(&mut self.overload, words),
+            NoteKind::Round(_) => self.protocol = Some(ConsensusKind::Alpenglow),
+            NoteKind::Vote(vote) if !vote.tower.is_empty() => self.protocol = Some(ConsensusKind::Tower),
+            NoteKind::Event(words) if node == NodeId::ALL => overload::follow(&mut self.overload, words),
             _ => {}
         }
         match (what, self.rows.get_mut(&of)) {
-            (What::Leaders { from, leaders }, _) => self.leaders.extend((from..=u64::MAX).zip(leaders)),
-            (What::Network(network), _) => {
+            (NoteKind::Leaders { from, leaders }, _) => self.leaders.extend((from..=u64::MAX).zip(leaders)),
+            (NoteKind::Network(network), _) => {
                 if self.network != *network {
                     self.progress.values_mut().for_each(|progress| progress.calm_slots = 0);
                 }
@@ -83,12 +83,12 @@ impl Glance {
                 self.progress.values_mut().for_each(|progress| progress.idle_slots = 0);
                 self.track_health();
             }
-            (What::Event(words), Some(_)) => {
+            (NoteKind::Event(words), Some(_)) => {
                 self.events.push_back((at, format!("{} {}", self.name(node), Event::from(words.as_str()).text)));
             }
-            (What::Event(words), None) => self.events.push_back((at, Event::from(words.as_str()).text)),
-            (What::Broken(words), _) => self.events.push_back((at, words)),
-            (What::State(state), Some(row)) => {
+            (NoteKind::Event(words), None) => self.events.push_back((at, Event::from(words.as_str()).text)),
+            (NoteKind::Broken(words), _) => self.events.push_back((at, words)),
+            (NoteKind::State(state), Some(row)) => {
                 let is_new_slot = self.progress.values().all(|progress| progress.clock != state.clock);
                 self.progress.entry(node).or_insert_with(|| Progress::starting_at(at, &state)).update(at, &state);
                 row.state = Some(state);
@@ -96,10 +96,10 @@ impl Glance {
                     self.track_health();
                 }
             }
-            (What::Pace(pace), Some(row)) => row.pace = Some(pace),
-            (What::Usage(usage), Some(row)) => row.usage = Some(usage),
+            (NoteKind::Pace(pace), Some(row)) => row.pace = Some(pace),
+            (NoteKind::Usage(usage), Some(row)) => row.usage = Some(usage),
             // An older vote may arrive late.
-            (What::Vote(vote), Some(row))
+            (NoteKind::Vote(vote), Some(row))
                 if of == node || row.vote.as_ref().is_none_or(|last| last.block < vote.block) =>
             {
                 row.vote = Some(vote);
@@ -110,7 +110,7 @@ impl Glance {
 
     /// What a node is called.
     #[must_use]
-    pub fn name(&self, node: Who) -> &str {
+    pub fn name(&self, node: NodeId) -> &str {
         self.about.members.iter().find(|member| member.id == node).map_or("?", |member| &member.name)
     }
 
@@ -143,11 +143,11 @@ mod tests {
     fn only_the_newest_events_and_leaders_and_no_strangers_are_kept_until_another_run_begins() {
         let notes = |at| {
             let kinds = [
-                What::Event(String::new()),
-                What::Leaders { from: at, leaders: vec![Who(1)] },
-                What::Pace(Pace::default()),
+                NoteKind::Event(String::new()),
+                NoteKind::Leaders { from: at, leaders: vec![NodeId(1)] },
+                NoteKind::Pace(Pace::default()),
             ];
-            kinds.map(|what| Note { at, node: Who(at), what })
+            kinds.map(|what| Note { at, node: NodeId(at), what })
         };
         let mut glance = Glance::default();
         glance.take(Batch { notes: (0..2_000).rev().flat_map(notes).collect(), ..Batch::default() });

@@ -1,6 +1,6 @@
 //! The newest notes, which readers fetch at their own pace.
 
-use crate::{BlockKey, Member, Network, Note, What, Who};
+use crate::{BlockKey, Member, Network, NodeId, Note, NoteKind};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use sundog_types::bounded::{BoundedMap, Evict};
@@ -54,7 +54,7 @@ pub struct Journal {
     network: Network,
     /// The faults as they were at the oldest note.
     oldest_network: Option<Note>,
-    shared: BoundedMap<(BlockKey, Option<Who>), u64>,
+    shared: BoundedMap<(BlockKey, Option<NodeId>), u64>,
 }
 
 impl Journal {
@@ -69,7 +69,7 @@ impl Journal {
     /// Adds a note.
     pub fn push(&mut self, note: Note) {
         if self.notes.len() >= self.capacity {
-            let gone = self.notes.pop_front().filter(|gone| matches!(gone.what, What::Network(_)));
+            let gone = self.notes.pop_front().filter(|gone| matches!(gone.what, NoteKind::Network(_)));
             self.oldest_network = gone.or(self.oldest_network.take());
             self.first += 1;
         }
@@ -79,9 +79,9 @@ impl Journal {
     /// Adds a note of one node among several. What all of them see is kept once: leaders, blocks, and a vote's arrival.
     pub fn merge(&mut self, note: Note) {
         let key = match &note.what {
-            What::Leaders { from, .. } => (BlockKey(*from, 0), Some(Who::ALL)),
-            What::Block { key, .. } => (*key, None),
-            What::Vote(vote) if vote.voter != note.node => (vote.block, Some(vote.voter)),
+            NoteKind::Leaders { from, .. } => (BlockKey(*from, 0), Some(NodeId::ALL)),
+            NoteKind::Block { key, .. } => (*key, None),
+            NoteKind::Vote(vote) if vote.voter != note.node => (vote.block, Some(vote.voter)),
             _ => return self.push(note),
         };
         // Nodes are not heard in the order of time, and a block must be there before any vote for it.
@@ -93,14 +93,14 @@ impl Journal {
 
     /// Adds an event that is about no single node.
     pub fn event(&mut self, at: u64, words: String) {
-        self.push(Note { at, node: Who::ALL, what: What::Event(words) });
+        self.push(Note { at, node: NodeId::ALL, what: NoteKind::Event(words) });
     }
 
     /// Notes the faults, if they have changed.
     pub fn set_network(&mut self, at: u64, network: Network) {
         if network != self.network {
             network.changes(&self.network).into_iter().for_each(|words| self.event(at, words));
-            self.push(Note { at, node: Who::ALL, what: What::Network(Box::new(network.clone())) });
+            self.push(Note { at, node: NodeId::ALL, what: NoteKind::Network(Box::new(network.clone())) });
             self.network = network;
         }
     }
@@ -161,7 +161,7 @@ mod tests {
         (2..10).for_each(|at| journal.event(at, String::new()));
         let batch = journal.since(0);
         assert_eq!(times(&batch), [1, 7, 8, 9]);
-        assert!(matches!(&batch.notes[0].what, What::Network(network) if network.down == [2]));
+        assert!(matches!(&batch.notes[0].what, NoteKind::Network(network) if network.down == [2]));
         assert_eq!(journal.into_batch(), batch);
     }
 
@@ -169,8 +169,10 @@ mod tests {
     fn of_a_vote_its_casting_and_one_arrival_are_kept() {
         let mut journal = journal(4);
         for slot in 0..2 * SHARED_MAX as u64 {
-            let vote = Vote { voter: Who(2), block: BlockKey(slot, 1), ..Vote::default() };
-            (1..=4).for_each(|node| journal.merge(Note { at: node, node: Who(node), what: What::Vote(vote.clone()) }));
+            let vote = Vote { voter: NodeId(2), block: BlockKey(slot, 1), ..Vote::default() };
+            (1..=4).for_each(|node| {
+                journal.merge(Note { at: node, node: NodeId(node), what: NoteKind::Vote(vote.clone()) })
+            });
         }
         assert_eq!((times(&journal.since(0)), journal.shared.len()), (vec![1, 2, 1, 2], SHARED_MAX));
     }
@@ -178,8 +180,8 @@ mod tests {
     #[test]
     fn a_block_is_noted_again_if_another_node_had_it_sooner() {
         let mut journal = journal(4);
-        let block = What::Block { key: BlockKey(2, 1), parent: BlockKey(1, 1), transactions: 0, last: None };
-        [7, 9, 5, 6].into_iter().for_each(|at| journal.merge(Note { at, node: Who(at), what: block.clone() }));
+        let block = NoteKind::Block { key: BlockKey(2, 1), parent: BlockKey(1, 1), transactions: 0, last: None };
+        [7, 9, 5, 6].into_iter().for_each(|at| journal.merge(Note { at, node: NodeId(at), what: block.clone() }));
         assert_eq!(times(&journal.since(0)), [7, 5]);
     }
 }

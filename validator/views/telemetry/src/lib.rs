@@ -40,7 +40,10 @@ pub use hold::{Cause, Hold, SKIP_WINDOW_SLOTS};
 pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Totals};
 pub use network::{Link, Network};
-pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, Pace, State, Usage, Vote, What};
+pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, NoteKind, Pace, State, Usage, Vote};
 pub use overload::OverloadWatch;
 pub use recording::Recording;
-pub use sundog_queries::{Answer, Numbering, Question, Who, failures::FailureKind};
+pub use sundog_queries::{Answer, NodeId, Numbering, Question, failures::FailureKind};
+
+#[doc(hidden)]
+pub use compat::names::{What, Who};

@@ -1,6 +1,6 @@
 //! What is noted.
 
-use crate::{Network, Who};
+use crate::{Network, NodeId};
 use serde::{Deserialize, Serialize};
 use sundog_types::{Hash, Pubkey, Slot, consensus_report::Round, vote::VoteOnWire};
 
@@ -10,7 +10,7 @@ pub const LEADERS_AT_ONCE: u64 = 16;
 /// A node of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    pub id: Who,
+    pub id: NodeId,
     pub name: String,
     /// In base58.
     pub identity: String,
@@ -23,7 +23,7 @@ impl Member {
     #[must_use]
     pub fn new(identity: &Pubkey, stake: u64) -> Self {
         let text = identity.to_string();
-        Self { id: Who::of(identity), name: text[..7].to_owned(), identity: text, stake }
+        Self { id: NodeId::of(identity), name: text[..7].to_owned(), identity: text, stake }
     }
 
     /// The same node, called by its number.
@@ -49,16 +49,19 @@ impl From<(Slot, Hash)> for BlockKey {
 pub struct Note {
     /// Milliseconds since the Unix epoch.
     pub at: u64,
-    pub node: Who,
-    pub what: What,
+    pub node: NodeId,
+    pub what: NoteKind,
 }
+
+// Released signatures fix the name of the definition.
+pub use self::What as NoteKind;
 
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum What {
     /// Who leads the slots from this one on.
-    Leaders { from: u64, leaders: Vec<Who> },
+    Leaders { from: u64, leaders: Vec<NodeId> },
     /// The node executed a block with so many transactions that are not votes. `last` is the signature of the last.
     Block { key: BlockKey, parent: BlockKey, transactions: u64, last: Option<String> },
     /// The node cast a vote, or that of another arrived.
@@ -70,7 +73,7 @@ pub enum What {
     /// What its process takes.
     Usage(Usage),
     /// The peers in its gossip table, and those that it pushes to.
-    Gossip { knows: Vec<Who>, pushes: Vec<Who> },
+    Gossip { knows: Vec<NodeId>, pushes: Vec<NodeId> },
     /// The faults changed.
     Network(Box<Network>),
     /// An event in words. They follow the node's name, and may end with a stable code in brackets.
@@ -84,7 +87,7 @@ pub enum What {
 /// A vote with its tower.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vote {
-    pub voter: Who,
+    pub voter: NodeId,
     pub block: BlockKey,
     pub root: u64,
     /// Runs of votes, oldest first: a slot, its confirmations, and the length of the run. Each further vote of a run is
@@ -95,7 +98,7 @@ pub struct Vote {
 impl Vote {
     /// The note of a vote.
     #[must_use]
-    pub fn new(voter: Who, vote: &VoteOnWire) -> Self {
+    pub fn new(voter: NodeId, vote: &VoteOnWire) -> Self {
         let follows =
             |a: &(u64, u32), b: &(u64, u32)| b.0.checked_sub(a.0) == Some(1) && a.1.checked_sub(b.1) == Some(1);
         let tower = vote.slots.chunk_by(follows).map(|run| [run[0].0, run[0].1.into(), run.len() as u64]).collect();
@@ -148,7 +151,7 @@ mod tests {
 
     fn runs(slots: Vec<(u64, u32)>) -> Vec<[u64; 3]> {
         let (vote_account, root, hash, block_id, timestamp) = Default::default();
-        Vote::new(Who(1), &VoteOnWire { vote_account, slots, root, hash, block_id, timestamp, switch: false }).tower
+        Vote::new(NodeId(1), &VoteOnWire { vote_account, slots, root, hash, block_id, timestamp, switch: false }).tower
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! A history for the dashboard to show offline: the nodes' notes, and their answers to the questions that it may ask.
 
-use crate::{Answer, Batch, Diagnosis, Glance, Numbering, Question, What, trace::Journey};
+use crate::{Answer, Batch, Diagnosis, Glance, NoteKind, Numbering, Question, trace::Journey};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -56,7 +56,7 @@ impl Recording {
         let first = [Question::Failures].into_iter().chain(first.into_iter().map(Question::Transaction));
 
         let blocks = batch.notes.iter().rev().filter_map(|note| match &note.what {
-            What::Block { key, last, .. } => Some((Slot::new(numbering.reachable(key.0)?), last)),
+            NoteKind::Block { key, last, .. } => Some((Slot::new(numbering.reachable(key.0)?), last)),
             _ => None,
         });
         let transactions =
@@ -90,7 +90,7 @@ impl Recording {
         self.answers.insert("explore/gossip".to_owned(), json!(explore(&format!("gossip?limit={limit}"))).to_string());
 
         let slots = self.batch.notes.iter().filter_map(|note| match note.what {
-            What::Block { key, .. } => self.numbering.reachable(key.0),
+            NoteKind::Block { key, .. } => self.numbering.reachable(key.0),
             _ => None,
         });
         for slot in slots.into_iter().collect_set().into_iter().rev().take(POH_BLOCKS_MAX) {
@@ -110,7 +110,7 @@ fn diagnoses(batch: &Batch, numbering: &Numbering) -> Vec<(u64, Diagnosis)> {
     glance.numbering.clone_from(numbering);
 
     let mut changes: Vec<(u64, Diagnosis)> = Vec::new();
-    for second in notes.chunk_by(|a, b| a.at / 1_000 == b.at / 1_000 && !matches!(a.what, What::Network(_))) {
+    for second in notes.chunk_by(|a, b| a.at / 1_000 == b.at / 1_000 && !matches!(a.what, NoteKind::Network(_))) {
         let notes = second.iter().copied().cloned().collect();
         glance.take(Batch { about: batch.about.clone(), notes, ..Batch::default() });
         let diagnosis = glance.diagnosis();
@@ -124,7 +124,7 @@ fn diagnoses(batch: &Batch, numbering: &Numbering) -> Vec<(u64, Diagnosis)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{BlockKey, Note, Who};
+    use crate::{BlockKey, NodeId, Note};
 
     #[test]
     fn a_question_is_read_from_its_path() {
@@ -136,11 +136,12 @@ mod tests {
 
     #[test]
     fn a_full_recording_has_the_answers_about_the_newest_blocks() {
-        let block = |slot| What::Block { key: BlockKey(slot, 1), parent: BlockKey(0, 1), transactions: 0, last: None };
-        let notes = (1..=5).map(|slot| Note { at: slot, node: Who(1), what: block(slot) }).collect();
+        let block =
+            |slot| NoteKind::Block { key: BlockKey(slot, 1), parent: BlockKey(0, 1), transactions: 0, last: None };
+        let notes = (1..=5).map(|slot| Note { at: slot, node: NodeId(1), what: block(slot) }).collect();
         let half = |question| match question {
             Question::Failures => Vec::new(),
-            _ => vec![Answer { node: Who(1), facts: "x".repeat(ANSWER_BYTES_MAX / 2).into() }],
+            _ => vec![Answer { node: NodeId(1), facts: "x".repeat(ANSWER_BYTES_MAX / 2).into() }],
         };
         let recording = Recording::new(Batch { notes, ..Batch::default() }, half);
         assert_eq!(recording.answers.keys().collect::<Vec<_>>(), ["failures", "shreds/4", "shreds/5"]);

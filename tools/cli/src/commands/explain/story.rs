@@ -254,7 +254,7 @@ mod tests {
 
     fn story(facts: &[Value]) -> Vec<String> {
         let answer = |(node, facts): (usize, &Value)| Reply {
-            node: sundog_watch::Who::ALL,
+            node: sundog_watch::NodeId::ALL,
             name: format!("node-{node}"),
             facts: serde_json::from_value(facts.clone()).unwrap(),
         };

@@ -244,7 +244,7 @@ impl Verb {
                 }
                 Ok(())
             }
-            Self::Order(NodeOrder::Order(Order { verb: sundog_faults::Verb::HardFork(slot), .. })) => {
+            Self::Order(NodeOrder::Order(Order { verb: sundog_faults::FaultCommand::HardFork(slot), .. })) => {
                 hard_fork::ask(layout, called, *slot)
             }
             Self::Order(NodeOrder::Order(order)) => {

@@ -2,7 +2,7 @@
 
 use anyhow::{Context as _, bail};
 use std::time::{Duration, Instant};
-use sundog_faults::{Act, Verb};
+use sundog_faults::{Act, FaultCommand};
 use sundog_localnet::{
     Cluster, ClusterNode, Layout,
     console::control::{self, Request},
@@ -26,7 +26,7 @@ pub(super) fn one(
 ) -> anyhow::Result<String> {
     // The supervisor of an earlier release knows only the first.
     let request = if change.is_empty() {
-        Request::Order { line: Verb::Act(node, Act::Restart { vote_without_tower }).to_string() }
+        Request::Order { line: FaultCommand::Act(node, Act::Restart { vote_without_tower }).to_string() }
     } else {
         Request::RestartWith { node, vote_without_tower, change: change.clone() }
     };

@@ -8,7 +8,7 @@ use sundog_localnet::recording::write_replay;
 use sundog_net::page::Lookup;
 use sundog_sim::World;
 use sundog_types::Signature;
-use sundog_watch::{Answer, Question, Recording, Who};
+use sundog_watch::{Answer, NodeId, Question, Recording};
 
 /// Writes the notes of a world, with what its nodes know about shreds and transactions.
 pub fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::Result<()> {
@@ -33,7 +33,7 @@ pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named:
                 failures: &marks.failures(number),
                 marks: &|signature| marks.of(number, signature),
             };
-            Some(Answer { node: Who::of(&host.identity.pubkey()), facts: records.answer(question).ok()?? })
+            Some(Answer { node: NodeId::of(&host.identity.pubkey()), facts: records.answer(question).ok()?? })
         });
         answers.collect()
     };
@@ -47,7 +47,7 @@ fn explore(world: &World, path: &str) -> Vec<Answer> {
     let answers = world.hosts.iter().filter_map(|host| {
         let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
         let facts = mechanisms::describe(&subject, &ledger, host.view.as_ref()?).ok()??;
-        Some(Answer { node: Who::of(&host.identity.pubkey()), facts })
+        Some(Answer { node: NodeId::of(&host.identity.pubkey()), facts })
     });
     answers.collect()
 }

@@ -1,7 +1,7 @@
 //! Asks a running localnet how it is, and warns before a command that can halt it.
 
 use std::time::{Duration, Instant};
-use sundog_faults::{Fault, NodeFault, Verb, Withheld};
+use sundog_faults::{Fault, FaultCommand, NodeFault, Withheld};
 use sundog_localnet::{
     Cluster, Layout,
     console::control,
@@ -60,7 +60,7 @@ impl Chain {
 }
 
 /// The warning to print before `verb` is carried out.
-pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
+pub fn warning(layout: &Layout, verb: &FaultCommand) -> Option<String> {
     let cluster = Cluster::read(&layout.cluster()).ok()?;
     let nodes = cluster.nodes.iter().enumerate();
     let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();
@@ -73,7 +73,7 @@ pub fn warning(layout: &Layout, verb: &Verb) -> Option<String> {
         // Leaders save their slots while stake is absent, but not while it replays their blocks without voting.
         let is_silent = |one: &NodeFault| one.fault == Fault::Withhold { what: Withheld::Votes };
         let has_silent_voter =
-            matches!(verb, Verb::Fault(new) if is_silent(new)) || cluster.network.faults.iter().any(is_silent);
+            matches!(verb, FaultCommand::Fault(new) if is_silent(new)) || cluster.network.faults.iter().any(is_silent);
         let Chain { slots_per_epoch, slot_ms, .. } = chain.filter(|_| has_silent_voter)?;
         let slots = leaders_ahead(slots_per_epoch, Duration::from_millis(slot_ms));
         let is_short = Duration::from_millis(slot_ms.saturating_mul(slots)) < SHORT_SCHEDULE;

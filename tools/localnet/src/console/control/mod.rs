@@ -17,7 +17,7 @@ use std::{
     sync::mpsc::{Receiver, SyncSender, sync_channel},
     time::Duration,
 };
-use sundog_faults::{Act, Diversion, LinkOrder, Order, Verb};
+use sundog_faults::{Act, Diversion, FaultCommand, LinkOrder, Order};
 use sundog_net::{
     admin::SetIdentity,
     page::{Outcome, Remote},
@@ -99,16 +99,16 @@ impl Request {
             Self::Divert { .. } | Self::AddStaked { .. } | Self::SetIdentity { .. } => return Ok(None),
             Self::AddWith { .. } | Self::RestartWith { .. } => return Ok(None),
             Self::Order { line } | Self::Undo { line } => return Ok(Some(line.parse()?)),
-            Self::Kill { node } => Verb::Act(node, Act::Kill),
-            Self::Stop { node } => Verb::Act(node, Act::Stop),
-            Self::Restart { node } => Verb::Act(node, Act::RESTART),
-            Self::Pause { node } => Verb::Act(node, Act::Pause),
-            Self::Resume { node } => Verb::Act(node, Act::Resume),
-            Self::HardFork { slot } => Verb::HardFork(slot),
-            Self::Partition { groups } => Verb::Partition(groups),
-            Self::Heal => Verb::Heal,
-            Self::Link(order) => Verb::Link(order),
-            Self::Add => Verb::Add,
+            Self::Kill { node } => FaultCommand::Act(node, Act::Kill),
+            Self::Stop { node } => FaultCommand::Act(node, Act::Stop),
+            Self::Restart { node } => FaultCommand::Act(node, Act::RESTART),
+            Self::Pause { node } => FaultCommand::Act(node, Act::Pause),
+            Self::Resume { node } => FaultCommand::Act(node, Act::Resume),
+            Self::HardFork { slot } => FaultCommand::HardFork(slot),
+            Self::Partition { groups } => FaultCommand::Partition(groups),
+            Self::Heal => FaultCommand::Heal,
+            Self::Link(order) => FaultCommand::Link(order),
+            Self::Add => FaultCommand::Add,
         };
         Ok(Some(Order { verb, span: None }))
     }

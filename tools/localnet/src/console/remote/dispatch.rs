@@ -172,7 +172,7 @@ fn rules_of(network: &Network, members: &[Member]) -> Vec<Rules> {
 #[cfg(test)]
 mod tests {
     use super::{super::members::tests::member, *};
-    use sundog_faults::{Order, Verb};
+    use sundog_faults::{FaultCommand, Order};
 
     /// Node 2 has joined gossip, but does not accept the operator.
     fn members() -> Vec<Member> {
@@ -181,7 +181,7 @@ mod tests {
         members
     }
 
-    fn verb(line: &str) -> Verb {
+    fn verb(line: &str) -> FaultCommand {
         line.parse::<Order>().unwrap().verb
     }
 

@@ -24,7 +24,7 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_faults::{Network, Order, Verb};
+use sundog_faults::{FaultCommand, Network, Order};
 use sundog_net::{node_report::ChainReport, operator::Operator};
 use sundog_storage::unflushed;
 use sundog_terminal::{say, tell};
@@ -208,7 +208,7 @@ impl<'a> Session<'a> {
             bail!(Problem::new(Code::FaultsOff).text(obstacle));
         }
 
-        if order.verb == Verb::Heal {
+        if order.verb == FaultCommand::Heal {
             self.timers.set(&mut self.cluster, order)?;
             self.reduce_to(network, Audience::All)?;
         } else {
@@ -235,7 +235,7 @@ impl<'a> Session<'a> {
     }
 
     /// Ends what a verb has begun, as far as it still lasts.
-    fn undo(&mut self, verb: &Verb) -> anyhow::Result<String> {
+    fn undo(&mut self, verb: &FaultCommand) -> anyhow::Result<String> {
         let mut network = self.cluster.network.clone();
         network.undo(verb, self.cluster.nodes.len());
         if network != self.cluster.network {

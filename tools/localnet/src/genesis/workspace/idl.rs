@@ -118,7 +118,7 @@ fn snake_case(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_watch::{Answer, Who};
+    use sundog_watch::{Answer, NodeId};
 
     const VAULT: &str = "9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY";
     /// The discriminator of Whirlpool's `swap_v2`.
@@ -150,7 +150,7 @@ mod tests {
         let call = json!({"path": "1", "depth": 0, "program": VAULT, "failed": true, "head": SWAP_V2});
         let error = json!({"text": "0x1771", "code": 6001});
         let explanation = json!({"error": error, "instructions": [call], "logs": [], "fee": 0, "balances": []});
-        let mut answer = Answer { node: Who::ALL, facts: json!({"rejection": {"explanation": explanation}}) };
+        let mut answer = Answer { node: NodeId::ALL, facts: json!({"rejection": {"explanation": explanation}}) };
         let mut idls = Idls::default();
         add_idls(&mut idls, root, Some(&workspace));
         idls.annotate_answer(&mut answer);

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use solana_keypair::Keypair;
 use std::{net::SocketAddr, sync::Arc};
-use sundog_faults::{Conduct, Diversion};
+use sundog_faults::{Diversion, NodeFaults};
 use sundog_gulfstream::Source;
 use sundog_node::{
     Boot, Done, Effect, Event, GossipSettings, Input, RestartOrder, Retention, SyncBounds, Timing, TowerPolicy, Voter,
@@ -61,7 +61,7 @@ pub enum Record {
     /// It is written before the node takes it, so an input that makes the node panic is there.
     Round {
         now: Now,
-        conduct: Option<Conduct>,
+        conduct: Option<NodeFaults>,
         inputs: Vec<Kept>,
     },
     Outcome {

@@ -3,14 +3,14 @@
 use super::report::abstention;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
-use sundog_telemetry::{Meter, Note, State, Totals, Vote, What, Who, event::Code};
+use sundog_telemetry::{Meter, NodeId, Note, NoteKind, State, Totals, Vote, event::Code};
 use sundog_tower::{Abstain, Decision, ForkChoice, Verdict};
 use sundog_types::{Hash, Slot, vote::VoteOnWire};
 
 /// Notes what a voter does. A whole node has one, and so has consensus when it is simulated alone.
 #[derive(Default)]
 pub struct Witness {
-    pub me: Who,
+    pub me: NodeId,
     /// The time that new notes get, in milliseconds since the Unix epoch.
     pub at: u64,
     /// For the owner to take.
@@ -27,12 +27,12 @@ pub struct Witness {
 impl Witness {
     /// A witness of this node.
     #[must_use]
-    pub fn new(me: Who) -> Self {
+    pub fn new(me: NodeId) -> Self {
         Self { me, ..Self::default() }
     }
 
     /// Notes something.
-    pub fn note(&mut self, what: What) {
+    pub fn note(&mut self, what: NoteKind) {
         self.notes.push(Note { at: self.at, node: self.me, what });
     }
 
@@ -52,7 +52,7 @@ impl Witness {
         if before == Some(block) {
             return;
         }
-        self.note(What::Vote(Vote::new(self.me, vote)));
+        self.note(NoteKind::Vote(Vote::new(self.me, vote)));
         let abstained = self.abstains.take().is_some();
         let down_from = |block| {
             let known = |key| Some((key, choice.get(&key)?));
@@ -90,10 +90,10 @@ impl Witness {
             }
         }
         if let Some(pace) = self.meter.note(self.at, &state, totals) {
-            self.note(What::Pace(pace));
+            self.note(NoteKind::Pace(pace));
         }
         if self.state.as_ref() != Some(&state) {
-            self.note(What::State(state.clone()));
+            self.note(NoteKind::State(state.clone()));
             self.state = Some(state);
         }
     }

@@ -6,7 +6,7 @@ use sundog_ledger::{Ledger, LedgerError};
 pub use sundog_queries::shreds::ShredKind;
 use sundog_turbine::{
     Sender,
-    window::timeline::{How, Timeline, TimelineError},
+    window::timeline::{ArrivalPath, Timeline, TimelineError},
 };
 use sundog_types::{Slot, shred::Kind};
 
@@ -149,14 +149,18 @@ impl From<&Timeline> for SlotShreds {
 }
 
 /// How a shred arrived, the layer of this node in its tree, and who sent it.
-fn split_source(how: &How) -> (ArrivedBy, Option<u8>, Option<String>) {
+fn split_source(how: &ArrivalPath) -> (ArrivedBy, Option<u8>, Option<String>) {
     match how {
-        How::Turbine { layer, from: Sender::Peer(peer) } => (ArrivedBy::Turbine, Some(*layer), Some(peer.to_string())),
-        How::Turbine { layer, from: Sender::Address(at) } => (ArrivedBy::Turbine, Some(*layer), Some(at.to_string())),
-        How::Repair { from } => (ArrivedBy::Repair, None, Some(from.to_string())),
-        How::Synced { from } => (ArrivedBy::Synced, None, Some(from.to_string())),
-        How::Recovered => (ArrivedBy::Recovered, None, None),
-        How::Own => (ArrivedBy::Own, None, None),
-        How::Stored => (ArrivedBy::Stored, None, None),
+        ArrivalPath::Turbine { layer, from: Sender::Peer(peer) } => {
+            (ArrivedBy::Turbine, Some(*layer), Some(peer.to_string()))
+        }
+        ArrivalPath::Turbine { layer, from: Sender::Address(at) } => {
+            (ArrivedBy::Turbine, Some(*layer), Some(at.to_string()))
+        }
+        ArrivalPath::Repair { from } => (ArrivedBy::Repair, None, Some(from.to_string())),
+        ArrivalPath::Synced { from } => (ArrivedBy::Synced, None, Some(from.to_string())),
+        ArrivalPath::Recovered => (ArrivedBy::Recovered, None, None),
+        ArrivalPath::Own => (ArrivedBy::Own, None, None),
+        ArrivalPath::Stored => (ArrivedBy::Stored, None, None),
     }
 }

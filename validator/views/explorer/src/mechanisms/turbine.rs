@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sundog_backend::view::timeline;
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
-use sundog_queries::shreds::{Arrival, Delivery, How, ShredsReport};
+use sundog_queries::shreds::{Arrival, ArrivalPath, Delivery, ShredsReport};
 use sundog_types::{
     RpcSlot, Slot,
     compact::CompactCollect,
@@ -27,15 +27,17 @@ impl Padding {
     }
 
     /// How a shred arrived. An empty one that was recovered is padding.
-    fn how(&self, arrival: &ShredArrival) -> How {
+    fn how(&self, arrival: &ShredArrival) -> ArrivalPath {
         match arrival.how {
-            ArrivedBy::Recovered if arrival.kind == ShredKind::Data && self.0.contains(&arrival.index) => How::Padding,
-            ArrivedBy::Recovered => How::Recovered,
-            ArrivedBy::Turbine => How::Turbine,
-            ArrivedBy::Repair => How::Repair,
-            ArrivedBy::Synced => How::Synced,
-            ArrivedBy::Own => How::Own,
-            ArrivedBy::Stored => How::Stored,
+            ArrivedBy::Recovered if arrival.kind == ShredKind::Data && self.0.contains(&arrival.index) => {
+                ArrivalPath::Padding
+            }
+            ArrivedBy::Recovered => ArrivalPath::Recovered,
+            ArrivedBy::Turbine => ArrivalPath::Turbine,
+            ArrivedBy::Repair => ArrivalPath::Repair,
+            ArrivedBy::Synced => ArrivalPath::Synced,
+            ArrivedBy::Own => ArrivalPath::Own,
+            ArrivedBy::Stored => ArrivalPath::Stored,
         }
     }
 }

@@ -29,7 +29,7 @@ use sundog_queries::{
     query::amend,
 };
 use sundog_rpc::{Commitment, cheater::Cheater as _, decode};
-use sundog_telemetry::{Answer, Batch, Numbering, Question, Who};
+use sundog_telemetry::{Answer, Batch, NodeId, Numbering, Question};
 use sundog_types::RpcSlot;
 
 /// A node's dashboard with its explorer.
@@ -125,7 +125,7 @@ impl Site for Explorer {
     fn try_explore(&self, lookup: &Lookup) -> Result<Gathered, Unanswered> {
         let view =
             self.chain.ledger_history().view.load_full().ok_or_else(|| Unanswered::by_this_node("is starting"))?;
-        let node = Who::of(&view.gossip_now.me);
+        let node = NodeId::of(&view.gossip_now.me);
         if lookup.node.is_some_and(|asked| asked != node) {
             return Ok(Gathered::default());
         }

@@ -17,7 +17,7 @@ use sundog_sim::{
     faults::{Fault, Flaw},
 };
 use sundog_telemetry::{
-    Answer, Member, Who,
+    Answer, Member, NodeId,
     trace::{Journey, Status, rank_poh_answers},
 };
 use sundog_turbine::{ClusterNodes, TreeRng};
@@ -78,7 +78,7 @@ impl Cluster {
         let mut answers = Vec::new();
         for (host, identity) in self.identities().iter().enumerate() {
             let facts = mechanisms::describe(&Subject::Poh(slot), &self.ledger(host), self.view(host)).unwrap();
-            answers.extend(facts.map(|facts| Answer { node: Who::of(identity), facts }));
+            answers.extend(facts.map(|facts| Answer { node: NodeId::of(identity), facts }));
         }
         rank_poh_answers(&mut answers);
         answers.remove(0).facts

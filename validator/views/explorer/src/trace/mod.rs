@@ -15,7 +15,7 @@ use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
 use sundog_queries::forks::Standing;
 use sundog_queries::transaction::{BlockReport, Fate, Rejection, TransactionReport};
-use sundog_telemetry::{FailureKind, Failures, Who};
+use sundog_telemetry::{FailureKind, Failures, NodeId};
 use sundog_types::{RpcSlot, Signature, Slot, shred::Shred};
 
 /// Builds the trace from the ledger, and from the `marks` that Gulf Stream recorded for the transaction.
@@ -118,9 +118,9 @@ const fn fate(standing: Standing) -> Fate {
 }
 
 /// The leader of a slot. The ledger remembers it for longer than the schedule does.
-fn leader(ledger: &Ledger, view: &View, slot: Slot) -> Option<Who> {
+fn leader(ledger: &Ledger, view: &View, slot: Slot) -> Option<NodeId> {
     let recorded = || SlotShreds::read(ledger, slot).ok()?.leader.parse().ok();
-    view.leaders.leader(slot).or_else(recorded).as_ref().map(Who::of)
+    view.leaders.leader(slot).or_else(recorded).as_ref().map(NodeId::of)
 }
 
 /// The data shred in which a signature begins. It may span two shreds, so this searches their joined payloads.

@@ -3,7 +3,7 @@
 use crate::{forks::Forks, mechanisms::gulfstream::leader_slot_at_forward};
 use sundog_gulfstream::{DropReason, Mark, Source, Step};
 use sundog_queries::transaction::{Mark as TracedStep, MarkKind, Occurrence};
-use sundog_telemetry::{Failure, Who};
+use sundog_telemetry::{Failure, NodeId};
 
 // How well a step explains why a transaction did not land. The client shows the step with the most blame as the cause.
 // Among equals it takes the first, because the later ones come from retries.
@@ -41,7 +41,8 @@ pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure:
 
 fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
     let step = |kind, words: &str| TracedStep { at: mark.unix_ms, kind, words: words.into(), ..TracedStep::default() };
-    let received_from = |peer| TracedStep { peer: Some(Who::of(peer)), ..step(MarkKind::Received, "received it from") };
+    let received_from =
+        |peer| TracedStep { peer: Some(NodeId::of(peer)), ..step(MarkKind::Received, "received it from") };
     let is_node = |identity| forks.view.peers.iter().any(|peer| peer.identity == identity);
 
     match &mark.step {
@@ -52,7 +53,11 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
         Step::Received(_) => step(MarkKind::Received, "received it from a client"),
         Step::Forwarded(leader) => {
             let slot = leader_slot_at_forward(forks.view, leader, mark.unix_ms).map(|slot| forks.number(slot));
-            TracedStep { slot, peer: Some(Who::of(leader)), ..step(MarkKind::Forwarded, "forwarded it to the leader") }
+            TracedStep {
+                slot,
+                peer: Some(NodeId::of(leader)),
+                ..step(MarkKind::Forwarded, "forwarded it to the leader")
+            }
         }
         Step::Held => step(MarkKind::Held, "queued it for its own block"),
         Step::Executed(slot) => {

@@ -2,6 +2,7 @@
 //! at the end of those strings, and only this module knows how: `text (lost tower)` for a hold, and
 //! `text [fork_switch]` for an event.
 
+pub(crate) mod names;
 pub(crate) mod untyped;
 
 use crate::{

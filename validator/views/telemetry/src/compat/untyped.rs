@@ -1,7 +1,7 @@
 //! Released functions that edit an answer as untyped JSON.
 
 use crate::{
-    Answer, Who,
+    Answer, NodeId,
     explanation::{Explanation, Idls},
 };
 use serde::Deserialize as _;
@@ -14,7 +14,7 @@ use sundog_types::compact::CompactSort;
 /// A leader never replays its own block, so a rejection outranks its word. A confirmation outranks a rejection, which
 /// then came from a node that holds a duplicate block or a wrong state.
 pub fn rank_poh_answers(answers: &mut [Answer]) {
-    let rejected_by: Vec<Who> =
+    let rejected_by: Vec<NodeId> =
         answers.iter().filter(|answer| answer.facts["is_dead"] == true).map(|answer| answer.node).collect();
     for facts in answers.iter_mut().filter_map(|answer| answer.facts.as_object_mut()) {
         facts.insert("rejected_by".to_owned(), json!(rejected_by));
@@ -49,11 +49,11 @@ mod tests {
 
     #[test]
     fn a_rejection_outranks_the_leader_but_not_a_confirmation() {
-        for (standing, best) in [("processed", Who(2)), ("confirmed", Who(1))] {
+        for (standing, best) in [("processed", NodeId(2)), ("confirmed", NodeId(1))] {
             let mut answers = [
-                Answer { node: Who(1), facts: json!({"standing": standing, "hashes": 64}) },
-                Answer { node: Who(2), facts: json!({"is_dead": true, "invalid": {"why": "no"}, "hashes": 8}) },
-                Answer { node: Who(3), facts: json!("malformed") },
+                Answer { node: NodeId(1), facts: json!({"standing": standing, "hashes": 64}) },
+                Answer { node: NodeId(2), facts: json!({"is_dead": true, "invalid": {"why": "no"}, "hashes": 8}) },
+                Answer { node: NodeId(3), facts: json!("malformed") },
             ];
             rank_poh_answers(&mut answers);
             assert_eq!((answers[0].node, &answers[0].facts["rejected_by"]), (best, &json!([2])));

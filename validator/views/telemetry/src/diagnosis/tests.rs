@@ -1,5 +1,5 @@
 use super::*;
-use crate::{About, Batch, Hold, Member, Network, Note, State, What, Who};
+use crate::{About, Batch, Hold, Member, Network, NodeId, Note, NoteKind, State};
 
 /// The default localnet, healthy at slot 50.
 fn localnet() -> Glance {
@@ -11,7 +11,7 @@ fn localnet() -> Glance {
     glance
 }
 
-fn note(glance: &mut Glance, at: u64, node: Who, what: What) {
+fn note(glance: &mut Glance, at: u64, node: NodeId, what: NoteKind) {
     glance.take(Batch { about: glance.about.clone(), notes: vec![Note { at, node, what }], ..Batch::default() });
 }
 
@@ -20,13 +20,13 @@ fn advance(glance: &mut Glance, clock: u64, confirmed: u64, cause: Option<Cause>
     for (node, member) in glance.about.members.clone().iter().enumerate() {
         let why = cause.filter(|_| node == 1).map(|cause| Hold { cause, text: "waits".into() }.to_string());
         let state = State { clock, confirmed, finalized: confirmed - 32, why, ..State::default() };
-        note(glance, 0, member.id, What::State(state));
+        note(glance, 0, member.id, NoteKind::State(state));
     }
 }
 
 fn with_network(network: Network) -> Glance {
     let mut glance = localnet();
-    note(&mut glance, 0, Who::ALL, What::Network(Box::new(network)));
+    note(&mut glance, 0, NodeId::ALL, NoteKind::Network(Box::new(network)));
     glance
 }
 
@@ -81,7 +81,7 @@ fn a_stock_node_whose_slot_stands_still_shows_a_halt() {
     glance.about.members.truncate(1);
     let state = glance.row(0).state.clone().expect("noted");
     let node = glance.about.members[0].id;
-    note(&mut glance, 30_000, node, What::State(state));
+    note(&mut glance, 30_000, node, NoteKind::State(state));
     assert_eq!(glance.diagnosis().headline(), "halted since slot 49");
 }
 
@@ -97,7 +97,7 @@ fn a_full_diagnosis_keeps_the_root_causes() {
 fn an_overloaded_machine_is_named_before_its_symptoms_and_only_if_there_are_any() {
     let mut glance = localnet();
     let event = crate::OverloadWatch::default().update(0, 70.0, 2).expect("an overload");
-    note(&mut glance, 0, Who::ALL, What::Event(event));
+    note(&mut glance, 0, NodeId::ALL, NoteKind::Event(event));
     assert_eq!(glance.diagnosis().state, Condition::Healthy);
     advance(&mut glance, 60, 58, Some(Cause::Lockout));
     let text = glance.diagnosis().to_string();
@@ -119,7 +119,7 @@ fn skipped_slots_degrade_a_cluster_unless_a_recent_fault_explains_them() {
     advance(&mut glance, 100, 99, Some(Cause::SkippedSlots));
     assert_eq!(causes(&glance), [Cause::StakeOffline]);
 
-    note(&mut glance, 0, Who::ALL, What::Network(Box::default()));
+    note(&mut glance, 0, NodeId::ALL, NoteKind::Network(Box::default()));
     advance(&mut glance, 110, 109, Some(Cause::SkippedSlots));
     assert_eq!(causes(&glance), []);
     advance(&mut glance, 150, 149, Some(Cause::SkippedSlots));

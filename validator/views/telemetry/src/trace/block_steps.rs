@@ -6,7 +6,7 @@ use super::{
     shred_steps,
     vote_steps::Election,
 };
-use crate::Who;
+use crate::NodeId;
 use sundog_types::RpcSlot;
 
 /// The block's steps, by mechanism. `winner` is the confirmed slot that holds the transaction, if there is one.
@@ -44,7 +44,7 @@ pub(super) fn fork_outcome(block: &BlockReport, winner: Option<RpcSlot>) -> Fork
 
 fn rejection_step(block: &BlockReport, nodes: &[NodeReport], names: Names<'_>) -> Option<Step> {
     let rejecting = nodes.iter().filter(|report| report.dead_slots.contains(&block.slot));
-    let nodes: Vec<Who> = rejecting.map(|report| report.node).collect();
+    let nodes: Vec<NodeId> = rejecting.map(|report| report.node).collect();
     let text = format!("{} rejected slot {} as invalid", names.list(&nodes), block.slot);
     let step = Step::new(ordering(block), None, *nodes.first()?, text);
     Some(Step { tone: Tone::Bad, nodes, ..step })
@@ -52,7 +52,8 @@ fn rejection_step(block: &BlockReport, nodes: &[NodeReport], names: Names<'_>) -
 
 fn entry_steps(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], names: Names<'_>) -> Vec<Step> {
     let mechanism = ordering(block);
-    let step = |at, text| Step { nodes: copies.keys().copied().collect(), ..Step::new(mechanism, at, Who::ALL, text) };
+    let step =
+        |at, text| Step { nodes: copies.keys().copied().collect(), ..Step::new(mechanism, at, NodeId::ALL, text) };
     let leader = block.leader.map_or("its leader", |leader| names.of(leader));
     let mut executed = step(executed_at(nodes, block.slot), format!("{leader} executed it in slot {}", block.slot));
     if block.error.is_some() {
@@ -78,6 +79,6 @@ fn entry_steps(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], n
 fn stray_step(block: &BlockReport, copies: &Copies<'_>, nodes: &[NodeReport], names: Names<'_>) -> Step {
     let leader = block.leader.map_or("another leader", |leader| names.of(leader));
     let text = format!("{leader} also put it in slot {}, on a fork that lost", block.slot);
-    let step = Step::new(protocol(block), executed_at(nodes, block.slot), Who::ALL, text);
+    let step = Step::new(protocol(block), executed_at(nodes, block.slot), NodeId::ALL, text);
     Step { nodes: copies.keys().copied().collect(), ..step }
 }

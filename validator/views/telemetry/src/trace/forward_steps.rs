@@ -6,7 +6,7 @@ use super::{
     Mechanism, Names, Step, Tone, counted, grouped,
     report::{Mark, MarkKind, NodeReport, Occurrence, marks},
 };
-use crate::Who;
+use crate::NodeId;
 
 /// A forward that arrives after this long gets a step of its own.
 const LATE_MS: u64 = 2_000;
@@ -63,14 +63,14 @@ pub(super) fn steps(nodes: &[NodeReport], end: u64, names: Names<'_>) -> Vec<Ste
     steps
 }
 
-fn occurrences(nodes: &[NodeReport], node: Who, kind: MarkKind, peer: Who) -> Vec<Occurrence> {
+fn occurrences(nodes: &[NodeReport], node: NodeId, kind: MarkKind, peer: NodeId) -> Vec<Occurrence> {
     let found =
         marks(nodes).filter(|(report, mark)| report.node == node && mark.kind == kind && mark.peer == Some(peer));
     found.flat_map(|(_, mark)| mark.occurrences()).collect()
 }
 
 /// The forwards to one leader that matter: the first, the first that arrived, and any that led to a second block.
-fn attempts(first: &Step, sender: &NodeReport, leader: Who, nodes: &[NodeReport]) -> Vec<Step> {
+fn attempts(first: &Step, sender: &NodeReport, leader: NodeId, nodes: &[NodeReport]) -> Vec<Step> {
     let sent = occurrences(nodes, sender.node, MarkKind::Forwarded, leader);
     let began = sender.steps.iter().filter(|mark| mark.kind == MarkKind::Forwarded).map(|mark| mark.at).min();
 
@@ -114,7 +114,7 @@ fn attempts(first: &Step, sender: &NodeReport, leader: Who, nodes: &[NodeReport]
 }
 
 /// The times that a leader executed the transaction although it was already in a block of another fork.
-fn repeated_executions(nodes: &[NodeReport], leader: Who) -> Vec<&Mark> {
+fn repeated_executions(nodes: &[NodeReport], leader: NodeId) -> Vec<&Mark> {
     let mut all = Vec::from_iter(marks(nodes).filter(|(_, mark)| mark.kind == MarkKind::Executed));
     all.compact_sort_by_key(|(_, mark)| mark.at);
     all.into_iter().skip(1).filter(|(report, _)| report.node == leader).map(|(_, mark)| mark).collect()

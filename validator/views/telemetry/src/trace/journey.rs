@@ -4,7 +4,7 @@ use super::{
     Fork, LeaderQueue, Names, Step, Tone, block_steps, forward_steps,
     report::{BlockReport, Copies, Fate, MarkKind, NodeReport, executed_at, marks},
 };
-use crate::{Answer, Member, Who};
+use crate::{Answer, Member, NodeId};
 use serde::Serialize;
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
@@ -92,7 +92,7 @@ impl Journey {
         let facts = sections
             .map(|steps| json!({"heading": steps[0].heading(), "fork": steps[0].fork, "steps": steps}))
             .collect();
-        vec![Answer { node: Who::ALL, facts }]
+        vec![Answer { node: NodeId::ALL, facts }]
     }
 }
 

@@ -1,7 +1,7 @@
 //! Looks things up in the nodes' reports about a transaction.
 
 use super::Mechanism;
-use crate::Who;
+use crate::NodeId;
 use serde::Serializer;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -20,7 +20,7 @@ pub(super) fn executed_at(nodes: &[NodeReport], slot: RpcSlot) -> Option<u64> {
 }
 
 /// Every report of one slot's block, by node.
-pub(super) type Copies<'a> = BTreeMap<Who, &'a BlockReport>;
+pub(super) type Copies<'a> = BTreeMap<NodeId, &'a BlockReport>;
 
 pub(super) const fn ordering(block: &BlockReport) -> Mechanism {
     if block.has_certificates { Mechanism::Entries } else { Mechanism::Poh }

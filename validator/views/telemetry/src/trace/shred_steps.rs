@@ -5,8 +5,8 @@ use super::{
     report::{BlockReport, Copies, NodeReport},
     step::ordinal,
 };
-use crate::Who;
-use sundog_queries::shreds::{Delivery, How};
+use crate::NodeId;
+use sundog_queries::shreds::{ArrivalPath, Delivery};
 use sundog_types::{compact::CompactSort, shred::SHREDS_PER_KIND};
 
 pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeReport], names: Names<'_>) -> Vec<Step> {
@@ -26,7 +26,8 @@ pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeRep
     steps.compact_sort_by_key(|step| (step.at.is_none(), step.at, step.text.len()));
 
     if let (Some(shred), Some(set), Some(leader)) = (block.shred, block.fec_set, block.leader) {
-        let sent = copies.get(&leader).and_then(|copy| copy.turbine.as_ref()).filter(|sent| sent.how == How::Own);
+        let sent =
+            copies.get(&leader).and_then(|copy| copy.turbine.as_ref()).filter(|sent| sent.how == ArrivalPath::Own);
         let set = ordinal(set / SHREDS_PER_KIND as u32 + 1);
         let text =
             format!("it was broadcast in data shred {shred} of slot {}, in the block's {set} FEC set", block.slot);
@@ -35,26 +36,32 @@ pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeRep
     if !missing.is_empty() {
         let verb = if missing.len() == 1 { "has" } else { "have" };
         let text = format!("{} {verb} not replayed slot {}", names.list(&missing), block.slot);
-        steps.push(Step { tone: Tone::Waiting, nodes: missing, ..Step::new(Mechanism::Turbine, None, Who::ALL, text) });
+        steps.push(Step {
+            tone: Tone::Waiting,
+            nodes: missing,
+            ..Step::new(Mechanism::Turbine, None, NodeId::ALL, text)
+        });
     }
     steps
 }
 
-fn arrival(node: Who, delivery: &Delivery, copies: &Copies<'_>, names: Names<'_>) -> Step {
+fn arrival(node: NodeId, delivery: &Delivery, copies: &Copies<'_>, names: Names<'_>) -> Step {
     let name = names.of(node);
     let sender = delivery.from.as_deref().map_or("a peer", |from| names.of_identity(from));
     let text = match delivery.how {
-        How::Turbine => format!("{name} received it: {}", path(node, copies, names).join(" → ")),
-        How::Recovered => format!("{name} recovered it from {}", other_shreds(delivery, names)),
-        How::Repair => format!("{name} repaired it from {sender}"),
-        How::Synced => format!("{name} fetched it from {sender} while catching up"),
+        ArrivalPath::Turbine => format!("{name} received it: {}", path(node, copies, names).join(" → ")),
+        ArrivalPath::Recovered => format!("{name} recovered it from {}", other_shreds(delivery, names)),
+        ArrivalPath::Repair => format!("{name} repaired it from {sender}"),
+        ArrivalPath::Synced => format!("{name} fetched it from {sender} while catching up"),
         _ => format!("{name} read it from its ledger after a restart"),
     };
 
     let mut counts = Vec::new();
-    for (how, verb) in
-        [(How::Recovered, "recovered"), (How::Repair, "repaired"), (How::Padding, "of padding filled in")]
-    {
+    for (how, verb) in [
+        (ArrivalPath::Recovered, "recovered"),
+        (ArrivalPath::Repair, "repaired"),
+        (ArrivalPath::Padding, "of padding filled in"),
+    ] {
         counts.extend(delivery.set.get(&how).map(|count| format!("{count} {verb}")));
     }
     let mut step = Step::new(Mechanism::Turbine, delivery.at, node, text);
@@ -65,15 +72,15 @@ fn arrival(node: Who, delivery: &Delivery, copies: &Copies<'_>, names: Names<'_>
 }
 
 /// Follows the senders back from `node`, until one of them did not get the shred through the tree.
-fn path<'a>(node: Who, copies: &Copies<'a>, names: Names<'a>) -> Vec<&'a str> {
+fn path<'a>(node: NodeId, copies: &Copies<'a>, names: Names<'a>) -> Vec<&'a str> {
     let mut path = vec![names.of(node)];
     let mut copy = copies.get(&node);
     while let Some(Delivery { how, from: Some(from), .. }) = copy.and_then(|copy| copy.turbine.as_ref())
-        && *how == How::Turbine
+        && *how == ArrivalPath::Turbine
         && path.len() <= copies.len()
     {
         path.insert(0, names.of_identity(from));
-        copy = from.parse().ok().and_then(|identity| copies.get(&Who::of(&identity)));
+        copy = from.parse().ok().and_then(|identity| copies.get(&NodeId::of(&identity)));
     }
     path
 }
@@ -86,7 +93,7 @@ fn other_shreds(delivery: &Delivery, names: Names<'_>) -> String {
 
     let count = delivery.senders.values().copied().map(u64::from).sum();
     // Empty shreds are known without being sent, and so count toward the 32 that recovery takes.
-    let has_used_padding = count < SHREDS_PER_KIND as u64 && delivery.set.contains_key(&How::Padding);
+    let has_used_padding = count < SHREDS_PER_KIND as u64 && delivery.set.contains_key(&ArrivalPath::Padding);
     let padding = if has_used_padding { ", and the set's padding" } else { "" };
     format!("{} sent by {senders}{padding}", counted(count, "shred"))
 }

@@ -1,6 +1,6 @@
 //! One line of a journey, and the words that lines share.
 
-use crate::{Member, Who};
+use crate::{Member, NodeId};
 use serde::Serialize;
 use sundog_queries::text::grouped;
 use sundog_types::compact::CompactSort;
@@ -83,7 +83,7 @@ pub struct Step {
     pub detail: String,
     pub tone: Tone,
     /// The nodes whose records it comes from.
-    pub nodes: Vec<Who>,
+    pub nodes: Vec<NodeId>,
     /// Set if the transaction was on several forks, or was rolled back.
     pub fork: Option<Fork>,
     /// Whether a node sent the transaction again.
@@ -91,7 +91,7 @@ pub struct Step {
 }
 
 impl Step {
-    pub(super) fn new(mechanism: Mechanism, at: impl Into<Option<u64>>, node: Who, text: String) -> Self {
+    pub(super) fn new(mechanism: Mechanism, at: impl Into<Option<u64>>, node: NodeId, text: String) -> Self {
         Self {
             mechanism,
             at: at.into(),
@@ -131,7 +131,7 @@ impl<'a> Names<'a> {
 
     /// A node's name.
     #[must_use]
-    pub fn of(self, node: Who) -> &'a str {
+    pub fn of(self, node: NodeId) -> &'a str {
         self.0.iter().find(|member| member.id == node).map_or("another node", |member| &member.name)
     }
 
@@ -142,7 +142,7 @@ impl<'a> Names<'a> {
     }
 
     /// One or two names, or else a count.
-    pub(super) fn list(self, nodes: &[Who]) -> String {
+    pub(super) fn list(self, nodes: &[NodeId]) -> String {
         let mut names: Vec<&str> = nodes.iter().map(|node| self.of(*node)).collect();
         names.compact_sort();
         if names.len() > 2 { format!("{} nodes", names.len()) } else { names.join(" and ") }

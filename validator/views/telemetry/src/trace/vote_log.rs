@@ -1,6 +1,6 @@
 //! The blocks and votes that one node saw lately, in order, and how each vote reached it.
 
-use crate::{BlockKey, Who};
+use crate::{BlockKey, NodeId};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -24,7 +24,7 @@ pub enum Record {
     },
     /// `voter` is a vote account or an identity. Alpenglow's votes name no bank hash.
     Vote {
-        voter: Who,
+        voter: NodeId,
         block: BlockKey,
         kind: VoteKind,
         route: Route,
@@ -111,12 +111,12 @@ impl VoteLog {
 }
 
 /// Each validator and its percentage of the stake, by vote account and by identity.
-fn voters(stakes: &EpochStakes) -> BTreeMap<Who, (Who, f64)> {
+fn voters(stakes: &EpochStakes) -> BTreeMap<NodeId, (NodeId, f64)> {
     let total = stakes.total().max(1) as f64;
     let mut voters = BTreeMap::new();
     for (account, vote) in &stakes.by_vote_account {
-        let voter = (Who::of(&vote.node), 100.0 * stakes.of_vote_account(account) as f64 / total);
-        voters.extend([(Who::of(account), voter), (voter.0, voter)]);
+        let voter = (NodeId::of(&vote.node), 100.0 * stakes.of_vote_account(account) as f64 / total);
+        voters.extend([(NodeId::of(account), voter), (voter.0, voter)]);
     }
     voters
 }

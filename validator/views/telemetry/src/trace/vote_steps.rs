@@ -7,13 +7,13 @@ use super::{
     BlockVotes, Mechanism, Milestone, Names, Route, Step, Tone, VoteKind, grouped,
     report::{BlockReport, Copies, Fate, protocol},
 };
-use crate::Who;
+use crate::NodeId;
 use std::collections::BTreeMap;
 
 /// The nodes' records of the votes on one block.
 pub(super) struct Election<'a> {
     block: &'a BlockReport,
-    logs: Vec<(Who, &'a BlockVotes)>,
+    logs: Vec<(NodeId, &'a BlockVotes)>,
     names: Names<'a>,
 }
 
@@ -25,7 +25,7 @@ impl<'a> Election<'a> {
 
     /// One step for each vote, with how it reached the other nodes.
     pub(super) fn votes(&self) -> Vec<Step> {
-        let mut sightings = BTreeMap::<(VoteKind, Who), Vec<(Who, &SeenVote)>>::new();
+        let mut sightings = BTreeMap::<(VoteKind, NodeId), Vec<(NodeId, &SeenVote)>>::new();
         for (node, log) in &self.logs {
             for vote in &log.votes {
                 sightings.entry((vote.kind, vote.voter)).or_default().push((*node, vote));
@@ -54,12 +54,12 @@ impl<'a> Election<'a> {
         steps
     }
 
-    fn arrivals(&self, seen: &[(Who, &SeenVote)]) -> String {
+    fn arrivals(&self, seen: &[(NodeId, &SeenVote)]) -> String {
         let (_, first) = seen[0];
         let mut parts = Vec::new();
         for (route, how) in [(Route::Direct, "directly"), (Route::Gossip, "by gossip"), (Route::Block, "in a block")] {
             let arrived = seen.iter().filter(|(_, vote)| vote.route == route && vote.slot == first.slot);
-            let (nodes, times): (Vec<Who>, Vec<u64>) = arrived.map(|(node, vote)| (*node, vote.at)).unzip();
+            let (nodes, times): (Vec<NodeId>, Vec<u64>) = arrived.map(|(node, vote)| (*node, vote.at)).unzip();
             let Some(last) = times.last() else { continue };
 
             // Only the voter knows when it voted.
@@ -74,8 +74,8 @@ impl<'a> Election<'a> {
     pub(super) fn decisions(&self) -> Vec<Step> {
         let BlockReport { slot, fate, has_certificates, .. } = *self.block;
         let mechanism = protocol(self.block);
-        let nodes: Vec<Who> = self.logs.iter().map(|(node, _)| *node).collect();
-        let step = |at, tone, text| Step { tone, nodes: nodes.clone(), ..Step::new(mechanism, at, Who::ALL, text) };
+        let nodes: Vec<NodeId> = self.logs.iter().map(|(node, _)| *node).collect();
+        let step = |at, tone, text| Step { tone, nodes: nodes.clone(), ..Step::new(mechanism, at, NodeId::ALL, text) };
         if fate == Fate::Abandoned {
             let at = self.logs.iter().filter_map(|(_, log)| log.overtaken_at).min();
             return vec![step(at, Tone::Bad, format!("another fork was confirmed, and slot {slot} abandoned"))];
@@ -99,7 +99,7 @@ impl<'a> Election<'a> {
     }
 
     fn first_to_reach(&self, mechanism: Mechanism, level: &[Milestone]) -> Option<Step> {
-        let mut all: Vec<(Who, &BlockVotes, &Reached)> = Vec::new();
+        let mut all: Vec<(NodeId, &BlockVotes, &Reached)> = Vec::new();
         for (node, log) in &self.logs {
             let reached = log.milestones.iter().find(|reached| level.contains(&reached.milestone));
             all.extend(reached.map(|reached| (*node, *log, reached)));

@@ -381,7 +381,7 @@ pub(crate) mod tests {
     use sundog_turbine::{
         Sender,
         sync::Progress,
-        window::timeline::{Arrival, How, Timeline},
+        window::timeline::{Arrival, ArrivalPath, Timeline},
     };
     use sundog_types::Slot;
     use sundog_types::{
@@ -403,9 +403,9 @@ pub(crate) mod tests {
             first_unix_ms: 1_700_000_000_000,
             complete_ms: Some(7),
             arrivals: vec![
-                came(0, Kind::Data, How::Turbine { layer: 2, from: peer }),
-                came(1, Kind::Code, How::Turbine { layer: 0, from: Sender::Address(address) }),
-                came(7, Kind::Data, How::Recovered),
+                came(0, Kind::Data, ArrivalPath::Turbine { layer: 2, from: peer }),
+                came(1, Kind::Code, ArrivalPath::Turbine { layer: 0, from: Sender::Address(address) }),
+                came(7, Kind::Data, ArrivalPath::Recovered),
             ],
             left_out: 4,
         };

@@ -22,7 +22,7 @@ use sundog_net::{
 use sundog_platform::{clock::unix_ms, lock};
 use sundog_queries::{Gathered, Unanswered};
 use sundog_rpc::rest::{Page, READY_PATH};
-use sundog_telemetry::{Answer, Batch, Member, Note, Numbering, Question, What, Who};
+use sundog_telemetry::{Answer, Batch, Member, NodeId, Note, NoteKind, Numbering, Question};
 use sundog_types::{Signature, Slot};
 
 /// The most steps of one transaction that are looked at, the first.
@@ -137,7 +137,7 @@ impl Site for Sources {
             notes.journal.about.title = format!("as node {} sees it", me.name);
             notes.journal.about.members = view.members();
             if let Some(usage) = notes.gauge.read(std::process::id(), &self.directory) {
-                notes.journal.push(Note { at: unix_ms(), node: me.id, what: What::Usage(usage) });
+                notes.journal.push(Note { at: unix_ms(), node: me.id, what: NoteKind::Usage(usage) });
             }
         }
         notes.journal.since(next)
@@ -160,6 +160,6 @@ impl Site for Sources {
 
         let facts =
             Records { ledger: &self.ledger, view: &view, failures: &failures, marks: &marks }.answer(question)?;
-        Ok(Gathered::from_iter(facts.map(|facts| Answer { node: Who::of(&view.gossip_now.me), facts })))
+        Ok(Gathered::from_iter(facts.map(|facts| Answer { node: NodeId::of(&view.gossip_now.me), facts })))
     }
 }

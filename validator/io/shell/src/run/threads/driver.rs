@@ -10,7 +10,7 @@ use crate::run::failover::{Failover, Seat};
 use bytes::Bytes;
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 use sundog_faults::Fault;
-use sundog_handles::{lanes::Ends, notes::Scribe};
+use sundog_handles::{lanes::Ends, notes::NoteWriter};
 use sundog_net::{quic::Dialer, registry::PeerRegistry};
 use sundog_node::{Effect, Event, Node, Timing};
 use sundog_runtime::bank::retained;
@@ -60,7 +60,7 @@ impl Driver<'_> {
             shreds: OutgoingShreds::default(),
             confirmations: Vec::new(),
         };
-        let mut scribe = Scribe::new(&node.identity(), Arc::clone(&shell.notes));
+        let mut note_writer = NoteWriter::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
         recording.set_timing(&mut driven, self.timing, &mut effects);
         let mut round = Round { now: shell.clock.now(), ..Round::default() };
@@ -69,7 +69,7 @@ impl Driver<'_> {
                 effects.retain_mut(|effect| failover.continuity.admit(effect));
             }
             for effect in effects.drain(..) {
-                scribe.see(round.now.unix_ms, &effect);
+                note_writer.see(round.now.unix_ms, &effect);
                 self.hold_or_carry_out(effect, &mut held, &mut recording);
             }
             held.jobs.avoids_inline = driven.saboteur.conduct().cpu_factor().is_some();
@@ -81,7 +81,7 @@ impl Driver<'_> {
                 Ok(Some(first)) => {
                     effects = first;
                     recording.set_timing(&mut driven, self.timing, &mut effects);
-                    scribe = Scribe::new(&driven.node.identity(), Arc::clone(&shell.notes));
+                    note_writer = NoteWriter::new(&driven.node.identity(), Arc::clone(&shell.notes));
                     continue;
                 }
                 Err(error) => {

@@ -1,6 +1,6 @@
 //! One round of a node's thread, the same when it runs and when it is replayed.
 
-use sundog_faults::Conduct;
+use sundog_faults::NodeFaults;
 use sundog_node::{Effect, Input, Node, Saboteur};
 use sundog_types::Now;
 
@@ -9,7 +9,7 @@ use sundog_types::Now;
 pub struct Round {
     pub now: Now,
     /// What it does wrong from now on, if that has changed.
-    pub conduct: Option<Conduct>,
+    pub conduct: Option<NodeFaults>,
     pub inputs: Vec<Input>,
 }
 

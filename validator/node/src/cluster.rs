@@ -58,11 +58,11 @@ impl Cluster {
     pub(crate) fn check_wait(&mut self, now: Now, me: Pubkey, stakes: &EpochStakes) -> Option<Event> {
         let wait = self.wait.as_mut()?;
         let is_report_due = wait.look(now, me, &stakes.by_node(), &self.peers);
-        let attendance = Box::new(wait.attendance.clone());
-        if attendance.suffices() {
+        let online_stake = Box::new(wait.online_stake.clone());
+        if online_stake.suffices() {
             self.wait = None;
-            return Some(Event::GoesOn(attendance));
+            return Some(Event::GoesOn(online_stake));
         }
-        is_report_due.then_some(Event::Waiting(attendance))
+        is_report_due.then_some(Event::Waiting(online_stake))
     }
 }

@@ -1,6 +1,6 @@
 //! What a node reports to its log and its subscribers.
 
-use crate::{consensus::tower::report::Divergence, job::replay::Tally, waiting::Attendance};
+use crate::{consensus::tower::report::Divergence, job::replay::Tally, waiting::OnlineStake};
 use std::sync::Arc;
 use sundog_ledger::FrozenBlock;
 use sundog_turbine::sync::Progress;
@@ -63,9 +63,9 @@ pub enum Event {
     /// A block with this bank hash, which two thirds of the stake had confirmed, was left behind by the root.
     Abandoned { slot: Slot, hash: Hash, root: Slot },
     /// The cluster is restarting, and too little of the stake is online yet.
-    Waiting(Box<Attendance>),
+    Waiting(Box<OnlineStake>),
     /// Enough of the stake is online: the cluster goes on.
-    GoesOn(Box<Attendance>),
+    GoesOn(Box<OnlineStake>),
     /// Nobody can make another block.
     Leaderless(Leaderless),
     /// Gossip found a problem that keeps this node apart from others.
@@ -132,7 +132,7 @@ impl Event {
                 tracing::info!(slot = %who.slot, percent = who.percent(), "the cluster goes on: {who}")
             }
             Self::Leaderless(leaderless) => tracing::error!("{leaderless}"),
-            Self::Gossip(trouble) => tracing::warn!(kind = trouble.kind().name(), "{trouble}"),
+            Self::Gossip(warning) => tracing::warn!(kind = warning.kind().name(), "{warning}"),
             Self::Duplicate { slot, why } => tracing::warn!(%slot, why, "duplicate"),
             Self::Ballot { vote, mine: true, .. } => tracing::info!(slot = %vote.slot(), kind = %vote.name(), "vote"),
             Self::Ballot { voter, vote, .. } => tracing::trace!(%voter, ?vote, "vote seen"),

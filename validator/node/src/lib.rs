@@ -73,7 +73,7 @@ pub use consensus::{
     report::VoteView,
     tower::{
         report::{Divergence, fork_blocks, votes_of},
-        vote_observer::Witness,
+        vote_observer::VoteObserver,
     },
 };
 pub use fee_payer::fee_payer_problem;
@@ -88,7 +88,7 @@ pub use observer::Observer;
 pub use ports::{Effect, Event, Input, Socket, transactions_batch};
 pub use replay::{progress::Frozen, slots::Slots};
 pub use restart::{RestartOrder, WayBack, agree, blocks_above, way_back};
-pub use saboteur::{Lie, Saboteur};
+pub use saboteur::{BlockTampering, Saboteur};
 pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
 pub use sundog_gossip::ValueCache;
 pub use sundog_runtime::FEATURE_SET;
@@ -96,7 +96,10 @@ pub use sundog_types::payments;
 pub use survey::{discard_unrooted, survey};
 pub use timing::Timing;
 pub use view::{BlockTimes, Counters, GossipNow, Sample, View};
-pub use waiting::{Attendance, SUPERMAJORITY_PERCENT};
+pub use waiting::{OnlineStake, SUPERMAJORITY_PERCENT};
 
 #[doc(hidden)]
-pub use compat::wait::{Look, Wait};
+pub use compat::{
+    Attendance, Lie, Witness,
+    wait::{Look, Wait},
+};

@@ -1,6 +1,6 @@
 //! Turns a node's effects into notes for those who watch. It stands beside the node, which knows nothing of it.
 
-use super::{Effect, Event, View, Witness};
+use super::{Effect, Event, View, VoteObserver};
 use solana_transaction_error::TransactionError;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
@@ -28,7 +28,7 @@ const GOSSIP_EVERY_MS: u64 = 2_000;
 
 /// Turns a node's effects into notes.
 pub struct Observer {
-    witness: Witness,
+    vote_observer: VoteObserver,
     view: Option<Arc<View>>,
     hashes: BoundedMap<Slot, Hash>,
     /// The first slot whose leader is not noted.
@@ -40,19 +40,20 @@ impl Observer {
     /// An observer of the node with this identity.
     #[must_use]
     pub fn new(identity: &Pubkey) -> Self {
-        let (witness, hashes) = (Witness::new(NodeId::of(identity)), BoundedMap::new(HASHES_MAX, Evict::Lowest));
-        Self { witness, view: None, hashes, leaders_end: 0, gossip_at: 0 }
+        let (vote_observer, hashes) =
+            (VoteObserver::new(NodeId::of(identity)), BoundedMap::new(HASHES_MAX, Evict::Lowest));
+        Self { vote_observer, view: None, hashes, leaders_end: 0, gossip_at: 0 }
     }
 
     /// The notes about an effect. Most effects have none.
     pub fn see(&mut self, unix_ms: u64, effect: &Effect) -> impl Iterator<Item = Note> {
-        self.witness.at = unix_ms;
+        self.vote_observer.at = unix_ms;
         match effect {
             Effect::Publish(view) => self.published(view),
             Effect::Event(event) => self.event(event),
             _ => {}
         }
-        self.witness.notes.drain(..)
+        self.vote_observer.notes.drain(..)
     }
 
     /// The transactions that failed in an effect's block, or that the node has dropped since its last view.
@@ -93,7 +94,7 @@ impl Observer {
 
     fn published(&mut self, view: &Arc<View>) {
         if view.confirmed.cheats().timeline().is_some() {
-            self.witness.timeline = view.timeline();
+            self.vote_observer.timeline = view.timeline();
         }
         let slots = [view.clock_slot, view.processed.slot(), view.confirmed.slot(), view.finalized.slot()];
         let [clock, tip, confirmed, finalized] = slots.map(Slot::get);
@@ -101,19 +102,19 @@ impl Observer {
         let clock = clock.max(tip + 1);
         self.note_leaders(view, clock);
         let why = Hold::lines(&view.vote_view.holds);
-        let state = State { clock, tip, confirmed, finalized, why, trouble: trouble(view).map(str::to_owned) };
+        let state = State { clock, tip, confirmed, finalized, why, trouble: problem(view).map(str::to_owned) };
         let totals = Totals { blocks: view.confirmed.block_height(), transactions: view.confirmed.transaction_count() };
-        self.witness.reached(state, totals, view.vote_view.tower().and_then(|tower| tower.decision.as_ref()));
-        if self.witness.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {
-            self.gossip_at = self.witness.at;
+        self.vote_observer.reached(state, totals, view.vote_view.tower().and_then(|tower| tower.decision.as_ref()));
+        if self.vote_observer.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {
+            self.gossip_at = self.vote_observer.at;
             let knows =
-                view.peers.iter().map(|peer| NodeId::of(&peer.identity)).filter(|peer| *peer != self.witness.me);
+                view.peers.iter().map(|peer| NodeId::of(&peer.identity)).filter(|peer| *peer != self.vote_observer.me);
             let pushes = view.gossip_now.pushed_to.iter().map(|(_, peer, _)| NodeId::of(peer)).collect_set();
-            self.witness.note(NoteKind::Gossip { knows: knows.collect(), pushes: pushes.into_iter().collect() });
+            self.vote_observer.note(NoteKind::Gossip { knows: knows.collect(), pushes: pushes.into_iter().collect() });
         }
         let noted = self.view.as_ref().map_or(&[][..], |before| before.rounds());
         for round in view.rounds().iter().rev().filter(|round| !noted.contains(round)) {
-            self.witness.note(NoteKind::Round(round.clone()));
+            self.vote_observer.note(NoteKind::Round(round.clone()));
         }
         self.view = Some(Arc::clone(view));
     }
@@ -124,7 +125,7 @@ impl Observer {
             let from = self.leaders_end;
             let leader = |slot| Some(NodeId::of(&view.leaders.leader(Slot::new(slot))?));
             let Some(leaders) = (from..from + LEADERS_AT_ONCE).map(leader).collect() else { return };
-            self.witness.note(NoteKind::Leaders { from, leaders });
+            self.vote_observer.note(NoteKind::Leaders { from, leaders });
             self.leaders_end += LEADERS_AT_ONCE;
         }
     }
@@ -133,29 +134,36 @@ impl Observer {
         match (event, &self.view) {
             (Event::BlockComplete { block, .. }, _) => self.block(block),
             (Event::Voted { vote, .. }, Some(view)) if let Some(tower) = view.vote_view.tower() => {
-                self.witness.voted(vote, &tower.choice, view.finalized.current_epoch_stakes().total());
+                self.vote_observer.voted(vote, &tower.choice, view.finalized.current_epoch_stakes().total());
             }
             (Event::VoteSeen { vote, .. }, Some(view)) => {
                 let stakes = view.processed.current_epoch_stakes();
                 let voter = stakes.by_vote_account.get(&vote.vote_account).map(|stake| NodeId::of(&stake.node));
-                if let Some(voter) = voter.filter(|voter| *voter != self.witness.me) {
-                    self.witness.note(NoteKind::Vote(Vote::new(voter, vote)));
+                if let Some(voter) = voter.filter(|voter| *voter != self.vote_observer.me) {
+                    self.vote_observer.note(NoteKind::Vote(Vote::new(voter, vote)));
                 }
             }
             (Event::Ballot { voter, vote: alpenglow::Vote::Notarize(block), .. }, Some(view)) => {
                 // A vote may leave after its block has lost, and then says nothing about the root.
                 let root = if view.fork.contains(&block.slot) { view.finalized.slot().get() } else { 0 };
                 let block = (block.slot, self.hashes.get(&block.slot).copied().unwrap_or_default()).into();
-                self.witness.note(NoteKind::Vote(Vote { voter: NodeId::of(voter), block, root, tower: Vec::new() }));
+                self.vote_observer.note(NoteKind::Vote(Vote {
+                    voter: NodeId::of(voter),
+                    block,
+                    root,
+                    tower: Vec::new(),
+                }));
             }
-            _ => describe(event, &self.witness.timeline).into_iter().for_each(|what| self.witness.note(what)),
+            _ => {
+                describe(event, &self.vote_observer.timeline).into_iter().for_each(|what| self.vote_observer.note(what))
+            }
         }
     }
 
     fn block(&mut self, FrozenBlock { slot, meta, transactions, .. }: &FrozenBlock) {
         self.hashes.insert(*slot, meta.bank_hash);
         let others = || transactions.iter().filter(|executed| !is_simple_vote(&executed.transaction));
-        self.witness.note(NoteKind::Block {
+        self.vote_observer.note(NoteKind::Block {
             key: (*slot, meta.bank_hash).into(),
             parent: (meta.parent, self.hashes.get(&meta.parent).copied().unwrap_or_default()).into(),
             transactions: others().count() as u64,
@@ -167,9 +175,9 @@ impl Observer {
                 .view
                 .as_ref()
                 .and_then(|view| view.leaders.leader(*slot))
-                .is_some_and(|leader| NodeId::of(&leader) == self.witness.me)
+                .is_some_and(|leader| NodeId::of(&leader) == self.vote_observer.me)
         {
-            self.witness.made(*slot, meta.parent);
+            self.vote_observer.made(*slot, meta.parent);
         }
     }
 }
@@ -182,7 +190,7 @@ fn error_words(error: &TransactionError) -> String {
     }
 }
 
-fn trouble(view: &View) -> Option<&'static str> {
+fn problem(view: &View) -> Option<&'static str> {
     Some(match view.health() {
         _ if view.stranded.is_some() => "stranded",
         _ if view.catching_up.is_some() => "catching up",
@@ -233,7 +241,7 @@ fn describe(event: &Event, timeline: &Timeline) -> Option<NoteKind> {
             let leaderless = Leaderless { from: timeline.number(*from), root: timeline.number(*root) };
             Code::Hold(Cause::NoLeaderSchedule).event(format!("reports: {leaderless}"))
         }
-        Event::Gossip(trouble) => Code::GossipWarning.event(format!("reports: {trouble}")),
+        Event::Gossip(warning) => Code::GossipWarning.event(format!("reports: {warning}")),
         _ => return None,
     })
 }

@@ -209,7 +209,7 @@ impl StoppedLedger {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{fixture, test_harness::Rig};
+    use crate::{fixture, test_harness::TestHarness};
     use sundog_ledger::MemoryStore;
     use sundog_runtime::{Rules, genesis::GenesisRules};
 
@@ -249,14 +249,14 @@ mod tests {
     }
 
     fn ledger_with(chain: &[u64]) -> StoppedLedger {
-        let mut rig = Rig::new(&STAKES);
+        let mut harness = TestHarness::new(&STAKES);
         for pair in chain.windows(2) {
             let mut batch = Batch::default();
-            sundog_ledger::put_shreds(&mut batch, &rig.block(pair[1], pair[0]));
-            rig.store.commit(&batch, true).unwrap();
-            rig.execute(pair[0], [pair[1]]);
+            sundog_ledger::put_shreds(&mut batch, &harness.block(pair[1], pair[0]));
+            harness.store.commit(&batch, true).unwrap();
+            harness.execute(pair[0], [pair[1]]);
         }
-        StoppedLedger::new(Arc::<MemoryStore>::clone(&rig.store))
+        StoppedLedger::new(Arc::<MemoryStore>::clone(&harness.store))
     }
 
     #[test]

@@ -25,7 +25,7 @@ use sundog_types::{
     store::Store as _,
 };
 
-pub(super) struct Rig {
+pub(super) struct TestHarness {
     pub(super) node: Node,
     pub(super) now: Now,
     /// What the node sent and reported.
@@ -39,7 +39,7 @@ pub(super) struct Rig {
     pub(super) work: BTreeMap<&'static str, usize>,
 }
 
-impl Rig {
+impl TestHarness {
     /// The last of the validators with these stakes, in SOL, at genesis.
     pub(super) fn new(stakes: &[u64]) -> Self {
         let (mut boot, keys) = fixture::boot(GenesisRules::new(Rules::default()), stakes, |_| ());
@@ -48,7 +48,7 @@ impl Rig {
         let recorder = Recorder::new(boot.recorder());
         let (node, effects) = boot.start(now).expect("the disk is empty");
         let verifier = Verifier::without_memory();
-        let mut rig = Self {
+        let mut harness = Self {
             node,
             now,
             out: Vec::new(),
@@ -59,8 +59,8 @@ impl Rig {
             checks_invariants: true,
             work: BTreeMap::new(),
         };
-        rig.obey(effects);
-        rig
+        harness.obey(effects);
+        harness
     }
 
     /// Gives the node an input, and answers to all that comes of it.

@@ -7,7 +7,7 @@ use crate::{
         report::{Report, VoteView},
     },
     readiness::ReadinessTracker,
-    waiting::Attendance,
+    waiting::OnlineStake,
 };
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -86,7 +86,7 @@ pub struct View {
     /// Newest first.
     pub samples: Arc<Vec<Sample>>,
     /// Who is online, while the node waits for enough of the stake after a restart of the cluster.
-    pub waiting: Option<Attendance>,
+    pub waiting: Option<OnlineStake>,
     /// Set while the cluster has no leaders left.
     pub leaderless: Option<Leaderless>,
     /// How far the node has got, while it catches up.

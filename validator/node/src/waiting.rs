@@ -24,8 +24,11 @@ const NAMED_MAX: usize = 8;
 pub(super) struct Wait {
     reported: Option<Now>,
     /// Who was online at the last look.
-    pub(super) attendance: Attendance,
+    pub(super) online_stake: OnlineStake,
 }
+
+// Released signatures fix the name of the definition.
+pub use self::Attendance as OnlineStake;
 
 /// Who is online.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,12 +48,12 @@ pub struct Attendance {
 impl Wait {
     /// A wait at the slot of a restart.
     pub(super) fn at(slot: Slot) -> Self {
-        Self { reported: None, attendance: Attendance { slot, ..Attendance::default() } }
+        Self { reported: None, online_stake: OnlineStake { slot, ..OnlineStake::default() } }
     }
 
     /// Notes a node that is on another shred version.
     pub(super) fn note_elsewhere(&mut self, address: SocketAddr, version: u16) {
-        let elsewhere = &mut self.attendance.elsewhere;
+        let elsewhere = &mut self.online_stake.elsewhere;
         if elsewhere.len() < ELSEWHERE_MAX || elsewhere.contains_key(&address) {
             elsewhere.insert(address, version);
         }
@@ -65,9 +68,9 @@ impl Wait {
         let (present, mut missing): (Vec<_>, Vec<_>) = staked.partition(|(node, _)| here.contains(node));
         missing.compact_sort_by_key(|(node, stake)| (std::cmp::Reverse(*stake), *node));
         let sum = |nodes: &[(Pubkey, u64)]| nodes.iter().map(|(_, stake)| u128::from(*stake)).sum::<u128>();
-        self.attendance.present = sum(&present);
-        self.attendance.total = sum(&present) + sum(&missing);
-        self.attendance.missing = missing;
+        self.online_stake.present = sum(&present);
+        self.online_stake.total = sum(&present) + sum(&missing);
+        self.online_stake.missing = missing;
         let due = self.reported.is_none_or(|reported| now.since(reported) >= REPORT_EVERY);
         if due {
             self.reported = Some(now);
@@ -76,7 +79,7 @@ impl Wait {
     }
 }
 
-impl Attendance {
+impl OnlineStake {
     /// Whether enough of the stake is online.
     #[must_use]
     pub const fn suffices(&self) -> bool {
@@ -90,20 +93,20 @@ impl Attendance {
     }
 }
 
-impl fmt::Display for Attendance {
+impl fmt::Display for OnlineStake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (percent, slot) = (self.percent(), self.slot);
         write!(f, "{percent}% of the stake is in gossip at slot {slot}, {SUPERMAJORITY_PERCENT}% is needed")?;
-        for (place, (node, stake)) in self.missing.iter().take(NAMED_MAX).enumerate() {
-            let lead = if place == 0 { "; missing: " } else { ", " };
+        for (index, (node, stake)) in self.missing.iter().take(NAMED_MAX).enumerate() {
+            let lead = if index == 0 { "; missing: " } else { ", " };
             let tenths = u128::from(*stake) * 1_000 / self.total.max(1);
             write!(f, "{lead}{node} ({}.{}%)", tenths / 10, tenths % 10)?;
         }
         if self.missing.len() > NAMED_MAX {
             write!(f, " and {} more", self.missing.len() - NAMED_MAX)?;
         }
-        for (place, (address, version)) in self.elsewhere.iter().take(NAMED_MAX).enumerate() {
-            let lead = if place == 0 { "; on a different shred version: " } else { ", " };
+        for (index, (address, version)) in self.elsewhere.iter().take(NAMED_MAX).enumerate() {
+            let lead = if index == 0 { "; on a different shred version: " } else { ", " };
             write!(f, "{lead}{address} ({version})")?;
         }
         Ok(())
@@ -143,14 +146,14 @@ mod tests {
     fn look(wait: &mut Wait, now: Now, others: &[u8]) -> (bool, bool) {
         let peers: Vec<Peer> = others.iter().map(|number| peer(*number, START)).collect();
         let due = wait.look(now, node(1), &five(), &peers);
-        (wait.attendance.suffices(), due)
+        (wait.online_stake.suffices(), due)
     }
 
     #[test]
     fn four_of_five_are_enough_and_three_are_not() {
         let mut wait = Wait::at(Slot::new(40));
         assert_eq!(look(&mut wait, START, &[2, 3]), (false, true));
-        assert_eq!(wait.attendance.percent(), 60);
+        assert_eq!(wait.online_stake.percent(), 60);
         assert!(look(&mut wait, START, &[2, 3, 4]).0);
     }
 
@@ -161,7 +164,7 @@ mod tests {
         assert_eq!(look(&mut wait, START, &[2]), (false, true));
         assert_eq!(look(&mut wait, START.after(Duration::from_secs(9)), &[2]), (false, false));
         assert_eq!(look(&mut wait, START.after(Duration::from_secs(10)), &[2]), (false, true));
-        let said = wait.attendance.to_string();
+        let said = wait.online_stake.to_string();
         let (three, five) = (node(3), node(5));
         assert!(said.starts_with("40% of the stake is in gossip at slot 40, 80% is needed"), "{said}");
         assert!(said.contains(&format!("missing: {three} (20.0%)")) && said.contains(&five.to_string()), "{said}");
@@ -172,13 +175,13 @@ mod tests {
     fn who_fell_silent_is_not_there() {
         let mut wait = Wait::at(Slot::new(40));
         assert_eq!(look(&mut wait, START.after(Duration::from_secs(16)), &[2, 3, 4, 5]), (false, true));
-        assert_eq!(wait.attendance.percent(), 20, "only itself");
+        assert_eq!(wait.online_stake.percent(), 20, "only itself");
     }
 
     #[test]
     fn without_stake_nothing_is_enough() {
         let mut wait = Wait::at(Slot::new(40));
-        assert!(wait.look(START, node(1), &BTreeMap::new(), &[]) && !wait.attendance.suffices());
+        assert!(wait.look(START, node(1), &BTreeMap::new(), &[]) && !wait.online_stake.suffices());
     }
 
     #[test]
@@ -189,7 +192,7 @@ mod tests {
         }
         wait.note_elsewhere(([127, 0, 0, 1], 3).into(), 98);
         look(&mut wait, START, &[]);
-        assert_eq!(wait.attendance.elsewhere.len(), ELSEWHERE_MAX);
-        assert_eq!(wait.attendance.elsewhere[&([127, 0, 0, 1], 3).into()], 98);
+        assert_eq!(wait.online_stake.elsewhere.len(), ELSEWHERE_MAX);
+        assert_eq!(wait.online_stake.elsewhere[&([127, 0, 0, 1], 3).into()], 98);
     }
 }

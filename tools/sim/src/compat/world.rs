@@ -10,7 +10,7 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::time::Duration;
 use sundog_faults::Flaw;
-use sundog_node::{Done, Input, Job, Lie, ShredJob};
+use sundog_node::{BlockTampering, Done, Input, Job, ShredJob};
 use sundog_types::{Now, Slot, shred::View};
 
 /// How many copies and forgeries of each shred a flooding node sends.
@@ -53,10 +53,10 @@ impl World {
     /// Tampers with the entries that a faulty leader is about to shred, and sends the other versions of its block.
     pub(crate) fn compat_tamper_with_job(&mut self, host: usize, job: &mut Job) {
         let Job::Shred(batch) = job else { return };
-        let Some(lie) = self.hosts[host].lie_for(batch, self.config.seed) else { return };
+        let Some(tampering) = self.hosts[host].tampering_for(batch, self.config.seed) else { return };
 
         // Each version goes directly to its recipients, because the Turbine tree would mix them.
-        for (version, sets) in (1..).zip(lie.tell(batch)) {
+        for (version, sets) in (1..).zip(tampering.tell(batch)) {
             let versions = &self.hosts[host].versions;
             let recipients: Vec<usize> = (0..versions.len()).filter(|to| versions[*to] == version).collect();
             for shred in sets.iter().flat_map(|set| set.data.iter().chain(&set.code)) {
@@ -88,19 +88,19 @@ impl Host {
     /// The slot in which [`Self::fault`] took effect.
     #[must_use]
     pub fn lied_in(&self) -> Option<Slot> {
-        self.faults.compat_lie.as_ref().map(|lie| lie.slot)
+        self.faults.compat_tampering.as_ref().map(|tampering| tampering.slot)
     }
 
     /// Applies [`Self::fault`] once more, in the first leader slot from the given one on.
     pub fn lie_again(&mut self, from: Slot) {
         self.fault = self.fault.map(|(fault, _)| (fault, from));
-        self.faults.compat_lie = None;
+        self.faults.compat_tampering = None;
     }
 
     /// Implements [`Fault::NotDecodable`].
     pub(crate) fn compat_spoil(&self, done: &mut Done) {
-        let Some(lie) = &self.faults.compat_lie else { return };
-        lie.spoil(done);
+        let Some(tampering) = &self.faults.compat_tampering else { return };
+        tampering.spoil(done);
     }
 
     /// Whether a shred is withheld from host `to`, because that host receives another version of the block.
@@ -111,12 +111,12 @@ impl Host {
     }
 
     /// How this batch's block is tampered with, if it is the block that the fault applies to.
-    fn lie_for(&mut self, batch: &ShredJob, seed: u64) -> Option<&mut Lie> {
+    fn tampering_for(&mut self, batch: &ShredJob, seed: u64) -> Option<&mut BlockTampering> {
         let (fault, from) = self.fault?;
         let node = self.node.as_ref()?;
         let slot = batch.shredder.slot();
 
-        if self.faults.compat_lie.is_none() && slot >= from {
+        if self.faults.compat_tampering.is_none() && slot >= from {
             let flaw = match fault {
                 Fault::WrongEntryHash => Some(Flaw::Hash),
                 Fault::WrongTickCount => Some(Flaw::Ticks),
@@ -124,15 +124,15 @@ impl Host {
                 Fault::NotDecodable => Some(Flaw::Erasure),
                 Fault::TwoVersions | Fault::Floods => None,
             };
-            let lie = self.faults.compat_lie.insert(Lie::new(node, batch, flaw));
+            let tampering = self.faults.compat_tampering.insert(BlockTampering::new(node, batch, flaw));
             if fault == Fault::TwoVersions {
                 for _ in 0..self.versions.iter().copied().max().unwrap_or_default() {
-                    lie.add_version(batch, World::faucet(seed), Keypair::new_from_array([6; 32]).pubkey());
+                    tampering.add_version(batch, World::faucet(seed), Keypair::new_from_array([6; 32]).pubkey());
                 }
             }
             self.faults.byzantine_slots.insert(slot);
         }
 
-        self.faults.compat_lie.as_mut().filter(|lie| lie.slot == slot)
+        self.faults.compat_tampering.as_mut().filter(|tampering| tampering.slot == slot)
     }
 }

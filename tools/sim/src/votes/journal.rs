@@ -4,7 +4,7 @@ use super::{chain::Cast, chain::Chain, host::Host, plan::Lie, plan::Plan};
 use crate::{cuts::Cuts, tree::BlockId};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use sundog_node::Witness;
+use sundog_node::VoteObserver;
 use sundog_tower::Effect;
 use sundog_types::{Now, Slot};
 use sundog_watch::{Journal, LEADERS_AT_ONCE, Member, Network, NodeId, NoteKind, State, Totals, Vote};
@@ -18,7 +18,7 @@ pub(super) struct Film {
 /// Follows one host.
 struct Observer {
     /// Writes the host's notes for the journal.
-    witness: Witness,
+    witness: VoteObserver,
     confirmed: BlockId,
     finalized: Slot,
 }
@@ -31,7 +31,7 @@ impl Film {
             // Two instances of a validator share its seat, and its stake must count only once.
             let stake = if host == seat { plan.seats[seat].stake } else { 0 };
             members.push(Member { id: who(host), ..Member::new(&keys[seat].pubkey(), stake).numbered(host) });
-            observers.push(Observer { witness: Witness::new(who(host)), confirmed: 0, finalized: Slot::ZERO });
+            observers.push(Observer { witness: VoteObserver::new(who(host)), confirmed: 0, finalized: Slot::ZERO });
         }
 
         let mut film = Self { journal: crate::journal::start(seed, now.unix_ms, members), observers, total_stake };
@@ -110,7 +110,7 @@ impl Film {
     }
 
     /// Lets a host's witness write notes, and moves them to the journal.
-    fn record(&mut self, now: Now, host: usize, write: impl FnOnce(&mut Witness)) {
+    fn record(&mut self, now: Now, host: usize, write: impl FnOnce(&mut VoteObserver)) {
         let witness = &mut self.observers[host].witness;
         witness.at = now.unix_ms;
         write(witness);

@@ -12,6 +12,8 @@ use crate::{
 };
 use sundog_types::{Effects, Now, sign::Verifier};
 
+pub use crate::{BlockTampering as Lie, OnlineStake as Attendance, VoteObserver as Witness};
+
 impl Node {
     /// Its tower and its fork choice, which are empty under Alpenglow.
     #[must_use]
@@ -67,7 +69,7 @@ impl Replay {
     }
 }
 
-impl crate::Lie {
+impl crate::BlockTampering {
     /// A lie in the block whose first batch this is.
     #[must_use]
     pub fn new(node: &Node, batch: &crate::ShredJob, flaw: Option<sundog_faults::Flaw>) -> Self {

@@ -1,6 +1,6 @@
 //! The wait for a supermajority, outside a node.
 
-use crate::{Attendance, waiting};
+use crate::{OnlineStake, waiting};
 use std::{collections::BTreeMap, net::SocketAddr};
 use sundog_types::{Now, Pubkey, Slot, peer::Peer};
 
@@ -30,7 +30,7 @@ impl Wait {
     /// Counts the stake that is present.
     pub fn look(&mut self, now: Now, me: Pubkey, stakes: &BTreeMap<Pubkey, u64>, peers: &[Peer]) -> Look {
         let is_due = self.0.look(now, me, stakes, peers);
-        if self.0.attendance.suffices() {
+        if self.0.online_stake.suffices() {
             Look::Over
         } else if is_due {
             Look::Tell
@@ -40,7 +40,7 @@ impl Wait {
     }
 
     /// The result of the last count.
-    pub const fn attendance(&self) -> &Attendance {
-        &self.0.attendance
+    pub const fn attendance(&self) -> &OnlineStake {
+        &self.0.online_stake
     }
 }

@@ -167,7 +167,7 @@ impl Consensus {
             Self::Tower(tower) => tower.timeline.slow_hashing(),
             Self::Alpenglow(_) => None,
         };
-        hashing.or_else(|| either!(self, protocol => protocol.patience.slow_slots.hold(chain.now, timeline)))
+        hashing.or_else(|| either!(self, protocol => protocol.slow_block_wait.slow_slots.hold(chain.now, timeline)))
     }
 
     /// The protocol's state, for RPC clients.

@@ -1,6 +1,6 @@
 //! Why this node does not vote or lead, for the log and the cluster's diagnosis (docs/reference/diagnosis.md).
 
-use crate::Attendance;
+use crate::OnlineStake;
 use sundog_cheats::Timeline;
 use sundog_telemetry::{Cause, Hold};
 use sundog_types::RpcSlot;
@@ -60,6 +60,6 @@ impl Obstacle {
 }
 
 /// Which stake a restarted node is waiting for.
-pub(super) fn waiting_for(attendance: &Attendance, timeline: &Timeline) -> String {
-    Attendance { slot: timeline.number(attendance.slot), ..attendance.clone() }.to_string()
+pub(super) fn waiting_for(online_stake: &OnlineStake, timeline: &Timeline) -> String {
+    OnlineStake { slot: timeline.number(online_stake.slot), ..online_stake.clone() }.to_string()
 }

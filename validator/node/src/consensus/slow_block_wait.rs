@@ -67,7 +67,7 @@ impl Awaited {
     }
 }
 
-pub(super) struct Patience {
+pub(super) struct SlowBlockWait {
     /// The longest recent batch, and when it finished.
     slowest: (Duration, Now),
     /// Until when a slower node may still be replaying the batches that we have finished, or be stalled as we were.
@@ -81,7 +81,7 @@ pub(super) struct Patience {
     pub(super) slow_slots: SlowSlots,
 }
 
-impl Default for Patience {
+impl Default for SlowBlockWait {
     fn default() -> Self {
         Self {
             slowest: Default::default(),
@@ -95,7 +95,7 @@ impl Default for Patience {
     }
 }
 
-impl Patience {
+impl SlowBlockWait {
     pub(super) fn note_batch(&mut self, now: Now, took: Duration) {
         if took >= self.slowest_batch(now) {
             self.slowest = (took, now);
@@ -236,10 +236,10 @@ mod tests {
     #[test]
     fn the_slots_of_a_window_share_one_budget_and_a_silent_leader_gets_its_grace_once_for_each() {
         let fixture = Fixture::new(&[1_000, 1_000]);
-        let mut patience = Patience::default();
+        let mut waits = SlowBlockWait::default();
         let mut wait = |slot, seconds| {
-            patience.spend(Slot::new(slot), Duration::from_secs(seconds));
-            [8, 9, 10, 12].map(|slot| patience.budget(Slot::new(slot), SLOT, &fixture.chain()).as_millis())
+            waits.spend(Slot::new(slot), Duration::from_secs(seconds));
+            [8, 9, 10, 12].map(|slot| waits.budget(Slot::new(slot), SLOT, &fixture.chain()).as_millis())
         };
         assert_eq!(wait(8, 10), [0, 700, 700, 700]);
         assert_eq!(wait(9, 10), [0, 0, 700, 700]);
@@ -248,10 +248,10 @@ mod tests {
 
     #[test]
     fn a_full_table_grants_no_wait_for_a_later_slot() {
-        let mut patience = Patience::default();
+        let mut waits = SlowBlockWait::default();
         for slot in 0..SPENT_SLOTS_MAX as u64 {
-            assert_eq!(patience.spend(Slot::new(slot), SLOT), SLOT);
+            assert_eq!(waits.spend(Slot::new(slot), SLOT), SLOT);
         }
-        assert_eq!([7, 9_000].map(|slot| patience.spend(Slot::new(slot), SLOT)), [SLOT, Duration::ZERO]);
+        assert_eq!([7, 9_000].map(|slot| waits.spend(Slot::new(slot), SLOT)), [SLOT, Duration::ZERO]);
     }
 }

@@ -20,7 +20,7 @@ pub(super) fn load(ledger: &Ledger, unwritten: &[Slot], load: Load) -> Loaded {
     let stored = |slot, shreds| StoredBlock { slot, shreds };
     let (blocks, next) = match load.what {
         LoadWhat::Range { from, count, bytes_max } => match ledger.rooted_blocks(from, count, bytes_max, unwritten) {
-            Ok(stretch) => (stretch.blocks.into_iter().map(|b| stored(b.slot, b.shreds)).collect(), stretch.next),
+            Ok(range) => (range.blocks.into_iter().map(|b| stored(b.slot, b.shreds)).collect(), range.next),
             Err(error) => {
                 tracing::error!(%error, %from, "cannot read the blocks that a peer requested");
                 (Vec::new(), from)

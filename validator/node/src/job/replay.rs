@@ -115,7 +115,7 @@ impl Replay {
         let run = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| self.execute(verifier)));
         let panicked = "replay panicked; see the log for the location, and please report it with the ledger directory";
         match run.unwrap_or_else(|_| Err(panicked.to_owned())) {
-            Ok(Stretch { bank, chain, committed, entries, .. }) => {
+            Ok(Segment { bank, chain, committed, entries, .. }) => {
                 Replayed { slot, attempt, outcome: Ok((bank, chain)), committed, entries, frozen: last }
             }
             Err(why) => {
@@ -124,29 +124,29 @@ impl Replay {
         }
     }
 
-    fn execute(self, verifier: &Verifier) -> Result<Stretch<'_>, String> {
+    fn execute(self, verifier: &Verifier) -> Result<Segment<'_>, String> {
         let (bank, chain) = match self.start {
             Start::Child { parent, leader } => Start::child(&parent, self.slot, leader),
             Start::Bank { bank, chain } => (bank, chain),
         };
-        let mut stretch = Stretch { bank, chain, committed: Vec::new(), entries: Vec::new(), verifier };
-        for (place, batch) in (1..).zip(&self.batches) {
-            stretch.replay_batch(batch, self.last && place == self.batches.len())?;
+        let mut segment = Segment { bank, chain, committed: Vec::new(), entries: Vec::new(), verifier };
+        for (number, batch) in (1..).zip(&self.batches) {
+            segment.replay_batch(batch, self.last && number == self.batches.len())?;
         }
         if self.last {
             // Entries are checked for too few ticks, but a block may also end in a marker.
-            if stretch.bank.tick_height() < stretch.bank.max_tick_height() {
+            if segment.bank.tick_height() < segment.bank.max_tick_height() {
                 return Err(MarkerError::Order.to_string());
             }
-            stretch.bank.freeze();
-            stretch.bank.prepare_details();
+            segment.bank.freeze();
+            segment.bank.prepare_details();
         }
-        Ok(stretch)
+        Ok(segment)
     }
 }
 
 /// A stretch while it is executed.
-struct Stretch<'a> {
+struct Segment<'a> {
     bank: Box<Bank>,
     chain: ChainSoFar,
     committed: Vec<ExecutedTransaction>,
@@ -154,7 +154,7 @@ struct Stretch<'a> {
     verifier: &'a Verifier,
 }
 
-impl Stretch<'_> {
+impl Segment<'_> {
     fn replay_batch(&mut self, batch: &[u8], last: bool) -> Result<(), String> {
         if self.bank.replay_marker_cached(batch, self.verifier.bls()).map_err(|error| error.to_string())? {
             return Ok(());
@@ -233,11 +233,11 @@ mod tests {
 
     /// Replays one transaction on a child of `parent`.
     fn replay(parent: &Arc<Bank>, transaction: &VersionedTransaction, verifier: &Verifier) -> Result<(), String> {
-        commit(&mut stretch_on(parent, verifier), vec![transaction.clone()])
+        commit(&mut segment_on(parent, verifier), vec![transaction.clone()])
     }
 
-    fn stretch_on<'a>(parent: &Arc<Bank>, verifier: &'a Verifier) -> Stretch<'a> {
-        Stretch {
+    fn segment_on<'a>(parent: &Arc<Bank>, verifier: &'a Verifier) -> Segment<'a> {
+        Segment {
             bank: Box::new(Bank::child(parent, parent.slot().next(), Pubkey::default())),
             chain: ChainSoFar {
                 hash: Hash::default(),
@@ -250,10 +250,10 @@ mod tests {
     }
 
     /// Replays transactions from their wire bytes.
-    fn commit(stretch: &mut Stretch<'_>, transactions: Vec<VersionedTransaction>) -> Result<(), String> {
+    fn commit(segment: &mut Segment<'_>, transactions: Vec<VersionedTransaction>) -> Result<(), String> {
         let batch = entry::encode_batch(&[entry::Entry { transactions, ..Default::default() }]);
         let (mut entries, wire) = entry::decode_batch_with_wire(&batch).expect("it was just encoded");
-        stretch.commit(entries.remove(0).transactions, &wire)
+        segment.commit(entries.remove(0).transactions, &wire)
     }
 
     #[test]
@@ -311,14 +311,14 @@ mod tests {
         let verifier = Verifier::without_memory();
         let pay = |lamports| crate::payments::transfer(&faucet, &large, lamports, root.last_blockhash());
 
-        let mut stretch = stretch_on(root, &verifier);
-        assert!(memory::batch_transactions_max(&stretch.bank) > 10_000);
-        assert_eq!(commit(&mut stretch, vec![pay(100)]), Ok(()));
-        assert_eq!(memory::batch_transactions_max(&stretch.bank), 6);
+        let mut segment = segment_on(root, &verifier);
+        assert!(memory::batch_transactions_max(&segment.bank) > 10_000);
+        assert_eq!(commit(&mut segment, vec![pay(100)]), Ok(()));
+        assert_eq!(memory::batch_transactions_max(&segment.bank), 6);
 
-        assert_eq!(commit(&mut stretch, (1..=13).map(pay).collect()), Ok(()));
-        assert_eq!((stretch.committed.len(), stretch.bank.balance(&large)), (14, 100_000_000_191));
-        let refused = commit(&mut stretch, (21..=27).chain([21]).map(pay).collect());
+        assert_eq!(commit(&mut segment, (1..=13).map(pay).collect()), Ok(()));
+        assert_eq!((segment.committed.len(), segment.bank.balance(&large)), (14, 100_000_000_191));
+        let refused = commit(&mut segment, (21..=27).chain([21]).map(pay).collect());
         assert!(refused.as_ref().is_err_and(|why| why.contains("number 7 (")), "{refused:?}");
     }
 }

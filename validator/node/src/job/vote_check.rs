@@ -33,17 +33,17 @@ impl VoteCheck {
             checked.extend(verdicts.map(|((from, signature), holds)| (*from, Message::Vote(vote, **signature), holds)));
         }
         let mut proven = BTreeSet::new();
-        let mut liars = checked.iter().filter(|(.., holds)| !holds).map(|(from, ..)| *from).collect_set();
+        let mut malicious_peers = checked.iter().filter(|(.., holds)| !holds).map(|(from, ..)| *from).collect_set();
         for (from, message, ranks) in &self.messages {
             let Message::Certificate(certificate) = message else { continue };
-            if proven.contains(&certificate.claim) || liars.contains(from) {
+            if proven.contains(&certificate.claim) || malicious_peers.contains(from) {
                 continue;
             }
             let holds = ranks.verify_cached(certificate, bls, self.shred_version).is_ok();
             if holds {
                 proven.insert(certificate.claim);
             } else {
-                liars.insert(*from);
+                malicious_peers.insert(*from);
             }
             checked.push((*from, message.clone(), holds));
         }

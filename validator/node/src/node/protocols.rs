@@ -185,13 +185,13 @@ impl Node {
                 );
                 self.out.push(Effect::Stop { why });
             }
-            E::Trouble(trouble) => {
+            E::Trouble(warning) => {
                 if let (Some(wait), Trouble::OtherShredVersion { address, theirs, .. }) =
-                    (&mut self.cluster.wait, &trouble)
+                    (&mut self.cluster.wait, &warning)
                 {
                     wait.note_elsewhere(*address, *theirs);
                 }
-                self.out.push(Effect::Event(Event::Gossip(trouble)));
+                self.out.push(Effect::Event(Event::Gossip(warning)));
             }
         }
     }

@@ -102,7 +102,7 @@ impl Node {
             leaders: Arc::new(self.schedules.leaders.clone()),
             health_distance_slots: self.config.health_distance_slots,
             samples: Arc::new(self.publisher.samples()),
-            waiting: self.cluster.wait.as_ref().map(|wait| wait.attendance.clone()),
+            waiting: self.cluster.wait.as_ref().map(|wait| wait.online_stake.clone()),
             leaderless: self.cluster.leaderless,
             catching_up: self.sync.progress,
             stranded: self.sync.stranded,

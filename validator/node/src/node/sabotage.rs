@@ -10,11 +10,11 @@ use sundog_types::{Effects, Machine as _, Now, machine::earliest};
 
 impl Saboteur {
     /// Replaces the node's faults. The caller must apply those of the clock, the CPU and the disk.
-    pub fn set(&mut self, node: &mut Node, conduct: NodeFaults) {
-        node.producer.is_disabled = conduct.has(&Fault::Skip) || conduct.lag().is_some();
-        node.omissions.set(&conduct);
-        node.slowdown.set(&conduct, node.running_time);
-        self.set_conduct(conduct, node.now, node.consensus.slot_time());
+    pub fn set(&mut self, node: &mut Node, node_faults: NodeFaults) {
+        node.producer.is_disabled = node_faults.has(&Fault::Skip) || node_faults.lag().is_some();
+        node.omissions.set(&node_faults);
+        node.slowdown.set(&node_faults, node.running_time);
+        self.set_faults(node_faults, node.now, node.consensus.slot_time());
     }
 
     /// Loses or delays one transaction. The next [`Self::handle_timeout`] sends what this order delivers.

@@ -30,7 +30,7 @@ const RESERVE: u64 = 100_000_000_000;
 /// The compute units that a transfer of a flood asks for and pays for.
 const UNITS: u32 = 10_000;
 /// Where forged votes stand in gossip, away from the node's real ones.
-const VOTE_PLACE: u8 = 31;
+const VOTE_INDEX: u8 = 31;
 /// Where a shred has the third byte of its slot (protocol/shreds.md#headers).
 const SLOT_BYTE: usize = 67;
 
@@ -51,12 +51,12 @@ struct Stream {
 }
 
 impl Flooder {
-    pub(super) fn set(&mut self, now: Now, conduct: &NodeFaults) {
+    pub(super) fn set(&mut self, now: Now, node_faults: &NodeFaults) {
         let stream = |fault: &Fault| match *fault {
             Fault::Flood { with, rate, price } => Some(Stream { with, rate: rate.into(), price, bursts: 0 }),
             _ => None,
         };
-        self.floods = conduct.faults.iter().filter_map(stream).collect();
+        self.floods = node_faults.faults.iter().filter_map(stream).collect();
         self.due = self.floods.first().map(|_| now);
     }
 
@@ -206,7 +206,7 @@ impl Forger<'_> {
         let vote = vote::tower_sync_transaction(&vote, self.bank.last_blockhash(), &config.key, &config.key);
         if by_gossip {
             let vote = Vote::new(config.identity, vote.into_legacy_transaction()?, self.now.unix_ms)?;
-            return self.push(peer, CrdsData::Vote(VOTE_PLACE, vote), &*config.signer);
+            return self.push(peer, CrdsData::Vote(VOTE_INDEX, vote), &*config.signer);
         }
         Some(Effect::SendUdp {
             socket: Socket::TpuVote,

@@ -64,12 +64,12 @@ pub(super) fn deployment(payer: &Pubkey, number: u64) -> Vec<Instruction> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{payments, test_harness::Rig};
+    use crate::{payments, test_harness::TestHarness};
     use solana_transaction_error::TransactionError::InstructionError;
 
     #[test]
     fn the_sound_file_is_deployed_and_the_loader_survives_thousands_of_others() {
-        let node = Rig::new(&[1]).node;
+        let node = TestHarness::new(&[1]).node;
         let bank = node.slots().root_bank();
         let fails_at = |number| {
             let transaction =

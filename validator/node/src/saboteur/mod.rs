@@ -13,7 +13,7 @@ mod tampering;
 mod targets;
 pub(crate) mod view;
 
-pub use tampering::Lie;
+pub use tampering::BlockTampering;
 
 use crate::{Done, Effect, Input, Job, Replay, ShredJob, Socket, Start};
 use bytes::Bytes;
@@ -39,10 +39,10 @@ const DECEIVED_MAX: usize = 8;
 
 /// Drives a node, and makes it do what a [`NodeFaults`] says. By default that is nothing wrong.
 pub struct Saboteur {
-    conduct: NodeFaults,
+    node_faults: NodeFaults,
     targets: Targets,
     /// The own block whose batch was shredded last, and the lie in it. A lie begins with a block and lasts to its end.
-    block: (Slot, Option<Lie>),
+    block: (Slot, Option<BlockTampering>),
     deceived: BoundedMap<Slot, Vec<Pubkey>>,
     pub(crate) diversions: Diversions,
     flooder: Flooder,
@@ -53,9 +53,9 @@ pub struct Saboteur {
 
 impl Default for Saboteur {
     fn default() -> Self {
-        let (conduct, targets, block, diversions, flooder, lag, packets) = Default::default();
+        let (node_faults, targets, block, diversions, flooder, lag, packets) = Default::default();
         let deceived = BoundedMap::new(DECEIVED_MAX, Evict::Lowest);
-        Self { conduct, targets, block, deceived, diversions, flooder, lag, packets }
+        Self { node_faults, targets, block, deceived, diversions, flooder, lag, packets }
     }
 }
 
@@ -63,20 +63,20 @@ impl Saboteur {
     /// What the node does wrong.
     #[must_use]
     pub const fn conduct(&self) -> &NodeFaults {
-        &self.conduct
+        &self.node_faults
     }
 
     /// The slot of the newest own block, if there is a lie in it.
     #[must_use]
     pub fn lied_in(&self) -> Option<Slot> {
-        self.block.1.as_ref().map(|lie| lie.slot)
+        self.block.1.as_ref().map(|tampering| tampering.slot)
     }
 
-    pub(crate) fn set_conduct(&mut self, conduct: NodeFaults, now: Now, slot_time: Duration) {
-        self.targets = Targets::of(&conduct);
-        self.lag.set(conduct.lag().unwrap_or_default(), slot_time);
-        self.flooder.set(now, &conduct);
-        self.conduct = conduct;
+    pub(crate) fn set_faults(&mut self, node_faults: NodeFaults, now: Now, slot_time: Duration) {
+        self.targets = Targets::of(&node_faults);
+        self.lag.set(node_faults.lag().unwrap_or_default(), slot_time);
+        self.flooder.set(now, &node_faults);
+        self.node_faults = node_faults;
     }
 
     /// Changes an input before the node sees it. Returns `None` to drop it.
@@ -92,7 +92,7 @@ impl Saboteur {
                     self.targets.members.iter().filter(|member| !self.deceived[&shredder.slot()].contains(member));
                 self.send_straight(node, &others.copied().collect::<Vec<_>>(), sets, out);
             }
-            Input::Done(done) => self.block.1.iter().for_each(|lie| lie.spoil(done)),
+            Input::Done(done) => self.block.1.iter().for_each(|tampering| tampering.spoil(done)),
             Input::Shred { bytes, .. } => self.flooder.see(bytes),
             Input::Sync(sync::Input::Frame { link, .. }) if self.refuses_sync() => {
                 out.push(Effect::Sync(sync::Effect::Close { link: *link }));
@@ -129,11 +129,11 @@ impl Saboteur {
     }
 
     fn withholds_shreds(&self) -> bool {
-        self.conduct.has(&Fault::Withhold { what: Withheld::Shreds })
+        self.node_faults.has(&Fault::Withhold { what: Withheld::Shreds })
     }
 
     fn refuses_sync(&self) -> bool {
-        self.withholds_shreds() || self.conduct.has(&Fault::Downgrade) || self.conduct.lag().is_some()
+        self.withholds_shreds() || self.node_faults.has(&Fault::Downgrade) || self.node_faults.lag().is_some()
     }
 
     /// Changes or drops the effects from index `from` on.
@@ -141,9 +141,11 @@ impl Saboteur {
         let mut more = Vec::new();
         let is_dropped = |effect: &mut Effect| {
             match effect {
-                Effect::Run(Job::Shred(batch)) => self.lie_in(node, batch, None, &mut more),
-                Effect::Run(Job::ShredMarker { batch, marker }) => self.lie_in(node, batch, Some(marker), &mut more),
-                Effect::Run(Job::Replay(replay)) if self.conduct.has(&Fault::Diverge) => diverge(replay),
+                Effect::Run(Job::Shred(batch)) => self.tamper_with_block(node, batch, None, &mut more),
+                Effect::Run(Job::ShredMarker { batch, marker }) => {
+                    self.tamper_with_block(node, batch, Some(marker), &mut more)
+                }
+                Effect::Run(Job::Replay(replay)) if self.node_faults.has(&Fault::Diverge) => diverge(replay),
                 Effect::SendShred { .. } | Effect::SendUdp { socket: Socket::ServeRepair, .. }
                     if self.withholds_shreds() =>
                 {
@@ -171,7 +173,7 @@ impl Saboteur {
     }
 
     fn truncate(&mut self, bytes: &mut Bytes) {
-        for fault in &self.conduct.faults {
+        for fault in &self.node_faults.faults {
             let Fault::Truncate { percent } = fault else { continue };
             self.packets += 1;
             // Steps of 37 visit each of a hundred numbers, and spread the cuts evenly.
@@ -181,7 +183,7 @@ impl Saboteur {
         }
     }
 
-    fn lie_in(
+    fn tamper_with_block(
         &mut self,
         node: &NodeView<'_>,
         batch: &mut ShredJob,
@@ -190,11 +192,11 @@ impl Saboteur {
     ) {
         let slot = batch.shredder.slot();
         if self.block.0 != slot {
-            self.block = (slot, self.begin_lie(node, batch));
+            self.block = (slot, self.begin_tampering(node, batch));
         }
-        let tell = |lie: &mut Lie| match marker {
-            Some(marker) => lie.tell_marker(batch, marker).pop(),
-            None => lie.tell(batch).pop(),
+        let tell = |tampering: &mut BlockTampering| match marker {
+            Some(marker) => tampering.tell_marker(batch, marker).pop(),
+            None => tampering.tell(batch).pop(),
         };
         let Some(sets) = self.block.1.as_mut().and_then(tell) else { return };
         self.send_straight(node, self.deceived.get(&slot).map_or(&[], |deceived| deceived), &sets, out);
@@ -220,9 +222,9 @@ impl Saboteur {
         }
     }
 
-    fn begin_lie(&mut self, node: &NodeView<'_>, batch: &ShredJob) -> Option<Lie> {
-        self.conduct.faults.iter().find_map(|fault| match fault {
-            Fault::Spoil { how } => Some(Lie::begin(node.forks, batch, Some(*how))),
+    fn begin_tampering(&mut self, node: &NodeView<'_>, batch: &ShredJob) -> Option<BlockTampering> {
+        self.node_faults.faults.iter().find_map(|fault| match fault {
+            Fault::Spoil { how } => Some(BlockTampering::begin(node.forks, batch, Some(*how))),
             Fault::Equivocate { to } => {
                 let deceived = if to.is_empty() {
                     self.targets
@@ -235,10 +237,10 @@ impl Saboteur {
                 } else {
                     to.iter().filter_map(|number| self.targets.members.get(*number)).copied().collect()
                 };
-                let mut lie = Lie::begin(node.forks, batch, None);
-                lie.add_version(batch, node.config.key.insecure_clone(), node.config.identity);
-                self.deceived.insert(lie.slot, deceived);
-                Some(lie)
+                let mut tampering = BlockTampering::begin(node.forks, batch, None);
+                tampering.add_version(batch, node.config.key.insecure_clone(), node.config.identity);
+                self.deceived.insert(tampering.slot, deceived);
+                Some(tampering)
             }
             _ => None,
         })

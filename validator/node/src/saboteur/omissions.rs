@@ -16,9 +16,9 @@ pub(crate) struct Omissions {
 }
 
 impl Omissions {
-    pub(crate) fn set(&mut self, conduct: &NodeFaults) {
-        self.votes = conduct.has(&Fault::Withhold { what: Withheld::Votes });
-        self.block_ids = conduct.has(&Fault::Downgrade);
+    pub(crate) fn set(&mut self, node_faults: &NodeFaults) {
+        self.votes = node_faults.has(&Fault::Withhold { what: Withheld::Votes });
+        self.block_ids = node_faults.has(&Fault::Downgrade);
     }
 
     /// The vote to cast now, if any.

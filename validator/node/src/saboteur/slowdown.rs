@@ -15,11 +15,11 @@ pub(crate) struct Slowdown {
 }
 
 impl Slowdown {
-    pub(crate) fn set(&mut self, conduct: &NodeFaults, running_time: Duration) {
+    pub(crate) fn set(&mut self, node_faults: &NodeFaults, running_time: Duration) {
         if self.is_on {
             self.ended_at = running_time;
         }
-        self.is_on = conduct.cpu_factor().is_some();
+        self.is_on = node_faults.cpu_factor().is_some();
     }
 
     pub(crate) const fn is_on(&self) -> bool {

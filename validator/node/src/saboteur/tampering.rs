@@ -14,6 +14,9 @@ use sundog_types::{
     sign::Sign,
 };
 
+// Released signatures fix the name of the definition.
+pub use self::Lie as BlockTampering;
+
 /// A lie in one block, as far as the block is made.
 pub struct Lie {
     pub slot: Slot,
@@ -36,7 +39,7 @@ struct Version {
     payee: Pubkey,
 }
 
-impl Lie {
+impl BlockTampering {
     /// A lie in the block whose first batch this is.
     pub(crate) fn begin(forks: &Slots, batch: &ShredJob, flaw: Option<Flaw>) -> Self {
         let hash = forks.get(batch.shredder.parent()).map(|parent| parent.bank.last_blockhash()).unwrap_or_default();
@@ -113,10 +116,10 @@ impl Lie {
 /// Puts a transfer into a batch.
 fn pay(entries: &mut Vec<Entry>, payer: &Keypair, payee: &Pubkey, lamports: u64, blockhash: Hash) {
     // The hashes between two ticks must add up as before, so the transfer takes one from an entry that has several.
-    let place = entries.iter().position(|entry| entry.num_hashes > 1);
-    place.into_iter().for_each(|place| entries[place].num_hashes -= 1);
+    let index = entries.iter().position(|entry| entry.num_hashes > 1);
+    index.into_iter().for_each(|index| entries[index].num_hashes -= 1);
     let transactions = vec![transfer(payer, payee, lamports, blockhash)];
-    entries.insert(place.unwrap_or_default(), Entry { num_hashes: 1, hash: Hash::default(), transactions });
+    entries.insert(index.unwrap_or_default(), Entry { num_hashes: 1, hash: Hash::default(), transactions });
 }
 
 /// Gives entries the hashes of a PoH chain that continues from `start`. Returns the last one.
@@ -129,10 +132,10 @@ fn chain(start: Hash, entries: &mut [Entry]) -> Hash {
 
 /// Overwrites the code shreds of a set with noise, under a valid signature.
 fn spoil(set: &mut FecSet, signer: &dyn Sign) {
-    let shreds = set.data.iter().chain(&set.code).enumerate().map(|(place, shred)| {
+    let shreds = set.data.iter().chain(&set.code).enumerate().map(|(index, shred)| {
         let mut bytes = BytesMut::from(&shred.payload()[..]);
-        if place >= SHREDS_PER_KIND {
-            bytes[200..900].fill(place as u8);
+        if index >= SHREDS_PER_KIND {
+            bytes[200..900].fill(index as u8);
         }
         bytes
     });

@@ -16,9 +16,9 @@ pub(super) struct Targets {
 }
 
 impl Targets {
-    pub(super) fn of(conduct: &NodeFaults) -> Self {
+    pub(super) fn of(node_faults: &NodeFaults) -> Self {
         let mut targets = Self::default();
-        for text in &conduct.identities {
+        for text in &node_faults.identities {
             let target: Target = text.parse().unwrap_or_default();
             let identity = target.identity.parse().unwrap_or_default();
             targets.members.push(identity);

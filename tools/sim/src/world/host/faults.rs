@@ -4,7 +4,7 @@ use super::clock::Clock;
 use crate::world::event::Event;
 use std::collections::BTreeSet;
 use sundog_faults::{Fault, Flaw};
-use sundog_node::{Input, Lie, Saboteur};
+use sundog_node::{BlockTampering, Input, Saboteur};
 use sundog_types::Slot;
 
 /// The datagrams that the kernel buffers for a paused process: a socket's usual 208 KB. Further ones are dropped.
@@ -20,7 +20,7 @@ pub(crate) struct HostFaults {
     /// The leader slots in which the node spoiled its block or equivocated, across restarts.
     pub(crate) byzantine_slots: BTreeSet<Slot>,
     /// The block that the released `Host::fault` has tampered with.
-    pub(crate) compat_lie: Option<Lie>,
+    pub(crate) compat_tampering: Option<BlockTampering>,
 }
 
 impl HostFaults {

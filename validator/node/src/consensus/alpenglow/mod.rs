@@ -15,7 +15,7 @@ use super::{
     cluster_votes::{ClusterVotes, Lag},
     ports::{Effect, Input, OurVote, Out, Phase, Step},
     report::Report,
-    slow_block_wait::{Patience, Reading},
+    slow_block_wait::{Reading, SlowBlockWait},
 };
 use crate::{job::Job, ports::Event, producer::ports::Progress, stalls::Passed};
 use block_fetcher::BlockFetcher;
@@ -51,7 +51,7 @@ pub(crate) struct Alpenglow {
     pub(super) blocks: BlockFetcher,
     leader: Leader,
     clock: Clock,
-    pub(super) patience: Patience,
+    pub(super) slow_block_wait: SlowBlockWait,
     votes: ClusterVotes,
     /// The newest block that this node notarized, or replayed while it did not vote.
     tip: Slot,
@@ -72,7 +72,7 @@ impl Alpenglow {
             transport: Transport::default(),
             blocks: BlockFetcher::new(),
             leader: Leader::default(),
-            patience: Patience::default(),
+            slow_block_wait: SlowBlockWait::default(),
             votes: ClusterVotes::default(),
             tip: origin.root.slot(),
             finalized_at: origin.config.started,
@@ -132,8 +132,8 @@ impl Alpenglow {
             Input::OurBlock(Progress::Shredded { slot, roots }) => self.leader.shredded(slot, roots),
             Input::OurBlock(Progress::Abandoned) => self.leader.abandon(),
             Input::TimePassed(passed) => self.hold_clock(passed, chain, out),
-            Input::Timed(took) => self.patience.note_batch(now, took),
-            Input::BlockTimed(block) => self.patience.note_block(block, self.clock.slot_time, chain),
+            Input::Timed(took) => self.slow_block_wait.note_batch(now, took),
+            Input::BlockTimed(block) => self.slow_block_wait.note_block(block, self.clock.slot_time, chain),
             Input::Timeout => {
                 let mut effects = Vec::new();
                 self.votor.handle_timeout(now, &mut effects);
@@ -335,7 +335,7 @@ impl Alpenglow {
         let tip = self.tip(chain);
         let open = self.votor.current().max(tip.next());
         let clock = Reading { passed, tip, open, last_due: open, slot_time: self.clock.slot_time, slot_end };
-        let delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
+        let delay = stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default();
         if !delay.is_zero() {
             self.votor.postpone(delay);
             self.clock.since = self.clock.since.after(delay).min(chain.now);

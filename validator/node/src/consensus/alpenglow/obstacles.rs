@@ -19,7 +19,7 @@ impl Alpenglow {
         let mut obstacles = Vec::from_iter(self.invalid_block(timeline).into_iter().chain(self.silent_stake(chain)));
         let mut add = |cause, why: String| obstacles.push(Obstacle::to(Duty::Vote, cause, why));
         if let Some(wait) = &chain.cluster.wait {
-            add(Cause::Starting, waiting_for(&wait.attendance, timeline));
+            add(Cause::Starting, waiting_for(&wait.online_stake, timeline));
         } else if chain.is_replaying_ledger {
             add(Cause::Starting, "it is replaying its ledger".to_owned());
         } else if let Lag::Behind(slots) = self.lag(chain) {

@@ -105,11 +105,11 @@ impl TowerBft {
             self.saved_time += overdue;
         } else if let Some(late) = self.timeline.hashing_delay(chain) {
             delay = late;
-            self.patience.slow_slots.add(chain.now, Reason::Hashing, late);
+            self.slow_block_wait.slow_slots.add(chain.now, Reason::Hashing, late);
         } else if chain.config.policies.liveness.waits_for_slow_blocks {
             let last_due = self.clock_slot(before(chain.now, stalled), chain).saturating_sub(1);
             let clock = Reading { passed, tip, open: tip.next(), last_due, slot_time: self.slot_time(), slot_end };
-            delay = stalled + self.patience.hold(&clock, chain).unwrap_or_default();
+            delay = stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default();
         }
         if !delay.is_zero() {
             self.timeline.postpone(delay);

@@ -22,7 +22,7 @@ use super::{
     cluster_votes::{ClusterVotes, Lag},
     ports::{Effect, Input, OurVote, Out, Phase, Step, TowerVote},
     report::Report,
-    slow_block_wait::Patience,
+    slow_block_wait::SlowBlockWait,
 };
 use crate::{ports::Event, replay::progress::Frozen};
 use duplicate_blocks::{DuplicateBlocks, Known};
@@ -48,7 +48,7 @@ const RESENT_SHREDS_MAX: usize = 2_048;
 pub(crate) struct TowerBft {
     pub(crate) tower: Tower,
     pub(crate) timeline: Timeline,
-    pub(super) patience: Patience,
+    pub(super) slow_block_wait: SlowBlockWait,
     reserve: Reserve,
     /// How long the reserve has held the clock since the last block.
     saved_time: Duration,
@@ -71,7 +71,7 @@ impl TowerBft {
         let this = Self {
             tower: restored.tower,
             timeline: Timeline::new(pace, slot_time),
-            patience: Patience::default(),
+            slow_block_wait: SlowBlockWait::default(),
             reserve: Reserve::new(),
             saved_time: Duration::ZERO,
             observed: ObservedVotes::default(),
@@ -129,8 +129,8 @@ impl TowerBft {
             Input::Poh(effect) => self.timeline.handle_poh(effect, chain, out),
             Input::OurBlock(progress) => self.our_block(progress, chain, out),
             Input::TimePassed(passed) => self.hold_clock(passed, chain, out),
-            Input::Timed(took) => self.patience.note_batch(now, took),
-            Input::BlockTimed(block) => self.patience.note_block(block, self.timeline.slot_time, chain),
+            Input::Timed(took) => self.slow_block_wait.note_batch(now, took),
+            Input::BlockTimed(block) => self.slow_block_wait.note_block(block, self.timeline.slot_time, chain),
             Input::HashRate => self.follow_hash_rate(chain, out),
             Input::Timeout => self.timeout(chain, out),
             Input::LeaderTimeout => self.try_lead(chain, out),

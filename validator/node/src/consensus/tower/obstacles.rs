@@ -28,7 +28,7 @@ impl TowerBft {
         let never_voted = self.first_vote.cast.is_none() && chain.config.policies.liveness.must_vote_to_keep_leading;
         let is_untried = chain.producer.last_begun().is_none() || never_voted;
         if let Some(wait) = &chain.cluster.wait {
-            obstacle(Cause::Starting, &waiting_for(&wait.attendance, timeline))
+            obstacle(Cause::Starting, &waiting_for(&wait.online_stake, timeline))
         } else if chain.is_replaying_ledger {
             obstacle(Cause::Starting, "it is replaying its ledger")
         } else if !chain.cluster.saw_supermajority && chain.now.since(chain.config.started) < LEAD_AFTER {

@@ -98,8 +98,8 @@ pub fn fork_blocks(choice: &ForkChoice, leaders: &Leaders) -> (Vec<ForkBlock>, u
         })
         .collect();
     for (voter, voted, _) in choice.latest_votes() {
-        if let Ok(place) = known.binary_search_by_key(&voted, |(key, _)| *key) {
-            blocks[place].voters.push(voter.to_string());
+        if let Ok(index) = known.binary_search_by_key(&voted, |(key, _)| *key) {
+            blocks[index].voters.push(voter.to_string());
         }
     }
     blocks.iter_mut().for_each(|block| block.voters.compact_sort());
@@ -227,7 +227,7 @@ mod tests {
     const PAGE: &str = include_str!("../../../../../docs/reference/diagnosis.md");
 
     /// The place of a reason in [`every_reason`].
-    fn place(why: &Abstain) -> usize {
+    fn index(why: &Abstain) -> usize {
         match why {
             Abstain::NotNewer { .. } => 0,
             Abstain::LockedOut { .. } => 1,
@@ -264,7 +264,7 @@ mod tests {
     #[test]
     fn every_reason_is_said_with_its_facts_and_documented() {
         for (number, why) in every_reason().iter().enumerate() {
-            assert_eq!(place(why), number, "each kind once");
+            assert_eq!(index(why), number, "each kind once");
             assert!(PAGE.contains(&format!("`{}`", why.name())), "docs/reference/diagnosis.md lacks {}", why.name());
         }
         let said = every_reason().map(|why| reason(&why, &Timeline::default()));

@@ -91,14 +91,14 @@ fn root_fork(root: &Bank, tower: Option<&SavedTower>, forks: &HardForks) -> Root
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_harness::Rig;
+    use crate::test_harness::TestHarness;
     use sundog_tower::{Lockouts, Tower};
 
     #[test]
     fn the_tower_is_told_the_roots_ancestors_unless_a_hard_fork_may_have_voided_it() {
-        let mut rig = Rig::new(&[1_000_000, 1]);
-        rig.execute(0, [1, 2, 5, 9]);
-        let root = &rig.node.slots().get(Slot::new(9)).expect("it is executed").bank;
+        let mut harness = TestHarness::new(&[1_000_000, 1]);
+        harness.execute(0, [1, 2, 5, 9]);
+        let root = &harness.node.slots().get(Slot::new(9)).expect("it is executed").bank;
         let tower = SavedTower::of(&Tower::restore(Lockouts::from_parts(&[(3, 10)], Some(2)), None, 0));
         let told = |forks: &[Slot]| root_fork(root, Some(&tower), &HardForks::new(forks));
         let key = (root.slot(), root.hash());

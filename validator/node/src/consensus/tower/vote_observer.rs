@@ -7,6 +7,9 @@ use sundog_telemetry::{Meter, NodeId, Note, NoteKind, State, Totals, Vote, event
 use sundog_tower::{Abstain, Decision, ForkChoice, Verdict};
 use sundog_types::{Hash, Slot, vote::VoteOnWire};
 
+// Released signatures fix the name of the definition.
+pub use self::Witness as VoteObserver;
+
 /// Notes what a voter does. A whole node has one, and so has consensus when it is simulated alone.
 #[derive(Default)]
 pub struct Witness {
@@ -24,7 +27,7 @@ pub struct Witness {
     meter: Meter,
 }
 
-impl Witness {
+impl VoteObserver {
     /// A witness of this node.
     #[must_use]
     pub fn new(me: NodeId) -> Self {

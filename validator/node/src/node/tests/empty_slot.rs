@@ -1,14 +1,14 @@
 //! Pins the work of an empty slot. Counts show a small regression that timing hides.
 
-use crate::test_harness::Rig;
+use crate::test_harness::TestHarness;
 use std::collections::BTreeMap;
 
 #[test]
 fn sixteen_empty_slots_cost_a_leader_what_is_pinned() {
-    let mut rig = Rig::new(&[1_000]);
-    rig.run_until(|node| node.slots().highest().get() == 48);
-    rig.work.clear();
-    rig.run_until(|node| node.slots().highest().get() == 64);
+    let mut harness = TestHarness::new(&[1_000]);
+    harness.run_until(|node| node.slots().highest().get() == 48);
+    harness.work.clear();
+    harness.run_until(|node| node.slots().highest().get() == 64);
 
     let pinned = [
         ("check_transactions", 16),
@@ -22,5 +22,5 @@ fn sixteen_empty_slots_cost_a_leader_what_is_pinned() {
         ("view", 48),
         ("write", 109),
     ];
-    assert_eq!(rig.work, BTreeMap::from(pinned));
+    assert_eq!(harness.work, BTreeMap::from(pinned));
 }

@@ -8,7 +8,7 @@ use crate::{
     fixture::empty_block,
     producer::{block::WorkingBlock, ports::Input as Produce},
     replay::{Input as Replay, progress::NewBlock},
-    test_harness::Rig,
+    test_harness::TestHarness,
 };
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
@@ -26,54 +26,54 @@ fn build_on(node: &mut Node, slot: Slot) {
 }
 
 /// The only validator, in the middle of a block of its own, of which a set has left.
-fn in_the_middle() -> (Rig, Slot) {
-    let mut rig = Rig::new(&[1_000]);
+fn in_the_middle() -> (TestHarness, Slot) {
+    let mut harness = TestHarness::new(&[1_000]);
     let ready = |block: &WorkingBlock| block.slot > Slot::new(11) && block.bank.is_some() && block.ticks > 20;
-    rig.run_until(|node| node.producer.block().is_some_and(ready));
-    let slot = rig.node.producer.block().expect("it is made").slot;
-    (rig, slot)
+    harness.run_until(|node| node.producer.block().is_some_and(ready));
+    let slot = harness.node.producer.block().expect("it is made").slot;
+    (harness, slot)
 }
 
 #[test]
 fn after_a_clean_shutdown_the_node_may_lead_every_slot_that_it_had_not_begun() {
-    let (rig, slot) = in_the_middle();
-    let led = || Ledger::new(Arc::<MemoryStore>::clone(&rig.store)).last_led().expect("memory");
+    let (harness, slot) = in_the_middle();
+    let led = || Ledger::new(Arc::<MemoryStore>::clone(&harness.store)).last_led().expect("memory");
     assert!(led() > Some(slot), "the following slots are its own, too");
     let mut out = Vec::new();
-    rig.node.shut_down(&mut out);
+    harness.node.shut_down(&mut out);
     for effect in out {
         let Effect::Write { batch, durable: None } = effect else { panic!("nothing waits any more") };
-        rig.store.commit(&batch, false).expect("memory");
+        harness.store.commit(&batch, false).expect("memory");
     }
     assert_eq!(led(), Some(slot));
 }
 
 /// Sends transactions as a client.
-fn send(rig: &mut Rig, transactions: &[VersionedTransaction]) {
+fn send(harness: &mut TestHarness, transactions: &[VersionedTransaction]) {
     let packets = transactions.iter().map(|each| sundog_types::transaction::encode_transaction(each).into()).collect();
-    rig.give(crate::Input::Transactions { source: sundog_gulfstream::Source::Client(None), packets });
+    harness.give(crate::Input::Transactions { source: sundog_gulfstream::Source::Client(None), packets });
 }
 
 #[test]
 fn transactions_that_trickle_in_share_one_entry_for_each_tick_and_are_timed_in_every_stage() {
-    let (mut rig, slot) = in_the_middle();
-    let (payer, blockhash) = (rig.keys[0].0.insecure_clone(), rig.node.slots().root_bank().last_blockhash());
+    let (mut harness, slot) = in_the_middle();
+    let (payer, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
     for lamports in 1..=10 {
-        send(&mut rig, &[crate::payments::transfer(&payer, &Pubkey::from([9; 32]), lamports << 20, blockhash)]);
+        send(&mut harness, &[crate::payments::transfer(&payer, &Pubkey::from([9; 32]), lamports << 20, blockhash)]);
     }
-    assert_eq!(rig.node.gulfstream.held(), 9, "the first does not wait");
-    rig.run_until(|node| node.gulfstream.held() == 0);
-    let recorded = rig.node.producer.block().and_then(|block| block.recorded.last());
+    assert_eq!(harness.node.gulfstream.held(), 9, "the first does not wait");
+    harness.run_until(|node| node.gulfstream.held() == 0);
+    let recorded = harness.node.producer.block().and_then(|block| block.recorded.last());
     assert_eq!(recorded.map(|(_, transactions)| *transactions), Some(9));
-    rig.run_until(|node| node.roots.confirmed >= slot);
-    assert_eq!(Stage::ALL.map(|stage| rig.node.gulfstream.stages.of(stage).counts.iter().sum::<u64>()), [10; 5]);
+    harness.run_until(|node| node.roots.confirmed >= slot);
+    assert_eq!(Stage::ALL.map(|stage| harness.node.gulfstream.stages.of(stage).counts.iter().sum::<u64>()), [10; 5]);
 }
 
 #[test]
 fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_block() {
     use solana_instruction::Instruction;
-    let (mut rig, slot) = in_the_middle();
-    let (busy, blockhash) = (rig.keys[0].0.insecure_clone(), rig.node.slots().root_bank().last_blockhash());
+    let (mut harness, slot) = in_the_middle();
+    let (busy, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
     // Each reserves over a million units of its payer's account, so that only a part of each batch has room.
     let costly = |number: u32| {
         let data = [&[2][..], &(1_300_000 + number).to_le_bytes()].concat();
@@ -81,25 +81,25 @@ fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_bloc
         let calls = [call(crate::payments::COMPUTE_BUDGET, data), call(Pubkey::default(), Vec::new())];
         crate::payments::signed(&busy, &calls, blockhash)
     };
-    send(&mut rig, &(0..3_000).map(costly).collect::<Vec<_>>());
-    assert!(rig.node.producer.block().is_some_and(|block| block.left.len() > 1_024));
+    send(&mut harness, &(0..3_000).map(costly).collect::<Vec<_>>());
+    assert!(harness.node.producer.block().is_some_and(|block| block.left.len() > 1_024));
     let faucet = solana_keypair::Keypair::new_from_array([201; 32]);
     let other = [crate::payments::transfer(&faucet, &Pubkey::from([9; 32]), 1 << 20, blockhash)];
-    send(&mut rig, &other);
-    rig.run_until(|node| node.slots().get(slot).is_some());
-    let bank = &rig.node.slots().get(slot).expect("it is frozen").bank;
+    send(&mut harness, &other);
+    harness.run_until(|node| node.slots().get(slot).is_some());
+    let bank = &harness.node.slots().get(slot).expect("it is frozen").bank;
     assert_eq!(bank.signature_status(&other[0].signatures[0]), Some((slot.get(), Ok(()))));
 }
 
 #[test]
 fn our_block_is_abandoned_when_another_fork_is_rooted_and_the_node_leads_on_that_fork() {
-    let (mut rig, slot) = in_the_middle();
-    let node = &mut rig.node;
+    let (mut harness, slot) = in_the_middle();
+    let node = &mut harness.node;
     let parent = node.producer.block().expect("it is made").parent;
     let grandparent = node.slots().get(parent).expect("it is frozen").bank.parent_slot();
     let other = slot.saturating_add(2);
     let frozen = empty_block(node.slots(), other.get(), grandparent.get());
-    let block = NewBlock { frozen, contents: Default::default(), tally: Default::default(), ended: rig.now };
+    let block = NewBlock { frozen, contents: Default::default(), tally: Default::default(), ended: harness.now };
     node.replay(Replay::Insert(Box::new(block)));
     // Only the reset below is to reach the timeline.
     node.queue.clear();
@@ -116,33 +116,33 @@ fn our_block_is_abandoned_when_another_fork_is_rooted_and_the_node_leads_on_that
     let died = |effect: &Effect| matches!(effect, Effect::Event(Event::Dead { slot: dead, .. }) if *dead == slot);
     assert!(node.out.iter().any(died), "it says so");
     // The root was moved by hand, behind the back of the roots and the tower.
-    rig.checks_invariants = false;
-    rig.finish();
-    let ended = rig.node.ledger().highest_data_shred(slot).expect("memory").expect("it was sent");
+    harness.checks_invariants = false;
+    harness.finish();
+    let ended = harness.node.ledger().highest_data_shred(slot).expect("memory").expect("it was sent");
     let end = sundog_types::shred::View::read(&ended).expect("it was made here").flags();
     assert_eq!(end, 0xc0 | 63, "nobody waits for more of it");
-    rig.node.produce(Produce::Pruned);
-    assert!(!rig.node.out.iter().any(died), "it is given up once");
+    harness.node.produce(Produce::Pruned);
+    assert!(!harness.node.out.iter().any(died), "it is given up once");
 }
 
 /// With several forks the tower may choose another block for a moment. When it returns, the recorder has already
 /// started afresh on that one.
 #[test]
 fn the_recorder_restarts_when_the_tower_leaves_our_block_and_when_it_returns() {
-    let (mut rig, slot) = in_the_middle();
-    let (ticks_per_slot, block) = (rig.node.config.ticks_per_slot, rig.node.producer.block());
+    let (mut harness, slot) = in_the_middle();
+    let (ticks_per_slot, block) = (harness.node.config.ticks_per_slot, harness.node.producer.block());
     let (parent, bank) = block.map(|block| (block.parent, block.bank.as_ref())).expect("it is made");
     let mut height = bank.expect("it was chosen so").tick_height();
     while height < TickHeight::end_of(slot, ticks_per_slot) {
         height = height.next();
-        let (generation, hash) = (timeline(&rig.node).generation, Hash::new_from_array([1; 32]));
-        rig.node.consensus(Consensus::Poh(RecorderEffect::Tick { generation, height, num_hashes: 8, hash }));
+        let (generation, hash) = (timeline(&harness.node).generation, Hash::new_from_array([1; 32]));
+        harness.node.consensus(Consensus::Poh(RecorderEffect::Tick { generation, height, num_hashes: 8, hash }));
     }
-    rig.finish();
-    assert!(rig.node.slots().get(slot).is_some() && rig.node.producer.block().is_none(), "it is frozen");
+    harness.finish();
+    assert!(harness.node.slots().get(slot).is_some() && harness.node.producer.block().is_none(), "it is frozen");
     let mut starts = |on: Slot| {
-        build_on(&mut rig.node, on);
-        let started = rig.node.out.drain(..).filter_map(|effect| match effect {
+        build_on(&mut harness.node, on);
+        let started = harness.node.out.drain(..).filter_map(|effect| match effect {
             Effect::Poh(RecorderInput::Start { tick_height, .. }) => Some(tick_height),
             _ => None,
         });

@@ -2,7 +2,7 @@ use crate::{
     Effect, Retention,
     roots::{WRITE_AFTER_TRANSACTIONS, WRITE_EVERY},
     storage::retention::Kept,
-    test_harness::Rig,
+    test_harness::TestHarness,
 };
 use std::sync::Arc;
 use sundog_ledger::{Ledger, MemoryStore};
@@ -13,27 +13,27 @@ use sundog_types::{
 };
 
 /// A node with some roots in memory that are not on disk, and the newest of these roots.
-fn with_unwritten() -> (Rig, Slot) {
-    let mut rig = Rig::new(&[1_000]);
-    rig.run_until(|node| {
+fn with_unwritten() -> (TestHarness, Slot) {
+    let mut harness = TestHarness::new(&[1_000]);
+    harness.run_until(|node| {
         (3..WRITE_EVERY).contains(&node.roots.unwritten.len())
             && node.slots().root().get() > 16
             && node.roots.moving.is_none()
     });
-    let root = rig.node.slots().root();
-    (rig, root)
+    let root = harness.node.slots().root();
+    (harness, root)
 }
 
 #[test]
 fn a_clean_shutdown_writes_the_newest_root() {
-    let (mut rig, root) = with_unwritten();
-    let store = Arc::clone(&rig.store);
+    let (mut harness, root) = with_unwritten();
+    let store = Arc::clone(&harness.store);
     let restored = || {
         let accounts = RootedAccounts::new(Arc::<MemoryStore>::clone(&store));
         Bank::restore(Arc::new(accounts)).expect("it was written here")
     };
     assert!(restored().slot() < root);
-    let node = &mut rig.node;
+    let node = &mut harness.node;
     store.commit(&node.roots.last_write(node.slots()).expect("the root is not on disk"), false).expect("memory");
     let bank = restored();
     assert_eq!((bank.slot(), bank.hash()), (root, node.slots().root_bank().hash()));
@@ -47,8 +47,8 @@ fn a_clean_shutdown_writes_the_newest_root() {
 
 #[test]
 fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
-    let (mut rig, root) = with_unwritten();
-    let node = &mut rig.node;
+    let (mut harness, root) = with_unwritten();
+    let node = &mut harness.node;
     let bounds = Retention { slots: 1, ..Retention::default() };
     node.storage.retention = Kept::new(bounds, node.ledger(), root).expect("memory");
     node.storage.purge(&[root], &node.roots.unwritten, &mut node.out);
@@ -65,20 +65,20 @@ fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
 
 /// How many roots are unwritten after each of the first few, on a chain that starts with a burst of transfers.
 fn unwritten_after_a_burst(prepare: fn(&mut crate::Node)) -> Vec<usize> {
-    let mut rig = Rig::new(&[1_000]);
-    prepare(&mut rig.node);
-    rig.run_until(|node| node.producer.block().is_some_and(|block| block.slot.get() == 3));
-    let (payer, blockhash) = (rig.keys[0].0.insecure_clone(), rig.node.slots().root_bank().last_blockhash());
+    let mut harness = TestHarness::new(&[1_000]);
+    prepare(&mut harness.node);
+    harness.run_until(|node| node.producer.block().is_some_and(|block| block.slot.get() == 3));
+    let (payer, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
     for number in 0..WRITE_AFTER_TRANSACTIONS {
         let transfer = crate::payments::transfer(&payer, &[9; 32].into(), 1_000_000 + number, blockhash);
         let packet = sundog_types::transaction::encode_transaction(&transfer).into();
-        rig.give(crate::Input::Submit { packet, last_valid_block_height: None, retries_max: None });
+        harness.give(crate::Input::Submit { packet, last_valid_block_height: None, retries_max: None });
     }
 
     let mut unwritten = Vec::new();
     for root in 2..=5 {
-        rig.run_until(|node| node.slots().root().get() == root);
-        unwritten.push(rig.node.roots.unwritten.len());
+        harness.run_until(|node| node.slots().root().get() == root);
+        unwritten.push(harness.node.roots.unwritten.len());
     }
     unwritten
 }

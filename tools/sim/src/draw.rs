@@ -10,7 +10,7 @@ use sundog_types::compact::CompactSort;
 pub fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, longest: u64) -> Vec<Step> {
     let (mut steps, mut slot) = (Vec::new(), slots.start + rng.gen_range(0..16));
     while slot < slots.end {
-        let verbs = match rng.gen_range(0..100) {
+        let commands = match rng.gen_range(0..100) {
             0..25 => Vec::new(),
             25..75 => {
                 let parts = rng.gen_range(2..=3_u8);
@@ -32,7 +32,7 @@ pub fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, 
             1 => rng.gen_range(8..24),
             _ => rng.gen_range(24..longest),
         };
-        steps.extend(verbs.into_iter().map(|verb| Step::timed(slot, verb, Some(length))));
+        steps.extend(commands.into_iter().map(|command| Step::timed(slot, command, Some(length))));
         slot += length;
     }
     steps

@@ -259,7 +259,7 @@ impl<E> Engine<E> {
     }
 
     /// Adds to the history, with the time: a seed always gives the same one.
-    pub(crate) fn witness<const N: usize>(&mut self, numbers: [u64; N], bytes: &[u8]) {
+    pub(crate) fn add_to_history<const N: usize>(&mut self, numbers: [u64; N], bytes: &[u8]) {
         self.history.update(self.now.mono_us.to_le_bytes());
         self.history.update(numbers.map(u64::to_le_bytes).as_flattened());
         self.history.update(bytes);

@@ -12,23 +12,26 @@ use sundog_types::{
     sign::{Identity, Sign, SignRole, Verifier, Verify},
 };
 
-fn stamp(identity: &Pubkey, message: &[u8]) -> Signature {
+fn fake_signature(identity: &Pubkey, message: &[u8]) -> Signature {
     let half: [u8; 32] = Sha256::new().chain_update(identity).chain_update(message).finalize().into();
     let mut bytes = [0; 64];
     bytes[..32].copy_from_slice(&half);
     Signature::from(bytes)
 }
 
+// Released signatures fix the name of the definition.
+pub use self::StampingSigner as FakeSigner;
+
 /// Signs blocks and gossip values with real signatures, but pings, pongs, prunes and repair requests with stamps.
 pub struct StampingSigner(Identity);
 
-impl StampingSigner {
+impl FakeSigner {
     pub(crate) fn new(keypair: &Keypair) -> Self {
         Self(Identity::new(keypair.insecure_clone()))
     }
 }
 
-impl Sign for StampingSigner {
+impl Sign for FakeSigner {
     fn identity(&self) -> Pubkey {
         self.0.identity()
     }
@@ -38,37 +41,37 @@ impl Sign for StampingSigner {
         // The signed data of a prune begins with the identity of the node that sends it, that of a value with the
         // value's kind.
         if matches!(role, SignRole::PingPong | SignRole::Repair) || message.starts_with(me.as_ref()) {
-            stamp(&me, message)
+            fake_signature(&me, message)
         } else {
             self.0.sign(role, message)
         }
     }
 
     fn signed(&self, other: &Pubkey, message: &[u8], signature: &Signature) -> bool {
-        *signature == stamp(other, message)
+        *signature == fake_signature(other, message)
     }
 }
 
 /// The signer of a whole node. It stamps only its repair requests, and takes really signed ones too.
-pub(crate) struct RepairStamper(Identity, Scheme);
+pub(crate) struct FakeRepairSigner(Identity, Scheme);
 
-impl RepairStamper {
+impl FakeRepairSigner {
     pub(crate) fn new(keypair: &Keypair, scheme: Scheme) -> Self {
         Self(Identity::new(keypair.insecure_clone()), scheme)
     }
 }
 
-impl Sign for RepairStamper {
+impl Sign for FakeRepairSigner {
     fn identity(&self) -> Pubkey {
         self.0.identity()
     }
 
     fn sign(&self, role: SignRole, message: &[u8]) -> Signature {
-        if role == SignRole::Repair { stamp(&self.identity(), message) } else { self.0.sign(role, message) }
+        if role == SignRole::Repair { fake_signature(&self.identity(), message) } else { self.0.sign(role, message) }
     }
 
     fn signed(&self, other: &Pubkey, message: &[u8], signature: &Signature) -> bool {
-        *signature == stamp(other, message) || self.0.signed(other, message, signature)
+        *signature == fake_signature(other, message) || self.0.signed(other, message, signature)
     }
 
     fn scheme(&self) -> Scheme {
@@ -76,16 +79,16 @@ impl Sign for RepairStamper {
     }
 }
 
-/// Verifies what a [`StampingSigner`] signs for gossip.
+/// Verifies what a [`FakeSigner`] signs for gossip.
 #[derive(Default)]
-pub(crate) struct StampVerifier(Verifier);
+pub(crate) struct FakeVerifier(Verifier);
 
-impl Verify for StampVerifier {
+impl Verify for FakeVerifier {
     fn holds_all(&self, checks: &[Check<'_>]) -> Vec<bool> {
         self.0.holds_all(checks)
     }
 
     fn holds_once(&self, signer: &Pubkey, message: &[u8], signature: &Signature) -> bool {
-        *signature == stamp(signer, message)
+        *signature == fake_signature(signer, message)
     }
 }

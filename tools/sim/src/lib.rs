@@ -46,7 +46,7 @@ mod world;
 pub use compat::fault::Fault;
 pub use coverage::Coverage;
 pub use engine::Play;
-pub use fake_signatures::StampingSigner;
+pub use fake_signatures::FakeSigner;
 pub use network::{Network, Port};
 pub use participants::SHRED_VERSION;
 pub use recovery::Recovery;
@@ -62,3 +62,6 @@ pub use world::{
 
 /// The faults that [`World::act`] injects. They are the same as on a localnet.
 pub use sundog_faults as faults;
+
+#[doc(hidden)]
+pub use compat::names::StampingSigner;

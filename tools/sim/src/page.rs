@@ -1,5 +1,8 @@
 //! Figures for readers: tables, and where they go in the documentation.
 
+// Released signatures fix the name of the definition.
+pub use self::Place as TableMarkers;
+
 /// The place of a table in a page, marked by the lines around it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
@@ -9,7 +12,7 @@ pub struct Place {
     pub end: &'static str,
 }
 
-impl Place {
+impl TableMarkers {
     /// Returns the page with the table in this place replaced, or `None` if the page has no such place.
     #[must_use]
     pub fn insert(&self, page: &str, table: &str) -> Option<String> {
@@ -34,8 +37,8 @@ pub fn table<R>(columns: &[Column<R>], rows: &[R]) -> String {
 
 /// A percentile of values in ascending order.
 pub(super) fn percentile<T: Copy>(values: &[T], percent: usize) -> Option<T> {
-    let place = (values.len() * percent).div_ceil(100).checked_sub(1)?;
-    values.get(place).copied()
+    let index = (values.len() * percent).div_ceil(100).checked_sub(1)?;
+    values.get(index).copied()
 }
 
 /// A share in percent, rounded down so that only a full share shows as 100 %.
@@ -50,13 +53,13 @@ mod tests {
 
     #[test]
     fn a_table_finds_its_place() {
-        let place = Place { begin: "<!-- begin -->", end: "<!-- end -->" };
+        let markers = TableMarkers { begin: "<!-- begin -->", end: "<!-- end -->" };
         let page = "# A\n\n<!-- begin -->\nold\n<!-- end -->\n\nmore\n";
-        let written = place.insert(page, "new\n").expect("it has the place");
+        let written = markers.insert(page, "new\n").expect("it has the place");
         assert_eq!(written, "# A\n\n<!-- begin -->\nnew\n<!-- end -->\n\nmore\n");
-        assert_eq!(place.insert(&written, "new\n").as_deref(), Some(written.as_str()));
-        assert_eq!(place.insert("# A\n", "new\n"), None);
-        assert_eq!(place.insert("<!-- end -->\n<!-- begin -->\n", "new\n"), None, "in the wrong order");
+        assert_eq!(markers.insert(&written, "new\n").as_deref(), Some(written.as_str()));
+        assert_eq!(markers.insert("# A\n", "new\n"), None);
+        assert_eq!(markers.insert("<!-- end -->\n<!-- begin -->\n", "new\n"), None, "in the wrong order");
     }
 
     #[test]

@@ -4,7 +4,7 @@ use crate::{
     Coverage, World,
     chaos::{self, ChaosOutcome},
     invariants::panic_message,
-    votes::{self, Cause, VotesOutcome, checker::Standstill},
+    votes::{self, Cause, VotesOutcome, checker::HaltCause},
 };
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -40,7 +40,7 @@ pub struct Trial {
     /// Why that rule was broken.
     pub cause: Option<Cause>,
     /// Why the cluster halted, if the protocol permits that.
-    pub halt: Option<Standstill>,
+    pub halt: Option<HaltCause>,
     coverage: Coverage,
 }
 
@@ -135,7 +135,7 @@ pub struct Search {
     pub halted: u64,
     /// Those seeds by cause. The progress files of earlier releases lack this, so it may add up to fewer.
     #[serde(default)]
-    pub halted_by_cause: BTreeMap<Standstill, u64>,
+    pub halted_by_cause: BTreeMap<HaltCause, u64>,
     /// How many of those [had over a third of the stake Byzantine](Trial::halted_over_a_third).
     #[serde(default)]
     pub halted_over_a_third: u64,
@@ -166,7 +166,7 @@ impl Search {
                 self.halted += 1;
                 *self.halted_by_cause.entry(cause).or_default() += 1;
                 self.halted_over_a_third += u64::from(trial.halted_over_a_third());
-                sums.versions += u64::from(cause == Standstill::Versions);
+                sums.versions += u64::from(cause == HaltCause::Versions);
             }
         } else {
             sums.variations += 1;
@@ -261,7 +261,7 @@ mod tests {
         search.take(598, &mut trial);
 
         assert_eq!((search.sums.late, search.halted), (1, 1));
-        assert_eq!(search.halted_by_cause, [(Standstill::Deadlock, 1)].into());
+        assert_eq!(search.halted_by_cause, [(HaltCause::Deadlock, 1)].into());
     }
 
     #[test]

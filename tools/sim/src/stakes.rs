@@ -8,7 +8,7 @@ fn sol(rank: f64) -> f64 {
 }
 
 fn stakes(nodes: usize, staked: usize, sol: impl Fn(f64) -> f64) -> Vec<u64> {
-    let stake = |place| if place < staked { sol(place as f64) as u64 * LAMPORTS_PER_SOL } else { 0 };
+    let stake = |index| if index < staked { sol(index as f64) as u64 * LAMPORTS_PER_SOL } else { 0 };
     (0..nodes).map(stake).collect()
 }
 
@@ -24,8 +24,8 @@ pub(super) fn of_most(nodes: usize) -> Vec<u64> {
 /// are spread over a thousand ranks. From rank 900 on, stake falls to a tenth every 25 ranks, down to a few SOL.
 pub(super) fn of_few(nodes: usize) -> Vec<u64> {
     let staked = nodes.div_ceil(4);
-    stakes(nodes, staked, |place| {
-        let rank = place * 1_000.0 / staked as f64;
+    stakes(nodes, staked, |index| {
+        let rank = index * 1_000.0 / staked as f64;
         (sol(rank) * 0.1_f64.powf((rank - 900.0).max(0.0) / 25.0)).max(1.0)
     })
 }

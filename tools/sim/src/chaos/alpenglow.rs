@@ -12,14 +12,14 @@ pub fn alpenglow_scenario(config: &ChaosConfig) -> Scenario {
     let mut scenario = super::scenario(config);
     scenario.rules.set_protocol(Some(Protocol::Alpenglow));
     let stakes = scenario.cluster.stakes.clone();
-    let mut liars = BTreeSet::new();
+    let mut byzantine = BTreeSet::new();
     scenario.steps.retain(|step| {
         let Some(Action::Order(Order { verb: FaultCommand::Fault(one), .. })) = &step.deed else { return true };
-        if !one.fault.is_lie() || liars.contains(&one.node) {
+        if !one.fault.is_lie() || byzantine.contains(&one.node) {
             return true;
         }
-        let byzantine: u64 = liars.iter().chain([&one.node]).map(|node| stakes[*node]).sum();
-        byzantine * 5 < stakes.iter().sum() && liars.insert(one.node)
+        let stake: u64 = byzantine.iter().chain([&one.node]).map(|node| stakes[*node]).sum();
+        stake * 5 < stakes.iter().sum() && byzantine.insert(one.node)
     });
     scenario
 }

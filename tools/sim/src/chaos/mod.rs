@@ -92,14 +92,14 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
     let outcome = ChaosOutcome {
         seed: scenario.sim.seed,
         stakes: scenario.cluster.stakes.clone(),
-        lie: scenario.verbs().find_map(lie),
+        lie: scenario.verbs().find_map(leader_fault),
         slots: world.clock_slot().get(),
         blocks: blocks.collect_set().len(),
         votes: world.hosts.iter().map(|host| host.voted.len()).sum(),
-        crashes: count(|verb| matches!(verb, FaultCommand::Act(_, Act::Kill | Act::PowerCut { .. }))),
-        cuts: count(|verb| {
-            matches!(verb, FaultCommand::Partition(_))
-                || matches!(verb, FaultCommand::Link(order) if order.treatment.block)
+        crashes: count(|command| matches!(command, FaultCommand::Act(_, Act::Kill | Act::PowerCut { .. }))),
+        cuts: count(|command| {
+            matches!(command, FaultCommand::Partition(_))
+                || matches!(command, FaultCommand::Link(order) if order.treatment.block)
         }),
         roots: world.hosts.iter().map(|host| host.root().get()).collect(),
         recovered_in: recovery.and_then(|recovery| recovery.slots),
@@ -111,8 +111,8 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
     (outcome, report, world)
 }
 
-const fn lie(verb: &FaultCommand) -> Option<&'static str> {
-    let FaultCommand::Fault(NodeFault { fault, .. }) = verb else { return None };
+const fn leader_fault(command: &FaultCommand) -> Option<&'static str> {
+    let FaultCommand::Fault(NodeFault { fault, .. }) = command else { return None };
     Some(match fault {
         Fault::Equivocate { .. } => "two versions",
         Fault::Spoil { how: Flaw::Hash } => "wrong entry hash",

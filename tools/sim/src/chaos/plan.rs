@@ -25,20 +25,24 @@ pub fn scenario(config: &ChaosConfig) -> Scenario {
     let nodes = config.nodes.unwrap_or_else(|| rng.gen_range(4..=5));
     let mut stakes: Vec<u64> = (0..nodes).map(|_| rng.gen_range(1..=10) * 100).collect();
     let mut steps = draw::outages(rng, nodes, slots.clone(), 40);
-    let mut verbs = Vec::from_iter(rng.gen_bool(0.5).then(|| weather(rng)));
+    let mut commands = Vec::from_iter(rng.gen_bool(0.5).then(|| bad_network(rng)));
     for host in 0..nodes {
         steps.extend(crashes(rng, host, slots.clone()));
         steps.extend(rng.gen_bool(0.1).then(|| Step::timed(0, Fault::Downgrade.of(host), None)));
-        verbs.extend((0..rng.gen_range(0..3)).map(|_| trouble(rng).of(host)));
+        commands.extend((0..rng.gen_range(0..3)).map(|_| host_fault(rng).of(host)));
     }
     if config.seed % DOMINANT_EVERY == 1 && nodes > 1 {
         steps.extend(dominant_leader(rng, &mut stakes, slots.clone()));
     } else {
-        let liar = (0..nodes).filter(|host| stakes[*host] * 3 < stakes.iter().sum()).choose(rng);
-        verbs.extend(liar.filter(|_| rng.gen_bool(0.5)).map(|liar| lie(rng, liar, nodes).of(liar)));
+        let byzantine = (0..nodes).filter(|host| stakes[*host] * 3 < stakes.iter().sum()).choose(rng);
+        commands.extend(
+            byzantine.filter(|_| rng.gen_bool(0.5)).map(|byzantine| leader_fault(rng, byzantine, nodes).of(byzantine)),
+        );
     }
     steps.extend(
-        verbs.into_iter().map(|verb| Step::timed(rng.gen_range(slots.clone()), verb, Some(rng.gen_range(5..40)))),
+        commands
+            .into_iter()
+            .map(|command| Step::timed(rng.gen_range(slots.clone()), command, Some(rng.gen_range(5..40)))),
     );
     Scenario {
         cluster: Cluster { stakes, slot_ms: SLOT_MS, ..Cluster::default() },
@@ -54,7 +58,8 @@ fn dominant_leader(rng: &mut ChaCha8Rng, stakes: &mut [u64], slots: Range<u64>) 
     let percent = rng.gen_range(34..50);
     stakes[leader] = (stakes.iter().sum::<u64>() - stakes[leader]) * percent / (100 - percent);
     let start = rng.gen_range(slots.start..=slots.start.midpoint(slots.end));
-    let mut steps = vec![Step::timed(start, lie(rng, leader, stakes.len()).of(leader), Some(rng.gen_range(5..40)))];
+    let mut steps =
+        vec![Step::timed(start, leader_fault(rng, leader, stakes.len()).of(leader), Some(rng.gen_range(5..40)))];
     let outages: [fn(usize) -> FaultCommand; 3] = [
         |node| Fault::Skip.of(node),
         |node| FaultCommand::Act(node, Act::Pause),
@@ -80,7 +85,7 @@ fn crashes(rng: &mut ChaCha8Rng, host: usize, slots: Range<u64>) -> Vec<Step> {
     (0..count).map(crash).collect()
 }
 
-fn trouble(rng: &mut ChaCha8Rng) -> Fault {
+fn host_fault(rng: &mut ChaCha8Rng) -> Fault {
     match rng.gen_range(0..10) {
         0 | 1 => Fault::Skew { ms: *[-10_000, -2_000, -300, 300, 2_000, 10_000].choose(rng).expect("some") },
         2 => Fault::Pace { percent: *[90, 110].choose(rng).expect("some") },
@@ -94,16 +99,16 @@ fn trouble(rng: &mut ChaCha8Rng) -> Fault {
 }
 
 /// All links are slow, and lose and double packets.
-fn weather(rng: &mut ChaCha8Rng) -> FaultCommand {
+fn bad_network(rng: &mut ChaCha8Rng) -> FaultCommand {
     let [loss_percent, duplicate_percent] = [10, 20].map(|most: u8| rng.gen_range(0..most).into());
-    let treatment =
+    let link_faults =
         LinkFaults { jitter_ms: rng.gen_range(40..400), loss_percent, duplicate_percent, ..LinkFaults::default() };
-    FaultCommand::Link(LinkOrder::one_way(None, None, treatment))
+    FaultCommand::Link(LinkOrder::one_way(None, None, link_faults))
 }
 
-fn lie(rng: &mut ChaCha8Rng, liar: usize, nodes: usize) -> Fault {
+fn leader_fault(rng: &mut ChaCha8Rng, byzantine: usize, nodes: usize) -> Fault {
     match [Flaw::Hash, Flaw::Ticks, Flaw::Transaction, Flaw::Erasure].get(rng.gen_range(0..8)) {
         Some(how) => Fault::Spoil { how: *how },
-        None => Fault::Equivocate { to: (0..nodes).filter(|node| *node != liar && rng.gen_bool(0.7)).collect() },
+        None => Fault::Equivocate { to: (0..nodes).filter(|node| *node != byzantine && rng.gen_bool(0.7)).collect() },
     }
 }

@@ -8,6 +8,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use sundog_gossip::{Gossip, Input};
 use sundog_types::Pubkey;
 
+pub use crate::gossip::MARKERS as PLACE;
+
 /// The stake of each node, in lamports. A quarter of them are staked.
 pub fn stakes(nodes: usize) -> Vec<u64> {
     crate::stakes::of_few(nodes)

@@ -2,13 +2,14 @@
 
 pub(crate) mod fault;
 pub(crate) mod gossip;
+pub(crate) mod names;
 pub(crate) mod shreds;
 pub(crate) mod spread;
 mod world;
 
 use crate::{
     Network, Sent, Wire,
-    votes::{Checker, Violation},
+    votes::{Checker, Violation, checker::HaltCause},
 };
 use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeSet, time::Duration};
@@ -66,6 +67,11 @@ impl Checker {
     /// How many confirmed blocks were abandoned.
     pub const fn abandoned(&self) -> u64 {
         self.abandoned
+    }
+
+    /// The earlier name of `halt_cause`.
+    pub fn standstill(&self) -> Option<HaltCause> {
+        self.halt_cause()
     }
 
     /// The highest root of any node.

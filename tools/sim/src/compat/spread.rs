@@ -8,6 +8,8 @@ use std::{collections::BTreeMap, time::Duration};
 use sundog_turbine::Input;
 use sundog_types::{Pubkey, Slot};
 
+pub use crate::spread::MARKERS as PLACE;
+
 /// How often `run_until` tests its condition.
 const STEP: Duration = Duration::from_millis(10);
 

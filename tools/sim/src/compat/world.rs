@@ -3,7 +3,7 @@
 //! The world calls the `compat_` methods as it routes effects. They do nothing unless [`Host::fault`] has been set.
 
 use super::fault::Fault;
-use crate::{Host, Network, Port, World, WorldConfig, votes::checker::Standstill};
+use crate::{Host, Network, Port, World, WorldConfig, votes::checker::HaltCause};
 use bytes::Bytes;
 use rand::Rng as _;
 use solana_keypair::Keypair;
@@ -35,8 +35,18 @@ impl World {
     }
 
     /// Why the cluster is stalled, if it is.
-    pub fn standstill(&self) -> Option<Standstill> {
-        self.checkers.tower.standstill()
+    pub fn standstill(&self) -> Option<HaltCause> {
+        self.checkers.tower.halt_cause()
+    }
+
+    /// The earlier name of `start_journal`.
+    pub fn start_film(&mut self) {
+        self.start_journal();
+    }
+
+    /// The earlier name of `end_journal`.
+    pub fn end_film(&mut self, broken: Option<String>) -> sundog_watch::Batch {
+        self.end_journal(broken)
     }
 
     /// Injects a gossip packet.

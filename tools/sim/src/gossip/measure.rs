@@ -146,7 +146,7 @@ impl Plan {
         let mut staked = world.origins();
         staked.retain(|node| world.hosts[*node].stake > 0);
         let count = self.voters.min(staked.len());
-        (0..count).map(|place| staked[place * staked.len() / count]).collect()
+        (0..count).map(|index| staked[index * staked.len() / count]).collect()
     }
 
     /// Average number of copies of a published value that a node received by push.
@@ -178,8 +178,8 @@ impl Spread {
     /// How the tracked votes of at least this age spread.
     fn of(world: &GossipWorld, age: Duration) -> Self {
         let now = world.engine.now();
-        let judged: Vec<&Probe> = world.probes.iter().filter(|probe| now.since(probe.at) >= age).collect();
-        let mut times: Vec<u16> = judged.iter().flat_map(|probe| arrivals(world, probe)).collect();
+        let old_enough: Vec<&Probe> = world.probes.iter().filter(|probe| now.since(probe.at) >= age).collect();
+        let mut times: Vec<u16> = old_enough.iter().flat_map(|probe| arrivals(world, probe)).collect();
         times.compact_sort();
         let share = |ms: usize| {
             let reached = times.partition_point(|time| usize::from(*time) <= ms);
@@ -187,7 +187,7 @@ impl Spread {
         };
         let arrived = |percent| percentile(&times, percent).filter(|ms| *ms != u16::MAX);
         Self {
-            votes: judged.len(),
+            votes: old_enough.len(),
             rounds: [50, 99, 100].map(|percent| Some(f64::from(arrived(percent)?) / ROUND_MS)),
             reached: share(usize::from(u16::MAX - 1)),
             curve: (0..STEPS).map(|step| share(step * STEP_MS)).collect(),

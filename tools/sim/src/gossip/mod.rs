@@ -25,12 +25,12 @@ pub use config::GossipWorldConfig;
 pub use host::GossipHost;
 pub use measure::{Plan, Row, Spread, measure};
 pub use plot::plot;
-pub use table::{COLUMNS, PLACE};
+pub use table::{COLUMNS, MARKERS};
 pub use tally::{CLASSES, KINDS, Probe, Tally, Traffic};
 pub use world::GossipWorld;
 
 #[doc(hidden)]
 pub use crate::{
     SHRED_VERSION as CHAIN,
-    compat::gossip::{stakes, table},
+    compat::gossip::{PLACE, stakes, table},
 };

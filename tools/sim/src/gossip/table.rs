@@ -1,11 +1,12 @@
 //! The table of measurements.
 
 use super::Row;
-use crate::page::{Column, Place, percent};
+use crate::page::{Column, TableMarkers, percent};
 use sundog_watch::trace::grouped;
 
 /// Where the table goes in a document.
-pub const PLACE: Place = Place { begin: "<!-- sundog sim gossip: begin -->", end: "<!-- sundog sim gossip: end -->" };
+pub const MARKERS: TableMarkers =
+    TableMarkers { begin: "<!-- sundog sim gossip: begin -->", end: "<!-- sundog sim gossip: end -->" };
 
 /// Its columns.
 pub const COLUMNS: [Column<Row>; 23] = [

@@ -1,7 +1,7 @@
 //! One node of the world.
 
 use super::{actor::Actor, shreds::StoredShreds};
-use crate::fake_signatures::StampingSigner;
+use crate::fake_signatures::FakeSigner;
 use bytes::Bytes;
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_turbine::{DeadReason, DuplicateReason, Turbine};
@@ -12,7 +12,7 @@ pub struct SpreadHost {
     /// Its machine.
     pub turbine: Turbine,
     /// Its key.
-    pub identity: Arc<StampingSigner>,
+    pub identity: Arc<FakeSigner>,
     /// Whether it is running. Messages to a dead node are lost.
     pub alive: bool,
     /// What its machine reported.

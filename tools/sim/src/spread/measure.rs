@@ -15,7 +15,7 @@ const SLOT: Duration = Duration::from_millis(400);
 /// How often it is looked whether a run is over.
 const LOOK: Duration = Duration::from_millis(10);
 /// All nodes must have the last block within this many slots: 40 seconds.
-const PATIENCE_SLOTS: u64 = 100;
+const TIMEOUT_SLOTS: u64 = 100;
 /// Slots until votes have told all nodes that a slot exists.
 const VOTES_AFTER_SLOTS: u64 = 2;
 /// Data shreds of an FEC set, which is also how many shreds suffice to recover it.
@@ -122,7 +122,7 @@ impl Run {
         if repair {
             run.finish(plan.slots);
         } else {
-            run.world.run_for(SLOT * PATIENCE_SLOTS as u32);
+            run.world.run_for(SLOT * TIMEOUT_SLOTS as u32);
         }
         run
     }
@@ -151,7 +151,7 @@ impl Run {
 
     fn finish(&mut self, slots: u64) {
         let done = |world: &SpreadWorld| (1..=slots).all(|slot| world.complete_everywhere(Slot::new(slot)));
-        for slot in slots + 1..=slots + PATIENCE_SLOTS {
+        for slot in slots + 1..=slots + TIMEOUT_SLOTS {
             self.begin(slot);
             if self.world.run_looking(SLOT, LOOK, done) {
                 return;

@@ -40,7 +40,7 @@ pub use actor::{Actor, Datagram, Sending};
 pub use config::{Block, SpreadConfig};
 pub use host::{Completed, Contradiction, Reports, SpreadHost, Traffic};
 pub use measure::{Plan, Row, measure};
-pub use table::{COLUMNS, PLACE};
+pub use table::{COLUMNS, MARKERS};
 pub use world::{PassedOn, SpreadWorld};
 
 #[doc(hidden)]
@@ -48,7 +48,7 @@ pub use crate::{
     SHRED_VERSION,
     compat::{
         shreds::{Library, Shelf, Work},
-        spread::{stakes, table},
+        spread::{PLACE, stakes, table},
     },
     spread::Reports as Told,
 };

@@ -42,11 +42,11 @@ impl StoredShreds {
         for shred in shreds.iter().filter(|shred| shred.kind() == Kind::Data) {
             let root = shred.merkle_root();
             let key = (shred.slot(), shred.fec_set_index());
-            let (held, places) = sets.entry(key).or_insert((root, 0));
+            let (held, stored_bits) = sets.entry(key).or_insert((root, 0));
             if *held != root {
-                (*held, *places) = (root, 0);
+                (*held, *stored_bits) = (root, 0);
             }
-            *places |= 1 << (shred.leaf_index() as u32 % SET);
+            *stored_bits |= 1 << (shred.leaf_index() as u32 % SET);
             books.entry((shred.slot(), shred.index(), root)).or_insert_with(|| shred.payload().clone());
         }
     }
@@ -61,9 +61,9 @@ impl StoredShreds {
 
 impl ShredSource for StoredShreds {
     fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
-        let place = index.get() % SET;
-        let (root, places) = *locked(&self.sets).get(&(slot, FecSetIndex::new(index.get() - place)))?;
-        let held = places & 1 << place != 0;
+        let offset = index.get() % SET;
+        let (root, stored_bits) = *locked(&self.sets).get(&(slot, FecSetIndex::new(index.get() - offset)))?;
+        let held = stored_bits & 1 << offset != 0;
         held.then(|| locked(&self.shared).get(&(slot, index, root)).cloned()).flatten()
     }
 
@@ -71,8 +71,8 @@ impl ShredSource for StoredShreds {
         let end = (slot.next(), FecSetIndex::ZERO);
         let highest = {
             let sets = locked(&self.sets);
-            let ((_, set), (_, places)) = sets.range((slot, FecSetIndex::ZERO)..end).next_back()?;
-            set.get() + places.checked_ilog2()?
+            let ((_, set), (_, stored_bits)) = sets.range((slot, FecSetIndex::ZERO)..end).next_back()?;
+            set.get() + stored_bits.checked_ilog2()?
         };
         self.data_shred(slot, ShredIndex::new(highest))
     }

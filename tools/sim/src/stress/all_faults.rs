@@ -9,7 +9,7 @@
 //! The minority goes first and alone, so that most runs show what it can do to a healthy cluster.
 
 use super::{
-    disruption::Trouble,
+    disruption::Disruption,
     plan::{Plan, SHORT_RETENTION_SLOTS, pick},
 };
 use crate::world::heavy_call::HeavyCall;
@@ -70,7 +70,7 @@ pub fn draw_all_faults(seed: u64, alpenglow: bool) -> Plan {
             family(&mut draw);
         }
     }
-    if draw.plan.liar().is_some() && draw.rng.gen_bool(0.5) {
+    if draw.plan.byzantine_host().is_some() && draw.rng.gen_bool(0.5) {
         draw.departure();
     }
     draw.finish()
@@ -126,24 +126,24 @@ impl Draw {
         self.plan.slot_ms = self.plan.slot_ms.max(200);
         self.plan.slots_per_epoch = 32;
         let ahead = leaders_ahead(self.plan.slots_per_epoch, Duration::from_millis(self.plan.slot_ms));
-        let trouble = Trouble::Delegation { host, sol: pick(&mut self.rng, &[500, 3_000]) };
-        self.plan.add(self.rng.gen_range(0..LATE.start), ahead as u32 + 64, trouble);
+        let disruption = Disruption::Delegation { host, sol: pick(&mut self.rng, &[500, 3_000]) };
+        self.plan.add(self.rng.gen_range(0..LATE.start), ahead as u32 + 64, disruption);
     }
 
     fn slow_minority(&mut self) {
         for host in self.plan.minority.clone() {
-            let trouble = match self.rng.gen_range(0..6) {
-                0 | 1 => Trouble::Dawdle { host, batch_ms: pick(&mut self.rng, &[500, 1_500, 5_000, 25_000]) },
-                2 | 3 => Trouble::Slow { hosts: vec![host], factor: pick(&mut self.rng, &[30, 200]) },
-                4 => Trouble::Starve { hosts: vec![host], run_ms: 80, stall_ms: pick(&mut self.rng, &[500, 1_200]) },
-                _ => Trouble::Absence { host },
+            let disruption = match self.rng.gen_range(0..6) {
+                0 | 1 => Disruption::Dawdle { host, batch_ms: pick(&mut self.rng, &[500, 1_500, 5_000, 25_000]) },
+                2 | 3 => Disruption::Slow { hosts: vec![host], factor: pick(&mut self.rng, &[30, 200]) },
+                4 => Disruption::Starve { hosts: vec![host], run_ms: 80, stall_ms: pick(&mut self.rng, &[500, 1_200]) },
+                _ => Disruption::Absence { host },
             };
-            self.add(EARLY, 40..120, trouble);
+            self.add(EARLY, 40..120, disruption);
         }
 
         // One call that takes a slow leader many seconds.
         let call = HeavyCall { is_large: true, ..HeavyCall::new(5_000) };
-        self.add(EARLY.end..LATE.start, 0..1, Trouble::Burst { host: 0, count: 1, call });
+        self.add(EARLY.end..LATE.start, 0..1, Disruption::Burst { host: 0, count: 1, call });
     }
 
     fn byzantine_leader(&mut self) {
@@ -153,49 +153,49 @@ impl Draw {
             _ => Fault::Equivocate { to: self.some_honest() },
         };
         let start = if self.rng.gen_bool(0.5) { EARLY } else { LATE };
-        self.add(start, 10..80, Trouble::Fault { host: self.suspect, fault });
+        self.add(start, 10..80, Disruption::Fault { host: self.suspect, fault });
     }
 
     fn byzantine_voter(&mut self) {
         if self.rng.gen_bool(0.4) {
             let start = if self.rng.gen_bool(0.5) { EARLY } else { LATE };
-            return self.add(start, 20..120, Trouble::DoubleVotes { host: self.suspect });
+            return self.add(start, 20..120, Disruption::DoubleVotes { host: self.suspect });
         }
 
         let twin = self.add_host();
         let side = if self.rng.gen_bool(0.7) { vec![self.smallest_honest()] } else { self.some_honest() };
         let (start, length) = (self.rng.gen_range(LATE), pick(&mut self.rng, &[12, 30, 60, 100]));
-        self.plan.add(start, length, Trouble::Twin { host: self.suspect, twin, side });
+        self.plan.add(start, length, Disruption::Twin { host: self.suspect, twin, side });
         if self.rng.gen_bool(0.5) {
             let fault = self.spoiled_blocks();
-            self.plan.add(start, length, Trouble::Fault { host: self.suspect, fault });
+            self.plan.add(start, length, Disruption::Fault { host: self.suspect, fault });
         }
     }
 
     fn network(&mut self) {
         for _ in 0..self.rng.gen_range(1..=3) {
             let from = self.any_validator();
-            let trouble = match self.rng.gen_range(0..4) {
-                0 => Trouble::Loss { percent: self.rng.gen_range(1..10), jitter_ms: self.rng.gen_range(10..300) },
-                1 => Trouble::Cut { from, to: (from + self.rng.gen_range(1..self.validators)) % self.validators },
-                _ => Trouble::Partition { hosts: self.some_honest() },
+            let disruption = match self.rng.gen_range(0..4) {
+                0 => Disruption::Loss { percent: self.rng.gen_range(1..10), jitter_ms: self.rng.gen_range(10..300) },
+                1 => Disruption::Cut { from, to: (from + self.rng.gen_range(1..self.validators)) % self.validators },
+                _ => Disruption::Partition { hosts: self.some_honest() },
             };
             let length = pick(&mut self.rng, &[4, 12, 40, 100]);
-            self.add(LATE, length..2 * length, trouble);
+            self.add(LATE, length..2 * length, disruption);
         }
     }
 
     fn crashes(&mut self) {
         for _ in 0..self.rng.gen_range(1..=4) {
             let host = self.any_validator();
-            let trouble = match self.rng.gen_range(0..8) {
-                0..3 => Trouble::PowerCut { host, writes: self.rng.gen_range(0..24) },
-                3 | 4 => Trouble::Absence { host },
-                5 => Trouble::Pause { host },
-                6 => Trouble::Fault { host, fault: Fault::FullDisk },
-                _ => Trouble::Fault { host, fault: Fault::SlowDisk { ms: self.rng.gen_range(20..300) } },
+            let disruption = match self.rng.gen_range(0..8) {
+                0..3 => Disruption::PowerCut { host, writes: self.rng.gen_range(0..24) },
+                3 | 4 => Disruption::Absence { host },
+                5 => Disruption::Pause { host },
+                6 => Disruption::Fault { host, fault: Fault::FullDisk },
+                _ => Disruption::Fault { host, fault: Fault::SlowDisk { ms: self.rng.gen_range(20..300) } },
             };
-            self.add(LATE, 2..30, trouble);
+            self.add(LATE, 2..30, disruption);
         }
     }
 
@@ -209,13 +209,13 @@ impl Draw {
 
     fn join(&mut self) {
         let host = self.add_host();
-        self.add(LATE, 0..1, Trouble::Join { host });
+        self.add(LATE, 0..1, Disruption::Join { host });
     }
 
     fn moves(&mut self) {
         for _ in 0..self.rng.gen_range(1..=2) {
             let host = self.any_validator();
-            self.add(LATE, 1..20, Trouble::Move { host });
+            self.add(LATE, 1..20, Disruption::Move { host });
         }
     }
 
@@ -224,9 +224,9 @@ impl Draw {
         let host = self.smallest_honest();
         self.plan.ledger_slots = Some(SHORT_RETENTION_SLOTS);
         let start = self.rng.gen_range(LATE);
-        self.plan.add(start, self.rng.gen_range(200..300), Trouble::Absence { host });
+        self.plan.add(start, self.rng.gen_range(200..300), Disruption::Absence { host });
         if self.rng.gen_bool(0.5) {
-            self.plan.add(start, 0, Trouble::ForeignState { host });
+            self.plan.add(start, 0, Disruption::ForeignState { host });
         }
     }
 
@@ -242,11 +242,15 @@ impl Draw {
         let (host, twin) = (self.suspect, self.add_host());
         let (start, length) = (self.rng.gen_range(EARLY), self.rng.gen_range(60..120));
         let spoil = Fault::Spoil { how: Flaw::Transaction };
-        self.plan.add(start, length, Trouble::Twin { host, twin, side: vec![2] });
-        self.plan.add(start + 8, length - 8, Trouble::Fault { host, fault: spoil });
-        self.plan.add(start, length, Trouble::LateStart { host: twin });
+        self.plan.add(start, length, Disruption::Twin { host, twin, side: vec![2] });
+        self.plan.add(start + 8, length - 8, Disruption::Fault { host, fault: spoil });
+        self.plan.add(start, length, Disruption::LateStart { host: twin });
         // With the twin's votes, a third of the stake would name every block's ID.
-        self.plan.add(start, length, Trouble::Fault { host: twin, fault: Fault::Withhold { what: Withheld::Votes } });
+        self.plan.add(
+            start,
+            length,
+            Disruption::Fault { host: twin, fault: Fault::Withhold { what: Withheld::Votes } },
+        );
         self.departure();
     }
 
@@ -261,9 +265,9 @@ impl Draw {
 
         let (start, call) = (self.rng.gen_range(EARLY), HeavyCall::new(UNITS_MAX));
         for host in [0, 2] {
-            self.plan.add(start, 0, Trouble::Burst { host, count: 100, call });
+            self.plan.add(start, 0, Disruption::Burst { host, count: 100, call });
         }
-        self.plan.add(start, self.rng.gen_range(280..340), Trouble::Partition { hosts: vec![2] });
+        self.plan.add(start, self.rng.gen_range(280..340), Disruption::Partition { hosts: vec![2] });
     }
 
     fn finish(mut self) -> Plan {
@@ -275,7 +279,7 @@ impl Draw {
     fn departure(&mut self) {
         let own = self.plan.episodes.iter().filter(|episode| episode.trouble.hosts().contains(&self.suspect));
         let start = own.map(|episode| episode.start + episode.length).max().unwrap_or_default();
-        self.plan.add(start, 0, Trouble::Departure { host: self.suspect });
+        self.plan.add(start, 0, Disruption::Departure { host: self.suspect });
     }
 
     /// Adds what the plain stress search would draw for these validators, among the late troubles.
@@ -288,9 +292,9 @@ impl Draw {
         }
     }
 
-    fn add(&mut self, start: Range<u32>, length: Range<u32>, trouble: Trouble) {
+    fn add(&mut self, start: Range<u32>, length: Range<u32>, disruption: Disruption) {
         let start = self.rng.gen_range(start);
-        self.plan.add(start, self.rng.gen_range(length), trouble);
+        self.plan.add(start, self.rng.gen_range(length), disruption);
     }
 
     fn add_host(&mut self) -> usize {
@@ -326,11 +330,14 @@ mod tests {
 
     #[test]
     fn the_minority_and_the_liar_stay_within_what_the_protocol_tolerates() {
-        for (alpenglow, liars_divisor) in [(false, 3), (true, 5)] {
+        for (alpenglow, divisor) in [(false, 3), (true, 5)] {
             for plan in (0..2_000).map(|seed| draw_all_faults(seed, alpenglow)) {
                 let total: u64 = plan.stakes.iter().sum();
                 assert!(3 * plan.minority.iter().map(|host| plan.stakes[*host]).sum::<u64>() < total, "{plan}");
-                assert!(plan.liar().is_none_or(|liar| liars_divisor * plan.stakes[liar] < total), "{plan}");
+                assert!(
+                    plan.byzantine_host().is_none_or(|byzantine| divisor * plan.stakes[byzantine] < total),
+                    "{plan}"
+                );
             }
         }
     }
@@ -338,7 +345,7 @@ mod tests {
     #[test]
     fn three_hundred_seeds_draw_every_kind_of_trouble() {
         let plans = Vec::from_iter((0..300).map(|seed| draw_all_faults(seed, false)));
-        let drawn = BTreeSet::from_iter(plans.iter().flat_map(Plan::troubles).map(Trouble::name));
-        assert_eq!(drawn, Trouble::NAMES.into());
+        let drawn = BTreeSet::from_iter(plans.iter().flat_map(Plan::disruptions).map(Disruption::name));
+        assert_eq!(drawn, Disruption::NAMES.into());
     }
 }

@@ -121,27 +121,27 @@ impl DoubleVoter {
     }
 
     fn gossip_push(&self, world: &World, vote: &VoteOnWire, bank: &Bank) -> Input {
-        let liar = &world.hosts[self.host];
-        let transaction = tower_sync_transaction(vote, bank.last_blockhash(), &liar.identity, &liar.vote);
+        let byzantine = &world.hosts[self.host];
+        let transaction = tower_sync_transaction(vote, bank.last_blockhash(), &byzantine.identity, &byzantine.vote);
         let transaction = transaction.into_legacy_transaction().expect("votes are legacy transactions");
-        let vote = kinds::Vote::new(liar.identity.pubkey(), transaction, world.engine.now().unix_ms);
+        let vote = kinds::Vote::new(byzantine.identity.pubkey(), transaction, world.engine.now().unix_ms);
         let data = CrdsData::Vote((self.sent % VOTE_INDEXES) as u8, vote.expect("it is a vote"));
 
-        let value = CrdsValue::sign(data, &Identity::new(liar.identity.insecure_clone()));
-        let bytes = Protocol::PushMessage(liar.identity.pubkey(), vec![value]).encode().into();
+        let value = CrdsValue::sign(data, &Identity::new(byzantine.identity.insecure_clone()));
+        let bytes = Protocol::PushMessage(byzantine.identity.pubkey(), vec![value]).encode().into();
         Input::Gossip { from: world.address(self.host, Port::Gossip), bytes }
     }
 }
 
-fn send_votor_vote(world: &mut World, liar: usize, to: usize, vote: Vote) {
-    let key = Arc::new(Keypair::derive(&*world.hosts[liar].vote));
+fn send_votor_vote(world: &mut World, byzantine: usize, to: usize, vote: Vote) {
+    let key = Arc::new(Keypair::derive(&*world.hosts[byzantine].vote));
     let shred_version = world.genesis.shred_version();
     let Done::Signed { signature, .. } = world.run_at_once(Job::SignVote { vote, key, shred_version }) else {
         unreachable!("the job signs a vote")
     };
 
     let bytes = Message::Vote(vote, *signature).encode(shred_version);
-    world.checkers.check_votor_message(liar, &bytes);
-    let from = world.hosts[liar].identity.pubkey();
+    world.checkers.check_votor_message(byzantine, &bytes);
+    let from = world.hosts[byzantine].identity.pubkey();
     world.deliver(to, Duration::ZERO, Input::Vote { from, bytes: bytes.into() });
 }

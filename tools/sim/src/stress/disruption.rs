@@ -5,6 +5,9 @@ use serde::Serialize;
 use std::fmt;
 use sundog_faults::{Fault, NodeFault, Withheld};
 
+// Released signatures fix the name of the definition.
+pub use self::Trouble as Disruption;
+
 /// Something that must not stop the chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -52,7 +55,7 @@ pub enum Trouble {
     Delegation { host: usize, sol: u64 },
 }
 
-impl Trouble {
+impl Disruption {
     /// Every [`Self::name`] that a search draws.
     pub const NAMES: [&str; 22] = [
         "burst",
@@ -139,7 +142,7 @@ impl Trouble {
     }
 
     /// The host that it makes Byzantine.
-    pub(super) const fn liar(&self) -> Option<usize> {
+    pub(super) const fn byzantine_host(&self) -> Option<usize> {
         match self {
             Self::DoubleVotes { host } | Self::Twin { host, .. } => Some(*host),
             Self::Fault { host, fault: Fault::Withhold { what: Withheld::Shreds | Withheld::Votes } } => Some(*host),
@@ -149,7 +152,7 @@ impl Trouble {
     }
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for Disruption {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let describe = |call: &HeavyCall| {
             let program = if call.is_large { ", in a large program" } else { "" };

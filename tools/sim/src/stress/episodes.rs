@@ -4,7 +4,7 @@ use super::{
     byzantine::{self, DoubleVoter},
     client::Client,
     delegation,
-    disruption::Trouble,
+    disruption::Disruption,
     plan::Plan,
 };
 use crate::World;
@@ -25,7 +25,7 @@ enum Change {
     End,
 }
 
-pub(super) struct Troubles<'a> {
+pub(super) struct EpisodeRunner<'a> {
     plan: &'a Plan,
     origin: Now,
     /// The next change of each episode that is not over, by its time and the episode's index.
@@ -40,7 +40,7 @@ pub(super) struct Troubles<'a> {
     rng: ChaCha8Rng,
 }
 
-impl<'a> Troubles<'a> {
+impl<'a> EpisodeRunner<'a> {
     pub(super) fn new(plan: &'a Plan, world: &World) -> Self {
         let origin = world.engine.now();
         let mut agenda = BTreeMap::new();
@@ -65,19 +65,19 @@ impl<'a> Troubles<'a> {
     }
 
     pub(super) fn has_dawdler(&self) -> bool {
-        self.active.iter().any(|index| matches!(self.plan.episodes[*index].trouble, Trouble::Dawdle { .. }))
+        self.active.iter().any(|index| matches!(self.plan.episodes[*index].trouble, Disruption::Dawdle { .. }))
     }
 
     /// Whether a fault can keep a transaction that this host has accepted from landing. Work is no excuse, and neither is
     /// what happens to less than a third of the stake elsewhere.
     pub(super) fn obstruct(&self, host: usize) -> bool {
         let mut faulty = BTreeSet::new();
-        for trouble in self.active.iter().map(|index| &self.plan.episodes[*index].trouble) {
-            if trouble.harms_network() {
+        for disruption in self.active.iter().map(|index| &self.plan.episodes[*index].trouble) {
+            if disruption.harms_network() {
                 return true;
             }
-            if !trouble.is_work() {
-                faulty.extend(trouble.hosts());
+            if !disruption.is_work() {
+                faulty.extend(disruption.hosts());
             }
         }
         let stakes = &self.plan.stakes;
@@ -96,7 +96,7 @@ impl<'a> Troubles<'a> {
             } else {
                 self.end(&episode.trouble, world, client);
             }
-            if change == Change::End && !matches!(episode.trouble, Trouble::Departure { .. }) {
+            if change == Change::End && !matches!(episode.trouble, Disruption::Departure { .. }) {
                 self.active.remove(&index);
                 self.restore_overlapping(world);
             }
@@ -105,8 +105,8 @@ impl<'a> Troubles<'a> {
             let mut after = |average_ms: u64| now.after(Duration::from_millis(self.rng.gen_range(1..=2 * average_ms)));
             let (due, following) = match (&episode.trouble, change) {
                 (_, Change::End) => continue,
-                (Trouble::Starve { stall_ms, .. }, Change::Begin) => (after(*stall_ms), Change::Run),
-                (Trouble::Starve { run_ms, .. }, Change::Run) => (after(*run_ms), Change::Begin),
+                (Disruption::Starve { stall_ms, .. }, Change::Begin) => (after(*stall_ms), Change::Run),
+                (Disruption::Starve { run_ms, .. }, Change::Run) => (after(*run_ms), Change::Begin),
                 _ => (over, Change::End),
             };
             self.agenda.insert((due.min(over), index), if due < over { following } else { Change::End });
@@ -116,7 +116,7 @@ impl<'a> Troubles<'a> {
             voter.vote(world);
         }
         for index in &self.active {
-            if let Trouble::LateStart { host } = self.plan.episodes[*index].trouble {
+            if let Disruption::LateStart { host } = self.plan.episodes[*index].trouble {
                 byzantine::skip_first_slots(world, host);
             }
         }
@@ -126,8 +126,8 @@ impl<'a> Troubles<'a> {
     fn restore_overlapping(&self, world: &mut World) {
         for index in &self.active {
             match self.plan.episodes[*index].trouble {
-                Trouble::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
-                Trouble::Absence { host } | Trouble::Departure { host } if world.hosts[host].is_up() => {
+                Disruption::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
+                Disruption::Absence { host } | Disruption::Departure { host } if world.hosts[host].is_up() => {
                     world.kill(host)
                 }
                 _ => {}
@@ -135,69 +135,72 @@ impl<'a> Troubles<'a> {
         }
     }
 
-    fn begin(&mut self, trouble: &Trouble, world: &mut World, client: &mut Client) {
-        if let Some(command) = command(trouble, world.hosts.len()) {
+    fn begin(&mut self, disruption: &Disruption, world: &mut World, client: &mut Client) {
+        if let Some(command) = command(disruption, world.hosts.len()) {
             world.act(&command).expect("a plan's commands fit its cluster");
         }
-        match *trouble {
-            Trouble::Burst { host, count, call } => (0..count).for_each(|_| client.send_call(world, host, call)),
-            Trouble::Bundle { host, call } => client.send_bundle(world, host, call),
-            Trouble::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
-            Trouble::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.stall(*host)),
-            Trouble::Absence { host } | Trouble::Move { host } => {
+        match *disruption {
+            Disruption::Burst { host, count, call } => (0..count).for_each(|_| client.send_call(world, host, call)),
+            Disruption::Bundle { host, call } => client.send_bundle(world, host, call),
+            Disruption::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
+            Disruption::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.stall(*host)),
+            Disruption::Absence { host } | Disruption::Move { host } => {
                 world.kill(host);
                 client.disconnect(host);
             }
-            Trouble::Departure { host } => {
+            Disruption::Departure { host } => {
                 world.kill(host);
                 client.disconnect(host);
                 world.checkers.distrust(host);
             }
-            Trouble::Dawdle { host, batch_ms } => world.hosts[host].cpu.dawdling = Duration::from_millis(batch_ms),
-            Trouble::DoubleVotes { host } => self.double_voter = Some(DoubleVoter::new(world, host)),
-            Trouble::Twin { host, twin, .. } => byzantine::start_twin(world, host, twin),
-            Trouble::Join { host } => world.undo(&FaultCommand::Act(host, Act::Kill)),
-            Trouble::ForeignState { host } => drop(self.deceived.insert(host)),
-            Trouble::Delegation { host, sol } => {
+            Disruption::Dawdle { host, batch_ms } => world.hosts[host].cpu.dawdling = Duration::from_millis(batch_ms),
+            Disruption::DoubleVotes { host } => self.double_voter = Some(DoubleVoter::new(world, host)),
+            Disruption::Twin { host, twin, .. } => byzantine::start_twin(world, host, twin),
+            Disruption::Join { host } => world.undo(&FaultCommand::Act(host, Act::Kill)),
+            Disruption::ForeignState { host } => drop(self.deceived.insert(host)),
+            Disruption::Delegation { host, sol } => {
                 client.send_instructions(world, self.plan.healthy_host(), &delegation::delegate(world, host, sol));
             }
-            Trouble::Partition { .. } | Trouble::Loss { .. } | Trouble::Cut { .. } => {}
-            Trouble::Fault { .. } | Trouble::LateStart { .. } | Trouble::PowerCut { .. } | Trouble::Pause { .. } => {}
+            Disruption::Partition { .. } | Disruption::Loss { .. } | Disruption::Cut { .. } => {}
+            Disruption::Fault { .. }
+            | Disruption::LateStart { .. }
+            | Disruption::PowerCut { .. }
+            | Disruption::Pause { .. } => {}
         }
     }
 
-    fn end(&mut self, trouble: &Trouble, world: &mut World, client: &mut Client) {
+    fn end(&mut self, disruption: &Disruption, world: &mut World, client: &mut Client) {
         // A node may have exited since the client last looked.
-        for host in trouble.hosts().iter().filter(|host| !world.hosts[**host].is_up()) {
+        for host in disruption.hosts().iter().filter(|host| !world.hosts[**host].is_up()) {
             client.disconnect(*host);
         }
-        if let Some(command) = command(trouble, world.hosts.len()) {
+        if let Some(command) = command(disruption, world.hosts.len()) {
             world.undo(&command);
         }
 
-        match *trouble {
-            Trouble::Slow { ref hosts, .. } => hosts.iter().for_each(|host| world.slow_down(*host, 1)),
-            Trouble::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.resume(*host)),
-            Trouble::Absence { host } => world.undo(&FaultCommand::Act(host, Act::Kill)),
-            Trouble::Move { host } => {
+        match *disruption {
+            Disruption::Slow { ref hosts, .. } => hosts.iter().for_each(|host| world.slow_down(*host, 1)),
+            Disruption::Starve { ref hosts, .. } => hosts.iter().for_each(|host| world.resume(*host)),
+            Disruption::Absence { host } => world.undo(&FaultCommand::Act(host, Act::Kill)),
+            Disruption::Move { host } => {
                 world.kill(host);
                 client.disconnect(host);
                 world.relocate(host, self.free_location);
                 self.free_location += 1;
                 world.undo(&FaultCommand::Act(host, Act::Kill));
             }
-            Trouble::Dawdle { host, .. } => world.hosts[host].cpu.dawdling = Duration::ZERO,
-            Trouble::DoubleVotes { host } => {
+            Disruption::Dawdle { host, .. } => world.hosts[host].cpu.dawdling = Duration::ZERO,
+            Disruption::DoubleVotes { host } => {
                 self.double_voter = None;
                 client.disconnect(host);
                 byzantine::restart(world, host);
             }
-            Trouble::Twin { host, twin, .. } => {
+            Disruption::Twin { host, twin, .. } => {
                 world.kill(twin);
                 client.disconnect(host);
                 byzantine::restart(world, host);
             }
-            Trouble::Delegation { host, .. } => {
+            Disruption::Delegation { host, .. } => {
                 if let Some(instructions) = delegation::deactivate(world, host) {
                     client.send_instructions(world, self.plan.healthy_host(), &instructions);
                 }
@@ -208,28 +211,28 @@ impl<'a> Troubles<'a> {
 }
 
 /// The command of `sundog localnet` that is part of a trouble, if one is.
-fn command(trouble: &Trouble, hosts: usize) -> Option<FaultCommand> {
+fn command(disruption: &Disruption, hosts: usize) -> Option<FaultCommand> {
     let partition = |side: Vec<usize>| {
         let others = (0..hosts).filter(|host| !side.contains(host)).collect();
         FaultCommand::Partition(vec![side, others])
     };
-    Some(match *trouble {
-        Trouble::Partition { ref hosts } => partition(hosts.clone()),
+    Some(match *disruption {
+        Disruption::Partition { ref hosts } => partition(hosts.clone()),
         // A node that starts leads only once it has seen most of the stake, so the twin gets the larger side.
-        Trouble::Twin { host, ref side, .. } => partition([side, &[host][..]].concat()),
-        Trouble::Loss { percent, jitter_ms } => {
-            let treatment = LinkFaults { loss_percent: percent.into(), jitter_ms, ..LinkFaults::default() };
-            FaultCommand::Link(LinkOrder::one_way(None, None, treatment))
+        Disruption::Twin { host, ref side, .. } => partition([side, &[host][..]].concat()),
+        Disruption::Loss { percent, jitter_ms } => {
+            let link_faults = LinkFaults { loss_percent: percent.into(), jitter_ms, ..LinkFaults::default() };
+            FaultCommand::Link(LinkOrder::one_way(None, None, link_faults))
         }
-        Trouble::Cut { from, to } => FaultCommand::Link(LinkOrder::one_way(
+        Disruption::Cut { from, to } => FaultCommand::Link(LinkOrder::one_way(
             Some(from),
             Some(to),
             LinkFaults { block: true, ..LinkFaults::default() },
         )),
-        Trouble::Fault { host, ref fault } => fault.clone().of(host),
-        Trouble::LateStart { host } => Fault::Skip.of(host),
-        Trouble::PowerCut { host, writes } => FaultCommand::Act(host, Act::PowerCut { writes }),
-        Trouble::Pause { host } => FaultCommand::Act(host, Act::Pause),
+        Disruption::Fault { host, ref fault } => fault.clone().of(host),
+        Disruption::LateStart { host } => Fault::Skip.of(host),
+        Disruption::PowerCut { host, writes } => FaultCommand::Act(host, Act::PowerCut { writes }),
+        Disruption::Pause { host } => FaultCommand::Act(host, Act::Pause),
         _ => return None,
     })
 }

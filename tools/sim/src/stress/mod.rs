@@ -22,9 +22,12 @@ mod state_sync;
 
 pub use crate::world::heavy_call::HeavyCall;
 pub use all_faults::draw_all_faults;
-pub use disruption::Trouble;
+pub use disruption::Disruption;
 pub use outcome::{Finding, Rule, StressOutcome};
 pub use plan::{Episode, Plan};
 pub use run::run;
 pub use shrink::shrink;
 pub use state_sync::offer_state;
+
+#[doc(hidden)]
+pub use crate::compat::names::Trouble;

@@ -1,6 +1,6 @@
 //! The cluster and the troubles of a run, drawn from its seed.
 
-use super::disruption::Trouble;
+use super::disruption::Disruption;
 use crate::world::heavy_call::HeavyCall;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
@@ -52,7 +52,7 @@ pub struct Plan {
 pub struct Episode {
     pub start: u32,
     pub length: u32,
-    pub trouble: Trouble,
+    pub trouble: Disruption,
 }
 
 impl Plan {
@@ -99,18 +99,18 @@ impl Plan {
     }
 
     /// Adds a trouble that begins after `start` slot lengths, and lasts for `length` of them.
-    pub fn add(&mut self, start: u32, length: u32, trouble: Trouble) {
-        self.episodes.push(Episode { start, length, trouble });
+    pub fn add(&mut self, start: u32, length: u32, disruption: Disruption) {
+        self.episodes.push(Episode { start, length, trouble: disruption });
     }
 
-    pub(super) fn troubles(&self) -> impl Iterator<Item = &Trouble> {
+    pub(super) fn disruptions(&self) -> impl Iterator<Item = &Disruption> {
         self.episodes.iter().map(|episode| &episode.trouble)
     }
 
     /// The names of its troubles, each once.
     #[must_use]
-    pub fn trouble_names(&self) -> BTreeSet<&'static str> {
-        self.troubles().map(Trouble::name).collect_set()
+    pub fn disruption_names(&self) -> BTreeSet<&'static str> {
+        self.disruptions().map(Disruption::name).collect_set()
     }
 
     /// The same plan with only the episodes at these indexes.
@@ -130,19 +130,19 @@ impl Plan {
     }
 
     pub(super) fn changes_stake(&self) -> bool {
-        self.troubles().any(|trouble| matches!(trouble, Trouble::Delegation { .. }))
+        self.disruptions().any(|disruption| matches!(disruption, Disruption::Delegation { .. }))
     }
 
     /// Whether a node joins a cluster whose addresses change. If its one entrypoint were an address that moves before the
     /// first contact, no client could ever find a peer, so such clusters use names.
     pub(super) fn needs_entrypoint_names(&self) -> bool {
-        self.troubles().any(|trouble| matches!(trouble, Trouble::Join { .. }))
-            && self.troubles().any(|trouble| matches!(trouble, Trouble::Move { .. }))
+        self.disruptions().any(|disruption| matches!(disruption, Disruption::Join { .. }))
+            && self.disruptions().any(|disruption| matches!(disruption, Disruption::Move { .. }))
     }
 
     /// The validator that is Byzantine. The faults of its twin are its own.
-    pub(super) fn liar(&self) -> Option<usize> {
-        self.troubles().filter_map(Trouble::liar).find(|host| self.stakes[*host] > 0)
+    pub(super) fn byzantine_host(&self) -> Option<usize> {
+        self.disruptions().filter_map(Disruption::byzantine_host).find(|host| self.stakes[*host] > 0)
     }
 
     /// The host that the client uses.
@@ -157,17 +157,17 @@ impl Plan {
 
     /// Whether a host runs once all episodes are over.
     pub(super) fn stays(&self, host: usize) -> bool {
-        let has = |wanted: Trouble| self.troubles().any(|trouble| *trouble == wanted);
-        (!self.starts_later(host) || has(Trouble::Join { host })) && !has(Trouble::Departure { host })
+        let has = |wanted: Disruption| self.disruptions().any(|disruption| *disruption == wanted);
+        (!self.starts_later(host) || has(Disruption::Join { host })) && !has(Disruption::Departure { host })
     }
 
     /// For how many slot lengths nothing but the minority is in trouble. Zero if it may hold the others up by design.
     pub(super) fn minority_alone_until(&self) -> u32 {
-        let harms_others = |trouble: &Trouble| match trouble {
+        let harms_others = |disruption: &Disruption| match disruption {
             // A healthy host runs these within a fraction of a slot.
-            Trouble::Burst { count, call, .. } => call.first_time(*count) > self.slot_time() / 2,
-            Trouble::Bundle { .. } => true,
-            _ => trouble.harms_network() || trouble.hosts().iter().any(|host| !self.minority.contains(host)),
+            Disruption::Burst { count, call, .. } => call.first_time(*count) > self.slot_time() / 2,
+            Disruption::Bundle { .. } => true,
+            _ => disruption.harms_network() || disruption.hosts().iter().any(|host| !self.minority.contains(host)),
         };
         let is_minoritys = |episode: &&Episode| !episode.trouble.hosts().is_empty() && !harms_others(&episode.trouble);
         let last = self.episodes.iter().filter(is_minoritys).map(|episode| episode.start + episode.length).max();
@@ -179,15 +179,16 @@ impl Plan {
 
     /// Whether only lockouts can delay the first new root, so that the deadline of the chaos search applies.
     pub(super) fn recovers_with_lockouts(&self) -> bool {
-        let is_slow = |trouble: &Trouble| trouble.is_work() || matches!(trouble, Trouble::Dawdle { .. });
+        let is_slow = |disruption: &Disruption| disruption.is_work() || matches!(disruption, Disruption::Dawdle { .. });
         let has_room = self.slots_per_epoch >= LONG_EPOCH_SLOTS && self.ledger_slots.is_none();
         // A validator that has voted twice waits out its lockouts before it votes or roots again.
-        let votes_twice = |trouble: &Trouble| matches!(trouble, Trouble::Twin { .. } | Trouble::DoubleVotes { .. });
-        let has_liar_left = self.liar().is_some_and(|liar| !self.stays(liar));
-        if self.troubles().any(votes_twice) && !has_liar_left {
+        let votes_twice =
+            |disruption: &Disruption| matches!(disruption, Disruption::Twin { .. } | Disruption::DoubleVotes { .. });
+        let has_byzantine_left = self.byzantine_host().is_some_and(|byzantine| !self.stays(byzantine));
+        if self.disruptions().any(votes_twice) && !has_byzantine_left {
             return false;
         }
-        self.has_all_faults() && has_room && self.keeps_pace() && !self.troubles().any(is_slow)
+        self.has_all_faults() && has_room && self.keeps_pace() && !self.disruptions().any(is_slow)
     }
 
     /// Whether hashes take a healthy host only a small part of a slot.
@@ -199,10 +200,10 @@ impl Plan {
     /// timeouts have grown, so for them no host may be slow at all.
     pub(super) fn is_even(&self) -> bool {
         let validators = self.stakes.iter().filter(|stake| **stake > 0).count();
-        self.troubles().all(|trouble| match trouble {
-            Trouble::Burst { .. } | Trouble::Bundle { .. } => true,
-            Trouble::Delegation { .. } | Trouble::Join { .. } | Trouble::ForeignState { .. } => true,
-            Trouble::Slow { hosts, .. } | Trouble::Starve { hosts, .. } => {
+        self.disruptions().all(|disruption| match disruption {
+            Disruption::Burst { .. } | Disruption::Bundle { .. } => true,
+            Disruption::Delegation { .. } | Disruption::Join { .. } | Disruption::ForeignState { .. } => true,
+            Disruption::Slow { hosts, .. } | Disruption::Starve { hosts, .. } => {
                 hosts.len() >= validators && !self.separate_hosts
             }
             _ => false,
@@ -214,11 +215,11 @@ impl Plan {
     pub(super) fn latency_max(&self) -> Option<Duration> {
         let mut factors = vec![1; self.stakes.len()];
         let mut longest = Duration::ZERO;
-        for trouble in self.troubles() {
-            match trouble {
-                Trouble::Burst { call, .. } => longest = longest.max(call.first_time(1)),
-                Trouble::Bundle { call, .. } => longest = longest.max(call.first_time(BUNDLED_CALLS)),
-                Trouble::Slow { hosts, factor } if !self.separate_hosts => {
+        for disruption in self.disruptions() {
+            match disruption {
+                Disruption::Burst { call, .. } => longest = longest.max(call.first_time(1)),
+                Disruption::Bundle { call, .. } => longest = longest.max(call.first_time(BUNDLED_CALLS)),
+                Disruption::Slow { hosts, factor } if !self.separate_hosts => {
                     hosts.iter().for_each(|host| factors[*host] = factors[*host].max(*factor));
                 }
                 _ => return None,
@@ -237,12 +238,12 @@ impl Plan {
         let host = rng.gen_range(0..self.stakes.len());
         let units = pick(rng, &[5_000, 50_000, 350_000, UNITS_MAX, UNITS_MAX]);
         let call = HeavyCall { units, requested: pick(rng, &[units, UNITS_MAX]), is_large: rng.gen_bool(0.25) };
-        let trouble = if rng.gen_bool(0.2) {
-            Trouble::Bundle { host, call }
+        let disruption = if rng.gen_bool(0.2) {
+            Disruption::Bundle { host, call }
         } else {
-            Trouble::Burst { host, count: pick(rng, &[1, 20, 40, 100]), call }
+            Disruption::Burst { host, count: pick(rng, &[1, 20, 40, 100]), call }
         };
-        self.add(rng.gen_range(0..60), 0, trouble);
+        self.add(rng.gen_range(0..60), 0, disruption);
     }
 
     pub(super) fn draw_slow_hosts(&mut self, rng: &mut ChaCha8Rng) {
@@ -258,12 +259,12 @@ impl Plan {
         let start = rng.gen_range(0..20);
         let length = rng.gen_range(100..300);
         for hosts in groups {
-            let trouble = if starves {
-                Trouble::Starve { hosts, run_ms: pick(rng, &[30, 80, 400]), stall_ms: pick(rng, &[100, 500, 1_200]) }
+            let disruption = if starves {
+                Disruption::Starve { hosts, run_ms: pick(rng, &[30, 80, 400]), stall_ms: pick(rng, &[100, 500, 1_200]) }
             } else {
-                Trouble::Slow { hosts, factor: pick(rng, &[3, 10, 30]) }
+                Disruption::Slow { hosts, factor: pick(rng, &[3, 10, 30]) }
             };
-            self.add(start, length, trouble);
+            self.add(start, length, disruption);
         }
     }
 
@@ -272,12 +273,12 @@ impl Plan {
         match rng.gen_range(0..8) {
             0 | 1 => {
                 let hosts = self.some_hosts(rng);
-                self.add(start, pick(rng, &[10, 40, 150, 300]), Trouble::Partition { hosts });
+                self.add(start, pick(rng, &[10, 40, 150, 300]), Disruption::Partition { hosts });
             }
             2 => {
                 let host = rng.gen_range(0..self.stakes.len());
                 self.ledger_slots = Some(SHORT_RETENTION_SLOTS);
-                self.add(start, rng.gen_range(200..350), Trouble::Absence { host });
+                self.add(start, rng.gen_range(200..350), Disruption::Absence { host });
             }
             _ => {}
         }
@@ -309,8 +310,8 @@ impl fmt::Display for Plan {
         }
 
         let seconds = |slots: u32| (self.slot_time() * slots).as_secs_f64();
-        for Episode { start, length, trouble } in &self.episodes {
-            write!(f, "\n{:>6.1} s  {trouble}", seconds(*start))?;
+        for Episode { start, length, trouble: disruption } in &self.episodes {
+            write!(f, "\n{:>6.1} s  {disruption}", seconds(*start))?;
             if *length > 0 {
                 write!(f, ", for {:.1} s", seconds(*length))?;
             }

@@ -4,8 +4,8 @@ use super::{
     client::Client,
     delay::DelayWatch,
     delegation,
-    disruption::Trouble,
-    episodes::Troubles,
+    disruption::Disruption,
+    episodes::EpisodeRunner,
     outcome::{Finding, Rule, StressOutcome},
     plan::Plan,
     reached::Reached,
@@ -82,7 +82,7 @@ struct Run<'a> {
     plan: &'a Plan,
     world: World,
     client: Client,
-    troubles: Troubles<'a>,
+    episodes: EpisodeRunner<'a>,
     rejoins: Rejoins,
     delay: DelayWatch,
     reached: Reached,
@@ -96,7 +96,12 @@ impl<'a> Run<'a> {
     /// Runs the cluster up to the start of its troubles.
     fn start(plan: &'a Plan) -> Self {
         let mut world = new_world(plan);
-        world.checkers.clients.insert(Default::default()).liars.extend(plan.troubles().filter_map(Trouble::liar));
+        world
+            .checkers
+            .clients
+            .insert(Default::default())
+            .byzantine
+            .extend(plan.disruptions().filter_map(Disruption::byzantine_host));
         world.checkers.tower.counts_leaders_votes = true;
         let has_started = |host: &Host| {
             !host.is_up() || host.view.as_ref().is_some_and(|view| view.confirmed.slot().get() >= CALM_SLOTS)
@@ -106,7 +111,7 @@ impl<'a> Run<'a> {
         Self {
             plan,
             client: Client::new(World::faucet(plan.seed)),
-            troubles: Troubles::new(plan, &world),
+            episodes: EpisodeRunner::new(plan, &world),
             rejoins: Rejoins::default(),
             delay: DelayWatch::new(plan, &world),
             reached: Reached::new(!plan.alpenglow),
@@ -117,9 +122,9 @@ impl<'a> Run<'a> {
     }
 
     fn play(mut self) -> StressOutcome {
-        while let Some(due) = self.troubles.next_change().filter(|_| self.world.violation().is_none()) {
+        while let Some(due) = self.episodes.next_change().filter(|_| self.world.violation().is_none()) {
             self.advance(due.since(self.world.engine.now()).min(self.plan.slot_time() / 2));
-            self.troubles.apply_due(&mut self.world, &mut self.client);
+            self.episodes.apply_due(&mut self.world, &mut self.client);
         }
         if self.plan.recovers_with_lockouts() {
             let recovery = self.world.recover();
@@ -130,7 +135,7 @@ impl<'a> Run<'a> {
         }
 
         let goal = self.finalize_new_block();
-        self.judge(goal)
+        self.evaluate(goal)
     }
 
     /// Runs until the client is done and every node has finalized a slot after that, which it returns.
@@ -167,7 +172,7 @@ impl<'a> Run<'a> {
         self.reached.note("new stakes", has_changed);
 
         for host in 0..self.world.hosts.len() {
-            if state_sync::is_stranded(&self.world, host) && self.troubles.deceived.remove(&host) {
+            if state_sync::is_stranded(&self.world, host) && self.episodes.deceived.remove(&host) {
                 self.rejoins.offer_foreign_state(&mut self.world, host, new_world(self.plan));
             }
             if self.rejoins.rejoin_if_stranded(&mut self.world, host) || !self.world.hosts[host].is_up() {
@@ -175,7 +180,7 @@ impl<'a> Run<'a> {
             }
         }
 
-        self.client.poll(&self.world, &|host| self.troubles.obstruct(host));
+        self.client.poll(&self.world, &|host| self.episodes.obstruct(host));
         if self.client.has_only_load() || self.is_transfer_due() {
             self.client.send_transfer(&mut self.world, self.plan.healthy_host());
         }
@@ -183,9 +188,9 @@ impl<'a> Run<'a> {
 
     /// With all faults, transfers go on for as long as the troubles do. A dawdling leader needs one for each block.
     fn is_transfer_due(&self) -> bool {
-        let pause = if self.troubles.has_dawdler() { Duration::ZERO } else { self.plan.slot_time() * TRANSFER_SLOTS };
+        let pause = if self.episodes.has_dawdler() { Duration::ZERO } else { self.plan.slot_time() * TRANSFER_SLOTS };
         let is_idle = self.client.is_done() && self.world.engine.now().since(self.client.last_sent) >= pause;
-        is_idle && self.plan.has_all_faults() && self.troubles.next_change().is_some()
+        is_idle && self.plan.has_all_faults() && self.episodes.next_change().is_some()
     }
 
     /// The first host that should have finalized a slot after `goal`, and has not.
@@ -204,13 +209,14 @@ impl<'a> Run<'a> {
             return Some(Finding::new(Rule::Safety, violation.to_string()).caused_by(Cause::of_violation(violation)));
         }
 
-        let liar = self.plan.liar().map(|liar| self.world.hosts[liar].identity.pubkey());
-        let is_liars =
-            |slot| self.world.hosts.iter().any(|host| liar.is_some() && host.started.get(slot) == liar.as_ref());
-        let signed_twice = self.world.signed_twice().iter().find(|slot| !is_liars(slot));
+        let byzantine = self.plan.byzantine_host().map(|byzantine| self.world.hosts[byzantine].identity.pubkey());
+        let is_byzantine_slot = |slot| {
+            self.world.hosts.iter().any(|host| byzantine.is_some() && host.started.get(slot) == byzantine.as_ref())
+        };
+        let signed_twice = self.world.signed_twice().iter().find(|slot| !is_byzantine_slot(slot));
         let detail = signed_twice.map(|slot| format!("an honest leader signed two blocks in slot {slot}"));
-        let first_liar = self.world.checkers.distrusted.first().copied().unwrap_or(self.world.hosts.len());
-        Some(Finding::new(Rule::Safety, detail.or_else(|| find_root_conflict(&self.world.hosts[..first_liar]))?))
+        let first_byzantine = self.world.checkers.distrusted.first().copied().unwrap_or(self.world.hosts.len());
+        Some(Finding::new(Rule::Safety, detail.or_else(|| find_root_conflict(&self.world.hosts[..first_byzantine]))?))
     }
 
     fn finality(&self, goal: Slot) -> Option<Finding> {
@@ -225,7 +231,7 @@ impl<'a> Run<'a> {
     }
 
     /// Every node must have finalized a slot after `goal`.
-    fn judge(mut self, goal: Slot) -> StressOutcome {
+    fn evaluate(mut self, goal: Slot) -> StressOutcome {
         let mut violations = Vec::from_iter(self.safety().into_iter().chain(self.finality(goal)));
         let checker = self.world.checkers.clients.take().expect("the run has set it");
         let Self { plan, world, client, rejoins, delay, mut reached, first, .. } = self;

@@ -1,7 +1,7 @@
 //! Blocks that contain only votes, and the rule by which a vote lands. This does not use the vote program's code: where
 //! two independent versions agree, both are more likely to be right.
 
-use super::checker::stack::{is_tower, last_bound};
+use super::checker::stack::{is_tower, last_locked_out};
 use crate::tree::{BlockId, Tree};
 use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
@@ -26,7 +26,7 @@ pub(super) struct Made {
 
 /// A vote that a node sent.
 #[derive(Debug)]
-pub(super) struct Cast {
+pub(super) struct CastVote {
     pub(super) voter: usize,
     pub(super) vote: VoteOnWire,
     pub(super) block: BlockId,
@@ -59,7 +59,7 @@ impl Chain {
 
     /// Makes a block with each voter's newest vote that may land in it, of those by voter, newest last. Its bank hash is
     /// the hash of its content.
-    pub(super) fn make(&mut self, draft: Draft, votes: &[Vec<Arc<Cast>>]) -> BlockId {
+    pub(super) fn make(&mut self, draft: Draft, votes: &[Vec<Arc<CastVote>>]) -> BlockId {
         let parent = &self[draft.parent];
         let mut voters = Arc::clone(&parent.notes.voters);
         let mut hash = Sha256::new();
@@ -68,12 +68,15 @@ impl Chain {
         hash.update([draft.version, u8::from(draft.sound)]);
         for (voter, votes) in votes.iter().enumerate() {
             let state = &parent.notes.voters[voter];
-            let Some(cast) = votes.iter().rev().find(|cast| self.lands(cast, draft.parent, state)) else { continue };
+            let Some(cast_vote) = votes.iter().rev().find(|cast_vote| self.lands(cast_vote, draft.parent, state))
+            else {
+                continue;
+            };
             let state = &mut Arc::make_mut(&mut voters)[voter];
-            state.lockouts.clone_from(&cast.vote.slots);
-            state.root = cast.vote.root;
-            state.last_timestamp = cast.vote.timestamp.unwrap_or(state.last_timestamp);
-            hash.update(cast.number.to_le_bytes());
+            state.lockouts.clone_from(&cast_vote.vote.slots);
+            state.root = cast_vote.vote.root;
+            state.last_timestamp = cast_vote.vote.timestamp.unwrap_or(state.last_timestamp);
+            hash.update(cast_vote.number.to_le_bytes());
         }
         let key = (draft.slot, Hash::new_from_array(hash.finalize().into()));
         self.add(key, draft.parent, Made { leader: draft.leader, voters, sound: draft.sound })
@@ -81,39 +84,39 @@ impl Chain {
 
     /// Whether a vote may land in a block built on `parent`, given the voter's on-chain `state`
     /// (protocol/votes.md#on-chain): it must be newer, be for this fork, and break no lockout that landed before.
-    fn lands(&self, cast: &Cast, parent: BlockId, state: &VoterState) -> bool {
-        let vote = &cast.vote;
+    fn lands(&self, cast_vote: &CastVote, parent: BlockId, state: &VoterState) -> bool {
+        let vote = &cast_vote.vote;
         let recorded = state.lockouts.last().map(|(slot, _)| *slot);
-        if vote.last_slot() <= recorded || vote.root < state.root || !self.stands_on(cast, parent) {
+        if vote.last_slot() <= recorded || vote.root < state.root || !self.stands_on(cast_vote, parent) {
             return false;
         }
         let root = vote.root.unwrap_or(0);
         if !is_tower(&vote.slots) || vote.slots.iter().any(|(slot, _)| *slot <= root) {
             return false;
         }
-        state.lockouts.iter().filter(|(slot, _)| *slot > root).all(|&(old, promised)| {
+        state.lockouts.iter().filter(|(slot, _)| *slot > root).all(|&(old, old_count)| {
             match vote.slots.iter().find(|(slot, _)| *slot >= old) {
-                Some(&(slot, count)) if slot == old => count >= promised,
-                next => next.is_some_and(|(slot, _)| last_bound(old, promised) < *slot),
+                Some(&(slot, count)) if slot == old => count >= old_count,
+                next => next.is_some_and(|(slot, _)| last_locked_out(old, old_count) < *slot),
             }
         })
     }
 
     /// Whether every slot of the vote is on the fork of `tip`, and the last one is for the right version of its block.
-    fn stands_on(&self, cast: &Cast, tip: BlockId) -> bool {
+    fn stands_on(&self, cast_vote: &CastVote, tip: BlockId) -> bool {
         let mut at = tip;
         let mut left = MAX_LANDING_BLOCKS;
-        let slots = cast.vote.slots.iter().rev().map(|(slot, _)| *slot).chain(cast.vote.root);
-        for (place, slot) in slots.enumerate() {
+        let slots = cast_vote.vote.slots.iter().rev().map(|(slot, _)| *slot).chain(cast_vote.vote.root);
+        for (index, slot) in slots.enumerate() {
             while self[at].slot.get() > slot && left > 0 {
                 at = self[at].parent;
                 left -= 1;
             }
             // Slots older than the bank remembers were checked when they first landed.
-            if left == 0 && place > 0 {
+            if left == 0 && index > 0 {
                 return true;
             }
-            if self[at].slot.get() != slot || (place == 0 && at != cast.block) {
+            if self[at].slot.get() != slot || (index == 0 && at != cast_vote.block) {
                 return false;
             }
         }

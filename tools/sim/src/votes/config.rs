@@ -2,6 +2,9 @@
 
 use sundog_scenario::Without;
 
+// Released signatures fix the name of the definition.
+pub use self::Liars as ByzantineStake;
+
 /// How much of the stake lies in its votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liars {
@@ -23,7 +26,7 @@ pub struct VotesConfig {
     /// Slots in which things go wrong; then everything heals.
     pub slots: u64,
     /// How much stake lies. `None`: drawn from the seed.
-    pub liars: Option<Liars>,
+    pub liars: Option<ByzantineStake>,
     /// Whether a crash also loses the newest blocks of a ledger. The reference's rule for a last vote whose block is
     /// unknown then lets nodes leave forks without proof (tools/sim/README.md), so this is off by default.
     pub torn_ledgers: bool,

@@ -1,8 +1,8 @@
 //! What goes wrong in a run, and when: drawn from the seed before it starts.
 
 use super::{
-    config::{Liars, VotesConfig},
-    plan::{Lie, Seat, WINDOW},
+    config::{ByzantineStake, VotesConfig},
+    plan::{ByzantineBehavior, ValidatorSpec, WINDOW},
 };
 use crate::draw;
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
@@ -38,18 +38,25 @@ pub fn scenario(config: &VotesConfig) -> Scenario {
 pub fn split_scenario(config: &VotesConfig) -> Scenario {
     let rng = &mut ChaCha8Rng::seed_from_u64(config.seed);
     let nodes = config.nodes.unwrap_or_else(|| rng.gen_range(4..=6));
-    let liars = config.liars.unwrap_or_else(|| *[Liars::None, Liars::Few, Liars::Many].choose(rng).expect("some"));
-    let seats = seats(rng, nodes, liars);
-    let [twin, free_voter] = [Lie::Twin, Lie::Free].map(|lie| seats.iter().position(|seat| seat.lie == Some(lie)));
-    let leaders = (0..=(config.slots * 8) / WINDOW).map(|_| by_stake(rng, &seats)).collect();
+    let amount = config.liars.unwrap_or_else(|| {
+        *[ByzantineStake::None, ByzantineStake::Few, ByzantineStake::Many].choose(rng).expect("some")
+    });
+    let validators = validators(rng, nodes, amount);
+    let [twin, free_voter] = [ByzantineBehavior::Twin, ByzantineBehavior::Free]
+        .map(|behavior| validators.iter().position(|validator| validator.behavior == Some(behavior)));
+    let leaders = (0..=(config.slots * 8) / WINDOW).map(|_| by_stake(rng, &validators)).collect();
     let delay_ms = [20, *[60, 150, 150, 300, 700].choose(rng).expect("some")];
     let (loss, disk_ms) = (*[0, 0, 2, 10].choose(rng).expect("some"), *[5, 20, 200].choose(rng).expect("some"));
     let hosts = nodes + usize::from(twin.is_some());
     let mut steps = draw::outages(rng, hosts, CALM_START..config.slots, 70);
-    steps.extend((0..hosts).flat_map(|host| troubles(rng, host, config.slots)));
-    let equivocate = (0..nodes).filter(|seat| seats[*seat].forks).collect();
+    steps.extend((0..hosts).flat_map(|host| host_faults(rng, host, config.slots)));
+    let equivocate = (0..nodes).filter(|validator| validators[*validator].forks).collect();
     Scenario {
-        cluster: Cluster { stakes: seats.iter().map(|seat| seat.stake).collect(), slot_ms: 400, ..Cluster::default() },
+        cluster: Cluster {
+            stakes: validators.iter().map(|validator| validator.stake).collect(),
+            slot_ms: 400,
+            ..Cluster::default()
+        },
         sim: Sim { seed: config.seed, delay_ms, loss },
         consensus: Some(Consensus { leaders, disk_ms, equivocate, twin, free_voter, without: config.without }),
         ..draw::ending_at(config.slots, steps)
@@ -57,7 +64,7 @@ pub fn split_scenario(config: &VotesConfig) -> Scenario {
 }
 
 /// A host's crashes and slow periods.
-fn troubles(rng: &mut ChaCha8Rng, host: usize, end: u64) -> Vec<Step> {
+fn host_faults(rng: &mut ChaCha8Rng, host: usize, end: u64) -> Vec<Step> {
     let (mut steps, mut slot) = (Vec::new(), rng.gen_range(CALM_START..end));
     for _ in 0..rng.gen_range(0..3) {
         let down = rng.gen_range(1..30);
@@ -75,36 +82,36 @@ fn troubles(rng: &mut ChaCha8Rng, host: usize, end: u64) -> Vec<Step> {
     steps
 }
 
-fn by_stake(rng: &mut ChaCha8Rng, seats: &[Seat]) -> usize {
-    let mut at = rng.gen_range(0..seats.iter().map(|seat| seat.stake).sum());
+fn by_stake(rng: &mut ChaCha8Rng, validators: &[ValidatorSpec]) -> usize {
+    let mut at = rng.gen_range(0..validators.iter().map(|validator| validator.stake).sum());
     let mut led = 0;
-    while at >= seats[led].stake {
-        at -= seats[led].stake;
+    while at >= validators[led].stake {
+        at -= validators[led].stake;
         led += 1;
     }
     led
 }
 
 /// Draws random stakes. The liar, if there is one, has the last seat.
-fn seats(rng: &mut ChaCha8Rng, nodes: usize, liars: Liars) -> Vec<Seat> {
-    let lying = match liars {
-        Liars::None => 0,
-        Liars::Few => rng.gen_range(FEW / 2..=FEW),
-        Liars::Many => rng.gen_range(TOTAL_STAKE / 10..(TOTAL_STAKE - 1) / 3),
+fn validators(rng: &mut ChaCha8Rng, nodes: usize, amount: ByzantineStake) -> Vec<ValidatorSpec> {
+    let byzantine_stake = match amount {
+        ByzantineStake::None => 0,
+        ByzantineStake::Few => rng.gen_range(FEW / 2..=FEW),
+        ByzantineStake::Many => rng.gen_range(TOTAL_STAKE / 10..(TOTAL_STAKE - 1) / 3),
     };
-    let honest = if lying > 0 { nodes - 1 } else { nodes };
+    let honest = if byzantine_stake > 0 { nodes - 1 } else { nodes };
     let shares: Vec<u64> = (0..honest).map(|_| rng.gen_range(1..=10)).collect();
-    let (all, left) = (shares.iter().sum::<u64>(), TOTAL_STAKE - lying);
+    let (all, left) = (shares.iter().sum::<u64>(), TOTAL_STAKE - byzantine_stake);
     let forking = rng.gen_bool(0.4);
-    let mut seats: Vec<Seat> = shares
+    let mut validators: Vec<ValidatorSpec> = shares
         .into_iter()
-        .map(|share| Seat { stake: left * share / all, lie: None, forks: forking && rng.gen_bool(0.4) })
+        .map(|share| ValidatorSpec { stake: left * share / all, behavior: None, forks: forking && rng.gen_bool(0.4) })
         .collect();
     // Gives the remainder of the division to the first seat, so that the stakes add up to exactly the total.
-    seats[0].stake += left - seats.iter().map(|seat| seat.stake).sum::<u64>();
-    if lying > 0 {
-        let lie = if rng.gen_bool(0.5) { Lie::Twin } else { Lie::Free };
-        seats.push(Seat { stake: lying, lie: Some(lie), forks: true });
+    validators[0].stake += left - validators.iter().map(|validator| validator.stake).sum::<u64>();
+    if byzantine_stake > 0 {
+        let behavior = if rng.gen_bool(0.5) { ByzantineBehavior::Twin } else { ByzantineBehavior::Free };
+        validators.push(ValidatorSpec { stake: byzantine_stake, behavior: Some(behavior), forks: true });
     }
-    seats
+    validators
 }

@@ -33,8 +33,8 @@ impl VotesWorld {
     /// The faults are over at `slot`.
     pub(super) fn end_faults(&mut self, slot: u64) {
         let root = self.honest().map(|host| self.root_of(host)).max().unwrap_or_default();
-        let promised = self.apart_until(slot).map_or(0, |until| until - slot);
-        self.recovery = Some((slot, Recovery { root, slots: None, promised, promised_since: promised }));
+        let lockout = self.apart_until(slot).map_or(0, |until| until - slot);
+        self.recovery = Some((slot, Recovery { root, slots: None, promised: lockout, promised_since: lockout }));
     }
 
     /// Whether the run is over: every honest host has a new root, the cluster has halted, or the deadline has passed.
@@ -49,9 +49,9 @@ impl VotesWorld {
         }
         let passed = slot - healed;
         let asked = passed > recovery.explained() || slot.is_multiple_of(LOOKED_SLOTS.into());
-        if !self.plan.is_truthful() {
+        if !self.plan.is_honest() {
             let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
-            self.watch.update(passed, || self.judge.halt(|voter| self.hosts[voter].machine.as_ref(), stored_parent));
+            self.watch.update(passed, || self.checker.halt(|voter| self.hosts[voter].machine.as_ref(), stored_parent));
         }
         if asked {
             // A host that does not know yet that the faults are over may vote on its own fork once more, which doubles
@@ -63,7 +63,7 @@ impl VotesWorld {
         let (late, stuck) = (passed > recovery.allowed(), passed > recovery.explained());
         if stuck {
             let stuck = halt::stuck(&recovery, Slot::new(healed), roots);
-            self.judge.hear(|_| Err(stuck));
+            self.checker.hear(|_| Err(stuck));
         }
         self.recovery = Some((healed, recovery));
         self.outcome.late = late;
@@ -73,7 +73,7 @@ impl VotesWorld {
 
     /// The cause of the run's violation, if it has one.
     pub(super) fn cause(&self) -> Option<Cause> {
-        Some(match self.judge.broken.as_ref()? {
+        Some(match self.checker.broken.as_ref()? {
             Violation::Stuck { .. } => Cause::Stuck(self.blocker()),
             violation => Cause::of_violation(violation),
         })
@@ -82,7 +82,7 @@ impl VotesWorld {
     /// What holds the cluster up, if it is stuck.
     pub(super) fn blocker(&self) -> Blocker {
         let stored_parent = |voter: usize, slot| self.hosts[voter].stored_parent(&self.chain, slot);
-        find_blocker(&self.judge, |voter| self.hosts[voter].machine.as_ref(), stored_parent)
+        find_blocker(&self.checker, |voter| self.hosts[voter].machine.as_ref(), stored_parent)
     }
 
     pub(super) fn into_outcome(self, slot: u64) -> VotesOutcome {
@@ -96,9 +96,9 @@ impl VotesWorld {
             slots: slot,
             roots: (0..self.hosts.len()).map(|host| self.root_of(host).get()).collect(),
             allowed: self.recovery.map(|(_, recovery)| recovery.allowed()),
-            abandoned: self.judge.abandoned,
+            abandoned: self.checker.abandoned,
             history: u64::from_le_bytes(*history.first_chunk().expect("32 bytes")),
-            violation: self.judge.broken,
+            violation: self.checker.broken,
             ..self.outcome
         }
     }
@@ -109,22 +109,23 @@ mod tests {
     use super::super::{
         Violation,
         chain::Draft,
-        config::{Liars, VotesConfig},
+        config::{ByzantineStake, VotesConfig},
     };
     use super::*;
 
     /// A world without liars and without leaders that make two versions of a block. Its faults end at slot 100, with
     /// root 0.
     fn healed() -> VotesWorld {
-        let truthful = |seed| VotesWorld::new(VotesConfig { seed, liars: Some(Liars::None), ..VotesConfig::default() });
-        let mut world = (0..).map(truthful).find(|world| world.plan.is_truthful()).expect("one of many");
+        let honest_world =
+            |seed| VotesWorld::new(VotesConfig { seed, liars: Some(ByzantineStake::None), ..VotesConfig::default() });
+        let mut world = (0..).map(honest_world).find(|world| world.plan.is_honest()).expect("one of many");
         world.end_faults(100);
         world
     }
 
     /// Gives a host a block of slot 1 as its root.
     fn root(world: &mut VotesWorld, host: usize) {
-        let votes = vec![Vec::new(); world.plan.seats.len()];
+        let votes = vec![Vec::new(); world.plan.validators.len()];
         let first = world.chain.versions(Slot::new(1)).next();
         let draft = Draft { slot: Slot::new(1), parent: 0, leader: 0, version: 0, sound: true };
         world.hosts[host].root = first.unwrap_or_else(|| world.chain.make(draft, &votes));
@@ -135,11 +136,11 @@ mod tests {
         let mut world = healed();
         // Nobody is locked out, so the limit is 64 slots.
         assert!((100..=164).all(|slot| !world.is_over(slot)));
-        assert_eq!(world.judge.broken, None);
+        assert_eq!(world.checker.broken, None);
         assert!(world.is_over(165));
         let roots = vec![Slot::ZERO; world.hosts.len()];
         let (healed, by, root) = (Slot::new(100), Slot::new(164), Slot::ZERO);
-        assert_eq!(world.judge.broken, Some(Violation::Stuck { healed, by, root, roots }));
+        assert_eq!(world.checker.broken, Some(Violation::Stuck { healed, by, root, roots }));
     }
 
     #[test]
@@ -148,11 +149,11 @@ mod tests {
         (1..world.hosts.len()).for_each(|host| root(&mut world, host));
         assert!(world.is_over(165));
         assert!(
-            matches!(&world.judge.broken, Some(Violation::Stuck { roots, .. }) if roots[..2] == [0, 1].map(Slot::new))
+            matches!(&world.checker.broken, Some(Violation::Stuck { roots, .. }) if roots[..2] == [0, 1].map(Slot::new))
         );
         let mut world = healed();
         (0..world.hosts.len()).for_each(|host| root(&mut world, host));
         assert!(world.is_over(165), "it is over, and well");
-        assert_eq!(world.judge.broken, None);
+        assert_eq!(world.checker.broken, None);
     }
 }

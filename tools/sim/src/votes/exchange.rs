@@ -1,9 +1,9 @@
 //! What hosts send and hear: votes, roots, confirmations.
 
 use super::{
-    chain::Cast,
+    chain::CastVote,
     checker::stack,
-    plan::{Lie, WINDOW},
+    plan::{ByzantineBehavior, WINDOW},
     world::{Message, VotesWorld},
 };
 use crate::{engine::Play as _, tree::BlockId};
@@ -30,7 +30,7 @@ impl VotesWorld {
         this.dead = this.dead.split_off(&slot.next());
         this.proven = this.proven.split_off(&slot.next());
         if self.is_honest(host) {
-            self.judge.hear(|judge| judge.root(host, slot, self.chain[block].hash));
+            self.checker.hear(|checker| checker.root(host, slot, self.chain[block].hash));
         }
     }
 
@@ -39,47 +39,48 @@ impl VotesWorld {
         if self.recovery.is_some() && !self.is_honest(host) {
             return;
         }
-        self.judge.hear(|judge| judge.vote(host, &vote));
+        self.checker.hear(|checker| checker.vote(host, &vote));
         let said = vote.last_slot().and_then(|slot| self.chain.find((Slot::new(slot), vote.hash)));
         let Some(block) = said else { return };
         self.hosts[host].voted = Some(block);
         self.outcome.votes += 1;
         self.outcome.switches += u64::from(vote.switch);
-        let cast = Arc::new(Cast { voter: self.hosts[host].seat, vote, block, number: self.outcome.votes as u32 });
-        if let Some(film) = &mut self.film {
-            film.record_vote(self.engine.now(), host, &self.hosts[host], &cast);
+        let cast_vote =
+            Arc::new(CastVote { voter: self.hosts[host].validator, vote, block, number: self.outcome.votes as u32 });
+        if let Some(writer) = &mut self.journal_writer {
+            writer.record_vote(self.engine.now(), host, &self.hosts[host], &cast_vote);
         }
         let slot = self.slot();
         let leaders = [self.plan.leader(slot), self.plan.leader(slot + WINDOW / 2)];
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
-            let straight = leaders.contains(&self.hosts[to].seat);
+            let straight = leaders.contains(&self.hosts[to].validator);
             let hops = if straight { 1 } else { GOSSIP_HOPS };
             if !self.loses() {
-                self.send(host, to, hops, Message::Vote(Arc::clone(&cast)));
+                self.send(host, to, hops, Message::Vote(Arc::clone(&cast_vote)));
             }
         }
-        self.receive_vote(host, &cast);
+        self.receive_vote(host, &cast_vote);
     }
 
     /// A vote reaches a host.
-    pub(super) fn receive_vote(&mut self, host: usize, cast: &Arc<Cast>) {
-        if !self.hosts[host].remember(cast) {
+    pub(super) fn receive_vote(&mut self, host: usize, cast_vote: &Arc<CastVote>) {
+        if !self.hosts[host].remember(cast_vote) {
             return;
         }
         let this = &mut self.hosts[host];
-        let slot = self.chain[cast.block].slot;
-        if slot > self.chain[this.root].slot && !this.have.contains(&cast.block) {
-            this.wanted.insert(cast.block);
+        let slot = self.chain[cast_vote.block].slot;
+        if slot > self.chain[this.root].slot && !this.have.contains(&cast_vote.block) {
+            this.wanted.insert(cast_vote.block);
         }
-        let VoteOnWire { vote_account, hash, block_id, .. } = cast.vote;
+        let VoteOnWire { vote_account, hash, block_id, .. } = cast_vote.vote;
         self.input(host, Input::VoteSeen { vote_account, slot, hash, block_id });
     }
 
     /// A host learns everything that a neighbour has heard, and which of the host's own blocks the neighbour has, since
     /// what a node says it has stays in gossip.
     pub(super) fn receive_votes(&mut self, from: usize, to: usize) {
-        for cast in self.hosts[from].received.concat() {
-            self.receive_vote(to, &cast);
+        for cast_vote in self.hosts[from].received.concat() {
+            self.receive_vote(to, &cast_vote);
         }
         let proven: Vec<Slot> = self.hosts[from].proven.difference(&self.hosts[to].proven).copied().collect();
         for slot in proven {
@@ -89,7 +90,7 @@ impl VotesWorld {
         let waits = |slot: &Slot| machine.is_some_and(|machine| !machine.is_propagated(*slot));
         let own = |(slot, block): (&Slot, &BlockId)| (self.chain[*block].notes.leader == to).then_some(*slot);
         let had: Vec<Slot> = self.hosts[from].executed.iter().filter_map(own).filter(waits).collect();
-        let node = self.keys[self.hosts[from].seat].pubkey();
+        let node = self.keys[self.hosts[from].validator].pubkey();
         for slot in had {
             self.input(to, Input::Announced { node, slot });
         }
@@ -97,12 +98,12 @@ impl VotesWorld {
 
     /// A free voter votes for a block that it sees, with a tower that can land on the block's fork.
     pub(super) fn vote_freely(&mut self, host: usize, block: BlockId) {
-        let free = self.seat(host).lie == Some(Lie::Free) && self.hosts[host].machine.is_some();
+        let free = self.validator(host).behavior == Some(ByzantineBehavior::Free) && self.hosts[host].machine.is_some();
         if !free || self.recovery.is_some() || self.rng.gen_range(0..100) >= FREE_PERCENT {
             return;
         }
         let made = &self.chain[block];
-        let state = &made.notes.voters[self.hosts[host].seat];
+        let state = &made.notes.voters[self.hosts[host].validator];
         let (mut slots, slot) = (state.lockouts.clone(), made.slot.get());
         if slots.last().is_some_and(|&(last, _)| last >= slot) {
             return;
@@ -125,24 +126,25 @@ impl VotesWorld {
 mod tests {
     use super::super::{
         Violation,
-        config::{Liars, VotesConfig},
+        config::{ByzantineStake, VotesConfig},
     };
     use super::*;
     use sundog_tower::{Divergence, Effect};
 
     #[test]
     fn an_honest_machine_that_takes_itself_for_diverged_gives_a_false_alarm_and_a_liar_may() {
-        let mut world = VotesWorld::new(VotesConfig { liars: Some(Liars::Many), ..VotesConfig::default() });
-        let (honest, liars): (Vec<usize>, Vec<usize>) = (0..world.hosts.len()).partition(|host| world.is_honest(*host));
+        let mut world = VotesWorld::new(VotesConfig { liars: Some(ByzantineStake::Many), ..VotesConfig::default() });
+        let (honest, byzantine): (Vec<usize>, Vec<usize>) =
+            (0..world.hosts.len()).partition(|host| world.is_honest(*host));
         let hash = Hash::default();
         let slot = Slot::new(7);
         let found = Divergence { slot, ours: hash, theirs: hash, stake: 40, total: 100, voters: Vec::new() };
         let diverged = Effect::Diverged(found);
-        world.carry_out(liars[0], vec![diverged.clone()]);
+        world.carry_out(byzantine[0], vec![diverged.clone()]);
         let abandoned = Effect::Abandoned { slot: Slot::new(7), hash, root: Slot::new(8) };
         world.carry_out(honest[0], vec![abandoned]);
-        assert_eq!(world.judge.broken, None, "what a machine sees others do is no alarm about itself");
+        assert_eq!(world.checker.broken, None, "what a machine sees others do is no alarm about itself");
         world.carry_out(honest[0], vec![diverged]);
-        assert_eq!(world.judge.broken, Some(Violation::FalseAlarm { node: honest[0], slot: Slot::new(7) }));
+        assert_eq!(world.checker.broken, Some(Violation::FalseAlarm { node: honest[0], slot: Slot::new(7) }));
     }
 }

@@ -4,7 +4,7 @@
 //! cluster is *stalled*, and a long stall is a *halt*, which is permitted. A cluster that has a way forward and misses
 //! its deadline is *stuck*, which is a violation.
 
-use super::checker::{Standstill, Violation};
+use super::checker::{HaltCause, Violation};
 use crate::recovery::{Recovery, SLOTS_MORE};
 use sundog_types::Slot;
 
@@ -19,12 +19,12 @@ pub(crate) struct HaltWatch {
     /// When the last forecast was made.
     last_forecast: u64,
     /// When the current stall began, and its latest cause.
-    stalled: Option<(u64, Standstill)>,
+    stalled: Option<(u64, HaltCause)>,
 }
 
 impl HaltWatch {
     /// Makes a forecast if one is due.
-    pub(crate) fn update(&mut self, elapsed: u64, forecast: impl FnOnce() -> Option<Standstill>) {
+    pub(crate) fn update(&mut self, elapsed: u64, forecast: impl FnOnce() -> Option<HaltCause>) {
         if elapsed >= SETTLING_SLOTS.max(self.last_forecast + FORECAST_SLOTS) {
             let since = self.stalled.map_or(elapsed, |(since, _)| since);
             self.stalled = forecast().map(|why| (since, why));
@@ -38,7 +38,7 @@ impl HaltWatch {
     }
 
     /// Why the cluster has halted, once a stall has lasted as long as a recovery may take.
-    pub(crate) fn halt(&self) -> Option<Standstill> {
+    pub(crate) fn halt(&self) -> Option<HaltCause> {
         self.stalled.filter(|(since, _)| self.last_forecast - since >= SLOTS_MORE).map(|(_, why)| why)
     }
 }
@@ -57,7 +57,7 @@ mod tests {
         let halts_at = |way_out: u64| {
             let mut watch = HaltWatch::default();
             (0..300).find(|elapsed| {
-                watch.update(*elapsed, || (*elapsed != way_out).then_some(Standstill::Divided));
+                watch.update(*elapsed, || (*elapsed != way_out).then_some(HaltCause::Divided));
                 watch.halt().is_some()
             })
         };

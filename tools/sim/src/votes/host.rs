@@ -1,6 +1,6 @@
 //! One machine with its disk and its part of the chain.
 
-use super::chain::{Cast, Chain};
+use super::chain::{CastVote, Chain};
 use crate::tree::BlockId;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -32,7 +32,7 @@ pub(super) enum Fetch {
 
 /// One machine with its disk and its part of the chain.
 pub(super) struct Host {
-    pub(super) seat: usize,
+    pub(super) validator: usize,
     /// `None` while it is down.
     pub(super) machine: Option<Consensus>,
     /// The tower file.
@@ -58,7 +58,7 @@ pub(super) struct Host {
     /// Blocks to fetch.
     pub(super) wanted: BTreeSet<BlockId>,
     /// By voter: the newest votes heard, sorted by slot.
-    pub(super) received: Vec<Vec<Arc<Cast>>>,
+    pub(super) received: Vec<Vec<Arc<CastVote>>>,
     pub(super) root: BlockId,
     /// The block it voted for last.
     pub(super) voted: Option<BlockId>,
@@ -71,9 +71,9 @@ pub(super) struct Host {
 }
 
 impl Host {
-    pub(super) fn new(seat: usize, voters: usize) -> Self {
+    pub(super) fn new(validator: usize, voters: usize) -> Self {
         Self {
-            seat,
+            validator,
             machine: None,
             disk: None,
             writing: None,
@@ -101,13 +101,13 @@ impl Host {
     }
 
     /// Remembers a vote. Returns whether it is new.
-    pub(super) fn remember(&mut self, cast: &Arc<Cast>) -> bool {
-        let votes = &mut self.received[cast.voter];
-        let key = |cast: &Arc<Cast>| (cast.vote.last_slot(), cast.number);
-        let Err(place) = votes.binary_search_by_key(&key(cast), key) else { return false };
-        votes.insert(place, Arc::clone(cast));
+    pub(super) fn remember(&mut self, cast_vote: &Arc<CastVote>) -> bool {
+        let votes = &mut self.received[cast_vote.voter];
+        let key = |cast_vote: &Arc<CastVote>| (cast_vote.vote.last_slot(), cast_vote.number);
+        let Err(index) = votes.binary_search_by_key(&key(cast_vote), key) else { return false };
+        votes.insert(index, Arc::clone(cast_vote));
         // If there are too many, the oldest goes: this one, if it is older than all others.
-        votes.len() <= HEARD_MAX || votes.remove(0).number != cast.number
+        votes.len() <= HEARD_MAX || votes.remove(0).number != cast_vote.number
     }
 
     /// Whether it would store this block: its ledger holds one version of a slot, the first to arrive, until it throws

@@ -1,6 +1,6 @@
 //! Records a run of consensus alone, so that the dashboard can play it back. Recording never changes the run.
 
-use super::{chain::Cast, chain::Chain, host::Host, plan::Lie, plan::Plan};
+use super::{chain::CastVote, chain::Chain, host::Host, plan::ByzantineBehavior, plan::Plan};
 use crate::{cuts::Cuts, tree::BlockId};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -9,7 +9,7 @@ use sundog_tower::Effect;
 use sundog_types::{Now, Slot};
 use sundog_watch::{Journal, LEADERS_AT_ONCE, Member, Network, NodeId, NoteKind, State, Totals, Vote};
 
-pub(super) struct Film {
+pub(super) struct JournalWriter {
     pub(super) journal: Journal,
     observers: Vec<Observer>,
     total_stake: u64,
@@ -18,32 +18,36 @@ pub(super) struct Film {
 /// Follows one host.
 struct Observer {
     /// Writes the host's notes for the journal.
-    witness: VoteObserver,
+    vote_observer: VoteObserver,
     confirmed: BlockId,
     finalized: Slot,
 }
 
-impl Film {
+impl JournalWriter {
     pub(super) fn new(seed: u64, now: Now, plan: &Plan, keys: &[Keypair], total_stake: u64) -> Self {
         let mut members = Vec::new();
         let mut observers = Vec::new();
-        for (host, &seat) in plan.hosts.iter().enumerate() {
+        for (host, &validator) in plan.hosts.iter().enumerate() {
             // Two instances of a validator share its seat, and its stake must count only once.
-            let stake = if host == seat { plan.seats[seat].stake } else { 0 };
-            members.push(Member { id: who(host), ..Member::new(&keys[seat].pubkey(), stake).numbered(host) });
-            observers.push(Observer { witness: VoteObserver::new(who(host)), confirmed: 0, finalized: Slot::ZERO });
+            let stake = if host == validator { plan.validators[validator].stake } else { 0 };
+            members.push(Member { id: node_id(host), ..Member::new(&keys[validator].pubkey(), stake).numbered(host) });
+            observers.push(Observer {
+                vote_observer: VoteObserver::new(node_id(host)),
+                confirmed: 0,
+                finalized: Slot::ZERO,
+            });
         }
 
-        let mut film = Self { journal: crate::journal::start(seed, now.unix_ms, members), observers, total_stake };
-        for (host, &seat) in plan.hosts.iter().enumerate() {
-            let text = match plan.seats[seat].lie {
-                Some(Lie::Twin) => "is Byzantine: one of two instances with the same identity",
-                Some(Lie::Free) => "is Byzantine: it votes on every fork",
+        let mut writer = Self { journal: crate::journal::start(seed, now.unix_ms, members), observers, total_stake };
+        for (host, &validator) in plan.hosts.iter().enumerate() {
+            let text = match plan.validators[validator].behavior {
+                Some(ByzantineBehavior::Twin) => "is Byzantine: one of two instances with the same identity",
+                Some(ByzantineBehavior::Free) => "is Byzantine: it votes on every fork",
                 None => continue,
             };
-            film.record(now, host, |witness| witness.note(NoteKind::Event(text.to_owned())));
+            writer.record(now, host, |vote_observer| vote_observer.note(NoteKind::Event(text.to_owned())));
         }
-        film
+        writer
     }
 
     /// Records which links are cut and which hosts are down.
@@ -56,8 +60,8 @@ impl Film {
     pub(super) fn record_leaders(&mut self, now: Now, slot: u64, plan: &Plan) {
         let batch_start = slot - slot % LEADERS_AT_ONCE;
         for from in [batch_start, batch_start + LEADERS_AT_ONCE] {
-            let leaders = (from..from + LEADERS_AT_ONCE).map(|slot| who(plan.leader(slot))).collect();
-            self.record(now, 0, |witness| witness.note(NoteKind::Leaders { from, leaders }));
+            let leaders = (from..from + LEADERS_AT_ONCE).map(|slot| node_id(plan.leader(slot))).collect();
+            self.record(now, 0, |vote_observer| vote_observer.note(NoteKind::Leaders { from, leaders }));
         }
     }
 
@@ -71,7 +75,7 @@ impl Film {
             let confirmed = chain[observer.confirmed].slot.get();
             let state = State { clock, tip, confirmed, finalized: observer.finalized.get(), ..State::default() };
             let totals = Totals { blocks: chain.line(observer.confirmed).count() as u64, transactions: 0 };
-            self.record(now, index, |witness| witness.reached(state, totals, consensus.decision()));
+            self.record(now, index, |vote_observer| vote_observer.reached(state, totals, consensus.decision()));
         }
     }
 
@@ -79,21 +83,23 @@ impl Film {
         let key = chain.key(block);
         let parent = chain.key(chain[block].parent);
 
-        self.record(now, chain[block].notes.leader, |witness| {
-            witness.note(NoteKind::Block { key: key.into(), parent: parent.into(), transactions: 0, last: None });
-            witness.made(key.0, parent.0);
+        self.record(now, chain[block].notes.leader, |vote_observer| {
+            vote_observer.note(NoteKind::Block { key: key.into(), parent: parent.into(), transactions: 0, last: None });
+            vote_observer.made(key.0, parent.0);
             if chain.versions(key.0).count() > 1 {
-                witness.note(NoteKind::Event(format!("produced a duplicate block in slot {}", key.0)));
+                vote_observer.note(NoteKind::Event(format!("produced a duplicate block in slot {}", key.0)));
             }
         });
     }
 
     /// Records a vote that the host at `index` has cast or received.
-    pub(super) fn record_vote(&mut self, now: Now, index: usize, host: &Host, cast: &Cast) {
+    pub(super) fn record_vote(&mut self, now: Now, index: usize, host: &Host, cast_vote: &CastVote) {
         let total = self.total_stake;
-        self.record(now, index, |witness| match &host.machine {
-            Some(consensus) if host.seat == cast.voter => witness.voted(&cast.vote, consensus.fork_choice(), total),
-            _ => witness.note(NoteKind::Vote(Vote::new(who(cast.voter), &cast.vote))),
+        self.record(now, index, |vote_observer| match &host.machine {
+            Some(consensus) if host.validator == cast_vote.voter => {
+                vote_observer.voted(&cast_vote.vote, consensus.fork_choice(), total)
+            }
+            _ => vote_observer.note(NoteKind::Vote(Vote::new(node_id(cast_vote.voter), &cast_vote.vote))),
         });
     }
 
@@ -111,16 +117,16 @@ impl Film {
 
     /// Lets a host's witness write notes, and moves them to the journal.
     fn record(&mut self, now: Now, host: usize, write: impl FnOnce(&mut VoteObserver)) {
-        let witness = &mut self.observers[host].witness;
-        witness.at = now.unix_ms;
-        write(witness);
-        for note in witness.notes.drain(..) {
+        let vote_observer = &mut self.observers[host].vote_observer;
+        vote_observer.at = now.unix_ms;
+        write(vote_observer);
+        for note in vote_observer.notes.drain(..) {
             self.journal.merge(note);
         }
     }
 }
 
 /// A host's id in the journal. Its identity would not do, because two instances of a validator share one.
-const fn who(host: usize) -> NodeId {
+const fn node_id(host: usize) -> NodeId {
     NodeId(host as u64 + 1)
 }

@@ -34,8 +34,11 @@ mod world;
 
 pub use cause::Cause;
 pub use checker::{Checker, Violation, Voter};
-pub use config::{Liars, VotesConfig};
+pub use config::{ByzantineStake, VotesConfig};
 pub use draw::{scenario, split_scenario};
 pub use outcome::VotesOutcome;
 pub(crate) use world::play_for_cause;
-pub use world::{film, play, run};
+pub use world::{play, play_with_journal, run};
+
+#[doc(hidden)]
+pub use crate::compat::names::{Liars, film};

@@ -1,8 +1,8 @@
 //! The results of a run.
 
 use super::{
-    checker::{Standstill, Violation},
-    plan::Lie,
+    checker::{HaltCause, Violation},
+    plan::ByzantineBehavior,
 };
 use serde::{Serialize, Serializer};
 
@@ -15,7 +15,7 @@ pub struct VotesOutcome {
     /// Stake that lies, in lamports.
     pub lying: u64,
     /// How it lies.
-    pub lie: Option<Lie>,
+    pub lie: Option<ByzantineBehavior>,
     /// Slots that passed in all.
     pub slots: u64,
     /// Blocks made, including second versions.
@@ -41,7 +41,7 @@ pub struct VotesOutcome {
     /// Whether recovery took longer than allowed or never came.
     pub late: bool,
     /// Why the cluster halted, if it did.
-    pub standstill: Option<Standstill>,
+    pub standstill: Option<HaltCause>,
     /// The first rule that was broken.
     #[serde(serialize_with = "sentence")]
     pub violation: Option<Violation>,

@@ -10,6 +10,9 @@ use sundog_types::compact::{CompactCollect, CompactSort};
 /// Consecutive slots of one leader.
 pub(super) const WINDOW: u64 = 4;
 
+// Released signatures fix the name of the definition.
+pub use self::Lie as ByzantineBehavior;
+
 /// How a voter lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
@@ -22,9 +25,9 @@ pub enum Lie {
 
 /// One voter.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Seat {
+pub(super) struct ValidatorSpec {
     pub(super) stake: u64,
-    pub(super) lie: Option<Lie>,
+    pub(super) behavior: Option<ByzantineBehavior>,
     /// Whether it sometimes makes two versions of a block.
     pub(super) forks: bool,
 }
@@ -33,7 +36,7 @@ pub(super) struct Seat {
 #[derive(Clone, Debug)]
 pub(super) enum Step {
     /// Only hosts with the same number can reach each other.
-    Part(BTreeMap<usize, usize>),
+    Partition(BTreeMap<usize, usize>),
     /// Whether the way from the first host to the second is cut.
     Cut(usize, usize, bool),
     /// Whether a host signs duplicate blocks that spread as shreds.
@@ -54,7 +57,7 @@ pub(super) struct Plan {
     pub(super) torn_ledgers: bool,
     /// From this slot on, a leader's vote counts for the block that it signed. Tests delay that to let a node get stranded.
     pub(super) leader_ids_from: u64,
-    pub(super) seats: Vec<Seat>,
+    pub(super) validators: Vec<ValidatorSpec>,
     /// The seat of each host. A twin's second machine comes after all others.
     pub(super) hosts: Vec<usize>,
     pub(super) steps: BTreeMap<u64, Vec<Step>>,
@@ -70,22 +73,24 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) fn new(scenario: &Scenario) -> Self {
         let alone = scenario.consensus.clone().unwrap_or_default();
-        let lie = |seat| {
-            [(alone.twin, Lie::Twin), (alone.free_voter, Lie::Free)].into_iter().find(|(liar, _)| *liar == Some(seat))
+        let behavior = |validator| {
+            [(alone.twin, ByzantineBehavior::Twin), (alone.free_voter, ByzantineBehavior::Free)]
+                .into_iter()
+                .find(|(byzantine, _)| *byzantine == Some(validator))
         };
-        let seat = |(seat, stake): (usize, &u64)| Seat {
+        let validator = |(validator, stake): (usize, &u64)| ValidatorSpec {
             stake: *stake,
-            lie: lie(seat).map(|(_, lie)| lie),
-            forks: alone.equivocate.contains(&seat),
+            behavior: behavior(validator).map(|(_, behavior)| behavior),
+            forks: alone.equivocate.contains(&validator),
         };
         let hosts: Vec<usize> = (0..scenario.nodes()).chain(alone.twin).collect();
         let mut steps = BTreeMap::<u64, Vec<Step>>::new();
-        for (step, verb) in scenario.steps.iter().zip(scenario.verbs()) {
+        for (step, command) in scenario.steps.iter().zip(scenario.verbs()) {
             let at = step.at.map_or(1, |at| at.0.max(1).into());
-            steps.entry(at).or_default().extend(steps_of(verb, hosts.len(), true));
+            steps.entry(at).or_default().extend(steps_of(command, hosts.len(), true));
             if let Some(span) = step.span {
                 steps.entry(at + span.slots(scenario.slot()).max(1)).or_default().extend(steps_of(
-                    verb,
+                    command,
                     hosts.len(),
                     false,
                 ));
@@ -93,7 +98,7 @@ impl Plan {
         }
         // Within a slot: the network first, then host by host.
         let order = |step: &Step| match *step {
-            Step::Part(_) | Step::Cut(..) => None,
+            Step::Partition(_) | Step::Cut(..) => None,
             Step::Crash(host) | Step::Start(host) => Some((host, 0)),
             Step::Slow(host, _) | Step::Equivocate(host, _) => Some((host, 1)),
         };
@@ -105,19 +110,20 @@ impl Plan {
             checks: Checks { switch, lockout, threshold, ..Checks::default() },
             torn_ledgers: false,
             leader_ids_from: 0,
-            seats: scenario.cluster.stakes.iter().enumerate().map(seat).collect(),
+            validators: scenario.cluster.stakes.iter().enumerate().map(validator).collect(),
             hosts,
             steps,
             network: Network::of(&scenario.sim),
             save_ms: alone.disk_ms.into(),
             leaders: alone.leaders,
-            has_equivocate_step: scenario.verbs().any(|verb| matches!(verb, FaultCommand::Fault(_))),
+            has_equivocate_step: scenario.verbs().any(|command| matches!(command, FaultCommand::Fault(_))),
         }
     }
 
     /// Whether nobody lies, in votes or in blocks.
-    pub(super) fn is_truthful(&self) -> bool {
-        !self.has_equivocate_step && self.seats.iter().all(|seat| seat.lie.is_none() && !seat.forks)
+    pub(super) fn is_honest(&self) -> bool {
+        !self.has_equivocate_step
+            && self.validators.iter().all(|validator| validator.behavior.is_none() && !validator.forks)
     }
 
     /// Who leads a slot.
@@ -127,12 +133,12 @@ impl Plan {
 }
 
 /// What a verb does among so many hosts, when it begins or when it ends.
-fn steps_of(verb: &FaultCommand, hosts: usize, begins: bool) -> Vec<Step> {
-    match verb {
+fn steps_of(command: &FaultCommand, hosts: usize, begins: bool) -> Vec<Step> {
+    match command {
         FaultCommand::Partition(groups) => {
             let numbered =
                 groups.iter().zip(1..).flat_map(|(hosts, group)| hosts.iter().map(move |host| (*host, group)));
-            vec![Step::Part(numbered.filter(|_| begins).collect_map())]
+            vec![Step::Partition(numbered.filter(|_| begins).collect_map())]
         }
         FaultCommand::Link(order) if order.treatment.block => {
             order.links(hosts).map(|link| Step::Cut(link.from, link.to, begins)).collect()

@@ -102,9 +102,9 @@ impl VotesWorld {
         this.executed.insert(slot, block);
         this.dead.remove(&slot);
         let mut votes = (*made.notes.voters).clone();
-        if self.plan.seats[this.seat].lie.is_some() {
+        if self.plan.validators[this.validator].behavior.is_some() {
             // A twin must not learn what its other machine does.
-            votes[this.seat].lockouts.clear();
+            votes[this.validator].lockouts.clear();
         }
         let input = Block {
             slot,
@@ -112,14 +112,14 @@ impl VotesWorld {
             parent_hash: parent.1,
             hash,
             block_id: content(hash),
-            leader: self.keys[self.hosts[leader].seat].pubkey(),
+            leader: self.keys[self.hosts[leader].validator].pubkey(),
             mine: leader == host,
             votes,
             total_stake: self.stakes.total(),
             epoch_stakes: Arc::clone(&self.stakes),
         };
         self.note(host, (block as u64) << 8);
-        self.judge.hear(|judge| judge.executed(host, slot, content(hash), hash));
+        self.checker.hear(|checker| checker.executed(host, slot, content(hash), hash));
         if leader != host {
             self.send(host, leader, 1, Message::Has(slot));
         }
@@ -186,7 +186,7 @@ impl SlotStates for Known<'_> {
             self.host.stored(self.chain, slot).filter(|_| self.world.slot() >= self.world.plan.leader_ids_from);
         let Some(stored) = stored else { return self.machine.chosen_version(slot) };
         let stored = &self.chain[stored];
-        let leader = self.world.keys[self.world.hosts[stored.notes.leader].seat].pubkey();
+        let leader = self.world.keys[self.world.hosts[stored.notes.leader].validator].pubkey();
         self.machine.chosen_version_of_stored(slot, &leader, content(stored.hash))
     }
 
@@ -329,7 +329,7 @@ impl VotesWorld {
     fn settled_below(&self, host: usize, slot: Slot) -> Vec<(Slot, Hash)> {
         let connects = |peer: &usize| *peer != host && self.reaches(host, *peer) && self.reaches(*peer, host);
         let asked: Vec<usize> = (0..self.hosts.len()).filter(connects).collect();
-        let stake = |peer: &usize| self.seat(*peer).stake;
+        let stake = |peer: &usize| self.validator(*peer).stake;
         let all: u64 = asked.iter().map(stake).sum();
         let is_settled = |peer: usize, block: BlockId| {
             let choice = self.hosts[peer].machine.as_ref().map(|machine| machine.fork_choice());
@@ -368,7 +368,7 @@ mod tests {
     fn world() -> (VotesWorld, [[BlockId; 3]; 2]) {
         let mut world = VotesWorld::new(VotesConfig::default());
         world.start(0);
-        let votes = vec![Vec::new(); world.plan.seats.len()];
+        let votes = vec![Vec::new(); world.plan.validators.len()];
         let versions = [0, 1].map(|version| {
             let mut parent = 0;
             [1, 2, 3].map(|slot| {

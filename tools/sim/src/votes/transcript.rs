@@ -1,6 +1,6 @@
 //! Exports the inputs of each honest node as text, for the comparison with Agave (tests/vectors/README.md#tower-histories).
 
-use super::{checker::Standstill, config::VotesConfig, draw::split_scenario, world::VotesWorld};
+use super::{checker::HaltCause, config::VotesConfig, draw::split_scenario, world::VotesWorld};
 use solana_signer::Signer as _;
 use std::{fmt::Write as _, path::Path};
 use sundog_tower::{Block, Effect, Input, VoterState};
@@ -17,7 +17,7 @@ impl VotesWorld {
     /// Notes that a host has started from its root and its tower file.
     pub(super) fn transcribe_start(&mut self, host: usize) {
         let this = &mut self.hosts[host];
-        let saved = this.saved(&self.keys[this.seat]).and_then(|tower| tower.lockouts.last_voted());
+        let saved = this.saved(&self.keys[this.validator]).and_then(|tower| tower.lockouts.last_voted());
         writeln!(this.transcript.text, "start {} {}", self.chain[this.root].slot, saved.unwrap_or_default()).unwrap();
     }
 
@@ -104,11 +104,11 @@ fn histories(seed: u64) -> Vec<String> {
 
     let mut world = VotesWorld::of(&scenario);
     world.play();
-    assert_eq!(world.judge.broken, None, "seed {seed}");
+    assert_eq!(world.checker.broken, None, "seed {seed}");
 
     let ending = match world.outcome.standstill {
         None => "recovered",
-        Some(Standstill::Divided) => "divided",
+        Some(HaltCause::Divided) => "divided",
         Some(_) => "halted",
     };
     let stakes: Vec<String> = world.outcome.stakes.iter().map(u64::to_string).collect();

@@ -2,15 +2,15 @@
 
 use super::{
     cause::Cause,
-    chain::{Cast, Chain, Draft},
+    chain::{CastVote, Chain, Draft},
     checker::{Checker, Violation, Voter},
     config::VotesConfig,
     halt::HaltWatch,
     host::{Host, Unsigned},
-    journal::Film,
+    journal::JournalWriter,
     outcome::VotesOutcome,
     pace::{Pace, SLOT},
-    plan::{Lie, Plan, Seat, Step},
+    plan::{ByzantineBehavior, Plan, Step, ValidatorSpec},
 };
 use crate::{
     Coverage,
@@ -59,7 +59,7 @@ pub(super) enum Message {
     Blocks(Vec<BlockId>),
     /// The first shreds of a block.
     Shred(BlockId),
-    Vote(Arc<Cast>),
+    Vote(Arc<CastVote>),
     /// Everything that the sender has heard.
     Heard,
     /// A proof that a slot has two versions.
@@ -73,7 +73,7 @@ pub(super) struct VotesWorld {
     pub(super) plan: Plan,
     pub(super) chain: Chain,
     pub(super) hosts: Vec<Host>,
-    pub(super) judge: Checker,
+    pub(super) checker: Checker,
     pub(super) rng: ChaCha8Rng,
     pub(super) outcome: VotesOutcome,
     /// Set once the faults are over, with the slot in which they were. Liars stop voting then.
@@ -84,7 +84,7 @@ pub(super) struct VotesWorld {
     pub(super) stakes: Arc<EpochStakes>,
     pub(super) keys: Vec<Keypair>,
     pub(super) engine: Engine<Event>,
-    pub(super) film: Option<Film>,
+    pub(super) journal_writer: Option<JournalWriter>,
     coverage: Coverage,
     pace: Pace,
 }
@@ -113,13 +113,14 @@ pub(crate) fn play_for_cause(scenario: &Scenario) -> (VotesOutcome, Coverage, Op
 
 /// Plays a scenario, and records it for the dashboard.
 #[must_use]
-pub fn film(scenario: &Scenario) -> (VotesOutcome, sundog_watch::Batch) {
+pub fn play_with_journal(scenario: &Scenario) -> (VotesOutcome, sundog_watch::Batch) {
     let mut world = VotesWorld::of(scenario);
-    world.film = Some(Film::new(scenario.sim.seed, START, &world.plan, &world.keys, world.stakes.total()));
+    world.journal_writer =
+        Some(JournalWriter::new(scenario.sim.seed, START, &world.plan, &world.keys, world.stakes.total()));
     let slot = world.play();
 
-    let journal = world.film.take().expect("it was set above").journal;
-    let violation = world.judge.broken.as_ref().map(ToString::to_string);
+    let journal = world.journal_writer.take().expect("it was set above").journal;
+    let violation = world.checker.broken.as_ref().map(ToString::to_string);
     let notes = crate::journal::end(journal, world.engine.now().unix_ms, violation);
     (world.into_outcome(slot), notes)
 }
@@ -134,35 +135,35 @@ impl VotesWorld {
     pub(super) fn of(scenario: &Scenario) -> Self {
         let (plan, seed) = (Plan::new(scenario), scenario.sim.seed);
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ u64::MAX);
-        let keys = keypairs(plan.seats.len(), &mut rng);
-        let voter = |(number, seat): (u8, &Seat)| {
+        let keys = keypairs(plan.validators.len(), &mut rng);
+        let voter = |(number, validator): (u8, &ValidatorSpec)| {
             let account = Pubkey::new_from_array([number; 32]);
-            Voter { account, stake: seat.stake, honest: seat.lie.is_none() }
+            Voter { account, stake: validator.stake, honest: validator.behavior.is_none() }
         };
-        let voters: Vec<Voter> = (1..).zip(&plan.seats).map(voter).collect();
+        let voters: Vec<Voter> = (1..).zip(&plan.validators).map(voter).collect();
         let stake = |(voter, key): (&Voter, &Keypair)| {
             let node = key.pubkey();
             (voter.account, VoteStake { node, authorized_voter: node, stake: voter.stake })
         };
         let stakes = EpochStakes { by_vote_account: voters.iter().zip(&keys).map(stake).collect_map() };
-        let liar = plan.seats.iter().find(|seat| seat.lie.is_some());
+        let byzantine = plan.validators.iter().find(|validator| validator.behavior.is_some());
         let chain = Chain::of(voters.iter().map(|voter| (voter.account, voter.stake)));
         Self {
-            judge: Checker::new(voters, chain.key(0)),
+            checker: Checker::new(voters, chain.key(0)),
             engine: Engine::new(START, seed, plan.network, GRAIN),
             outcome: VotesOutcome {
                 seed,
-                stakes: plan.seats.iter().map(|seat| seat.stake).collect(),
-                lying: liar.map_or(0, |seat| seat.stake),
-                lie: liar.and_then(|seat| seat.lie),
+                stakes: plan.validators.iter().map(|validator| validator.stake).collect(),
+                lying: byzantine.map_or(0, |validator| validator.stake),
+                lie: byzantine.and_then(|validator| validator.behavior),
                 ..VotesOutcome::default()
             },
-            hosts: plan.hosts.iter().map(|seat| Host::new(*seat, plan.seats.len())).collect(),
+            hosts: plan.hosts.iter().map(|validator| Host::new(*validator, plan.validators.len())).collect(),
             stakes: Arc::new(stakes),
             recovery: None,
             watch: HaltWatch::default(),
             equivocating: BTreeSet::new(),
-            film: None,
+            journal_writer: None,
             coverage: Coverage::default(),
             pace: Pace::new(scenario.is_instant(), plan.hosts.len()),
             plan,
@@ -178,14 +179,14 @@ impl VotesWorld {
             self.start(host);
         }
         let mut slot = 0;
-        while self.judge.broken.is_none() && !self.is_over(slot) {
+        while self.checker.broken.is_none() && !self.is_over(slot) {
             slot += 1;
             self.run_slot(slot);
             self.begin_slot(slot);
-            if let Some(film) = &mut self.film {
-                film.record_network(self.engine.now(), &self.hosts, &self.engine.cuts);
-                film.record_leaders(self.engine.now(), slot, &self.plan);
-                film.record_progress(self.engine.now(), slot, &self.hosts, &self.chain);
+            if let Some(writer) = &mut self.journal_writer {
+                writer.record_network(self.engine.now(), &self.hosts, &self.engine.cuts);
+                writer.record_leaders(self.engine.now(), slot, &self.plan);
+                writer.record_progress(self.engine.now(), slot, &self.hosts, &self.chain);
             }
         }
         slot
@@ -202,26 +203,26 @@ impl VotesWorld {
         self.pace.end_slot(self.engine.now().since(began));
     }
 
-    pub(super) fn seat(&self, host: usize) -> &Seat {
-        &self.plan.seats[self.hosts[host].seat]
+    pub(super) fn validator(&self, host: usize) -> &ValidatorSpec {
+        &self.plan.validators[self.hosts[host].validator]
     }
 
     pub(super) fn is_honest(&self, host: usize) -> bool {
-        self.seat(host).lie.is_none()
+        self.validator(host).behavior.is_none()
     }
 
     /// Starts a host from its disk.
     pub(super) fn start(&mut self, host: usize) {
-        let lie = self.seat(host).lie;
+        let behavior = self.validator(host).behavior;
         let this = &mut self.hosts[host];
         if this.machine.is_some() {
             return;
         }
         let (slot, hash) = self.chain.key(this.root);
-        let (key, account) = (&self.keys[this.seat], self.chain[0].notes.voters[this.seat].vote_account);
-        let checks = if lie.is_none() { self.plan.checks } else { Checks::default() };
+        let (key, account) = (&self.keys[this.validator], self.chain[0].notes.voters[this.validator].vote_account);
+        let checks = if behavior.is_none() { self.plan.checks } else { Checks::default() };
         let config = ConsensusConfig { checks, ..ConsensusConfig::default() };
-        let voter = (lie != Some(Lie::Free)).then_some(account);
+        let voter = (behavior != Some(ByzantineBehavior::Free)).then_some(account);
         let (saved, signer) = (this.saved(key), Arc::new(Unsigned(key.pubkey())));
         let root_fork = RootFork::new((slot, hash), self.chain.line(this.root).map(|block| self.chain.key(block).0));
         this.machine = Some(Consensus::new(config, voter, root_fork, saved, signer));
@@ -283,7 +284,7 @@ impl VotesWorld {
 
     /// Adds to the history.
     pub(super) fn note(&mut self, host: usize, what: u64) {
-        self.engine.witness([host as u64, what], &[]);
+        self.engine.add_to_history([host as u64, what], &[]);
     }
 
     /// Whether the network loses a message that is not sent again.
@@ -314,7 +315,7 @@ impl VotesWorld {
             }
         }
         for host in 0..self.hosts.len() {
-            if self.hosts[host].seat == self.plan.leader(slot) {
+            if self.hosts[host].validator == self.plan.leader(slot) {
                 self.lead(host, slot);
             }
         }
@@ -322,11 +323,13 @@ impl VotesWorld {
 
     fn take(&mut self, step: Step) {
         match step {
-            Step::Part(groups) => self.engine.cuts.groups = groups,
+            Step::Partition(groups) => self.engine.cuts.groups = groups,
             Step::Cut(from, to, true) => self.engine.cuts.one_way.extend([(from, to)]),
             Step::Cut(from, to, false) => self.engine.cuts.one_way.retain(|cut| *cut != (from, to)),
-            Step::Equivocate(host, true) => self.equivocating.extend([self.hosts[host].seat]),
-            Step::Equivocate(host, false) => self.equivocating.retain(|seat| *seat != self.hosts[host].seat),
+            Step::Equivocate(host, true) => self.equivocating.extend([self.hosts[host].validator]),
+            Step::Equivocate(host, false) => {
+                self.equivocating.retain(|validator| *validator != self.hosts[host].validator)
+            }
             Step::Crash(host) => self.crash(host),
             Step::Start(host) => self.start(host),
             Step::Slow(host, ms) => self.hosts[host].slow = Duration::from_millis(ms),
@@ -356,11 +359,11 @@ impl VotesWorld {
         }
         this.made = Some(slot);
         // The two machines of a twin make different versions.
-        let version = 2 * u8::from(host >= self.plan.seats.len());
+        let version = 2 * u8::from(host >= self.plan.validators.len());
         let draft = Draft { slot: Slot::new(slot), parent, leader: host, version, sound: true };
-        let as_shreds = self.equivocating.contains(&self.hosts[host].seat);
-        let liar = self.recovery.is_none() && (as_shreds || self.seat(host).forks);
-        let second = liar && self.rng.gen_range(0..100) < FORKS_PERCENT;
+        let as_shreds = self.equivocating.contains(&self.hosts[host].validator);
+        let may_equivocate = self.recovery.is_none() && (as_shreds || self.validator(host).forks);
+        let second = may_equivocate && self.rng.gen_range(0..100) < FORKS_PERCENT;
         let first = self.build(draft);
         let other = second.then(|| {
             let older = self.chain[parent].parent;
@@ -368,7 +371,7 @@ impl VotesWorld {
             let sound = self.rng.gen_bool(0.8);
             self.build(Draft { parent, version: version + 1, sound, ..draft })
         });
-        if as_shreds && (second || self.seat(host).lie == Some(Lie::Twin)) {
+        if as_shreds && (second || self.validator(host).behavior == Some(ByzantineBehavior::Twin)) {
             std::iter::once(first).chain(other).for_each(|block| self.broadcast_shreds(block));
         }
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
@@ -383,11 +386,11 @@ impl VotesWorld {
     fn build(&mut self, draft: Draft) -> BlockId {
         let block = self.chain.make(draft, &self.hosts[draft.leader].received);
         let (slot, hash) = self.chain.key(block);
-        self.judge.hear(|judge| judge.block(slot, hash, self.chain.key(draft.parent)));
+        self.checker.hear(|checker| checker.block(slot, hash, self.chain.key(draft.parent)));
         tracing::trace!(%slot, %hash, parent = ?self.chain.key(draft.parent), draft.leader, draft.sound, "block");
         self.outcome.blocks += 1;
-        if let Some(film) = &mut self.film {
-            film.record_block(self.engine.now(), block, &self.chain);
+        if let Some(writer) = &mut self.journal_writer {
+            writer.record_block(self.engine.now(), block, &self.chain);
         }
         block
     }
@@ -417,7 +420,7 @@ impl Play for VotesWorld {
     /// Does nothing once a rule is broken.
     fn happen(&mut self, host: usize, event: Event) {
         match event {
-            _ if self.judge.broken.is_some() || self.hosts[host].machine.is_none() => {}
+            _ if self.checker.broken.is_some() || self.hosts[host].machine.is_none() => {}
             Event::Saved(id) => {
                 self.hosts[host].disk = self.hosts[host].writing.take();
                 self.input(host, Input::Saved { id });
@@ -427,19 +430,19 @@ impl Play for VotesWorld {
                 blocks.into_iter().for_each(|block| self.receive(host, block));
             }
             Event::Message(_, Message::Shred(block)) => self.receive_shred(host, block),
-            Event::Message(_, Message::Vote(cast)) => {
-                if host != cast.voter
+            Event::Message(_, Message::Vote(cast_vote)) => {
+                if host != cast_vote.voter
                     && host == self.plan.leader(self.slot())
-                    && let Some(film) = &mut self.film
+                    && let Some(writer) = &mut self.journal_writer
                 {
-                    film.record_vote(self.engine.now(), host, &self.hosts[host], &cast);
+                    writer.record_vote(self.engine.now(), host, &self.hosts[host], &cast_vote);
                 }
-                self.receive_vote(host, &cast);
+                self.receive_vote(host, &cast_vote);
             }
             Event::Message(from, Message::Heard) => self.receive_votes(from, host),
             Event::Message(_, Message::Proof(slot)) => self.prove(host, slot),
             Event::Message(from, Message::Has(slot)) => {
-                let node = self.keys[self.hosts[from].seat].pubkey();
+                let node = self.keys[self.hosts[from].validator].pubkey();
                 self.input(host, Input::Announced { node, slot });
             }
         }
@@ -453,8 +456,8 @@ impl Play for VotesWorld {
             self.coverage.see(host, machine);
         }
         for effect in effects {
-            if let Some(film) = &mut self.film {
-                film.record_effect(host, &effect, &self.chain);
+            if let Some(writer) = &mut self.journal_writer {
+                writer.record_effect(host, &effect, &self.chain);
             }
             match effect {
                 Effect::Save { id, bytes } => {
@@ -470,12 +473,12 @@ impl Play for VotesWorld {
                 Effect::Confirmed { slot, hash } => {
                     self.pace.confirmed[host] = self.pace.confirmed[host].max(slot);
                     if self.is_honest(host) {
-                        self.judge.hear(|judge| judge.confirmed(host, slot, hash));
+                        self.checker.hear(|checker| checker.confirmed(host, slot, hash));
                     }
                 }
                 Effect::Diverged(found) if self.is_honest(host) => {
                     let slot = found.slot;
-                    self.judge.hear(|_| Err(Violation::FalseAlarm { node: host, slot }));
+                    self.checker.hear(|_| Err(Violation::FalseAlarm { node: host, slot }));
                 }
                 _ => {}
             }

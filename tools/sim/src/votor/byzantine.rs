@@ -10,8 +10,8 @@ use sundog_types::{
 
 impl World {
     /// Votes on a slot towards every node, itself included, so that it can assemble certificates from its lies.
-    pub(super) fn lie_about(&mut self, liar: usize, slot: Slot) {
-        if !self.hosts[liar].lied.insert(slot) {
+    pub(super) fn cast_conflicting_votes(&mut self, byzantine: usize, slot: Slot) {
+        if !self.hosts[byzantine].equivocated_slots.insert(slot) {
             return;
         }
         let from_slot = self.parents.range(BlockRef { slot, ..BlockRef::default() }..).map(|(block, _)| *block);
@@ -27,15 +27,15 @@ impl World {
             };
             let late = self.lateness(600);
             for vote in votes {
-                self.judge(|checker| checker.vote(liar, vote));
-                self.send(liar, to, late, Event::Message(liar, Box::new(Message::Vote(vote, SIGNATURE))));
+                self.run_check(|checker| checker.vote(byzantine, vote));
+                self.send(byzantine, to, late, Event::Message(byzantine, Box::new(Message::Vote(vote, SIGNATURE))));
             }
         }
     }
 
     /// Makes up to two blocks, perhaps on a wrong parent, and shows each to some nodes, some of them late. Returns the
     /// one to go on from.
-    pub(super) fn equivocate(&mut self, liar: usize, slot: Slot, parent: BlockRef) -> BlockRef {
+    pub(super) fn equivocate(&mut self, byzantine: usize, slot: Slot, parent: BlockRef) -> BlockRef {
         let earlier = self.parents.range(..BlockRef { slot, ..BlockRef::default() }).map(|(block, _)| *block);
         let wrong: Vec<BlockRef> = earlier.rev().take(8).collect();
         let versions = [(); 2].map(|()| {
@@ -46,7 +46,7 @@ impl World {
         for to in 0..self.hosts.len() {
             let version = versions[usize::from(!self.rng.gen_bool(first_share))];
             let late = self.lateness(900);
-            self.send(liar, to, late, Event::Block(version));
+            self.send(byzantine, to, late, Event::Block(version));
         }
         versions[usize::from(self.rng.gen_bool(0.2))]
     }

@@ -15,9 +15,9 @@ pub fn scenario(seed: u64, nodes: Option<usize>, slots: u64) -> Scenario {
     let rng = &mut ChaCha8Rng::seed_from_u64(seed);
     let nodes = nodes.unwrap_or_else(|| rng.gen_range(4..=7));
     let mut draw_share = |most: u64| *[0, most, most, rng.gen_range(1..=most)].choose(rng).expect("some");
-    let lying = draw_share(19);
+    let byzantine_stake = draw_share(19);
     let offline = draw_share(20);
-    let mut stakes: Vec<u64> = [lying, offline].into_iter().filter(|stake| *stake > 0).collect();
+    let mut stakes: Vec<u64> = [byzantine_stake, offline].into_iter().filter(|stake| *stake > 0).collect();
     let first_correct = stakes.len();
     stakes.resize(nodes, 1);
     for _ in stakes.iter().sum::<u64>()..TOTAL {
@@ -36,9 +36,9 @@ pub fn scenario(seed: u64, nodes: Option<usize>, slots: u64) -> Scenario {
             next += down + rng.gen_range(1..12);
         }
     }
-    let mut leaders: Vec<usize> = (0..nodes).chain((lying > 0).then_some(0)).collect();
+    let mut leaders: Vec<usize> = (0..nodes).chain((byzantine_stake > 0).then_some(0)).collect();
     leaders.shuffle(rng);
-    let equivocate = Vec::from_iter((lying > 0).then_some(0));
+    let equivocate = Vec::from_iter((byzantine_stake > 0).then_some(0));
     let delay_ms = [1, *[10, 100, 250].choose(rng).expect("some")];
     let mut scenario = Scenario {
         cluster: Cluster { stakes, slot_ms: 400, ..Cluster::default() },

@@ -5,7 +5,7 @@ use crate::{
     Network, Play,
     engine::Engine,
     participants::START,
-    votes::{Violation, VotesOutcome, checker::Standstill},
+    votes::{Violation, VotesOutcome, checker::HaltCause},
 };
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
@@ -72,7 +72,7 @@ pub(super) struct Host {
     fetching: BTreeSet<BlockRef>,
     /// The certificates that it has sent or received since its start.
     certified: BTreeSet<Claim>,
-    pub(super) lied: BTreeSet<Slot>,
+    pub(super) equivocated_slots: BTreeSet<Slot>,
 }
 
 pub(super) struct World {
@@ -99,10 +99,10 @@ pub fn play(scenario: &Scenario) -> VotesOutcome {
     let mut world = World::new(scenario);
     let mut changes = Vec::new();
     for step in &scenario.steps {
-        let Some(verb) = step.verb() else { continue };
+        let Some(command) = step.verb() else { continue };
         let at = step.at.map_or(0, |at| u64::from(at.0));
-        changes.push((at, true, verb));
-        changes.extend(step.span.map(|span| (at + span.slots(world.slot), false, verb)));
+        changes.push((at, true, command));
+        changes.extend(step.span.map(|span| (at + span.slots(world.slot), false, command)));
     }
     changes.compact_sort_by_key(|(at, begins, _)| (*at, *begins));
     let mut changes = changes.into_iter().peekable();
@@ -110,8 +110,8 @@ pub fn play(scenario: &Scenario) -> VotesOutcome {
         // Faults strike at any moment of a slot, also between a vote and its save.
         let moment = world.slot.mul_f64(world.rng.r#gen());
         world.run_for(moment);
-        while let Some((_, begins, verb)) = changes.next_if(|(at, ..)| *at <= world.outcome.slots) {
-            world.change(verb, begins);
+        while let Some((_, begins, command)) = changes.next_if(|(at, ..)| *at <= world.outcome.slots) {
+            world.change(command, begins);
         }
         world.run_for(world.slot - moment);
         if world.outcome.violation.is_some() {
@@ -134,8 +134,8 @@ impl World {
             key: KEYS[node],
         };
         let mut checker = Checker::new(stakes, Slot::ZERO);
-        plan.equivocate.iter().for_each(|liar| checker.distrust(*liar));
-        let lying = plan.equivocate.iter().map(|liar| stakes[*liar]).sum();
+        plan.equivocate.iter().for_each(|byzantine| checker.distrust(*byzantine));
+        let byzantine_stake = plan.equivocate.iter().map(|byzantine| stakes[*byzantine]).sum();
         let mut world = Self {
             engine: Engine::new(START, scenario.sim.seed, Network::of(&scenario.sim), Duration::ZERO),
             rng: ChaCha8Rng::seed_from_u64(scenario.sim.seed),
@@ -147,14 +147,19 @@ impl World {
             ends_blocks_early: scenario.is_instant(),
             faults: sundog_faults::Network::default(),
             checker,
-            outcome: VotesOutcome { seed: scenario.sim.seed, stakes: stakes.clone(), lying, ..VotesOutcome::default() },
+            outcome: VotesOutcome {
+                seed: scenario.sim.seed,
+                stakes: stakes.clone(),
+                lying: byzantine_stake,
+                ..VotesOutcome::default()
+            },
         };
         (0..stakes.len()).for_each(|host| world.start(host));
         world
     }
 
-    fn change(&mut self, verb: &FaultCommand, begins: bool) {
-        match (verb, begins) {
+    fn change(&mut self, command: &FaultCommand, begins: bool) {
+        match (command, begins) {
             (FaultCommand::Act(host, Act::Restart { .. }), _) | (FaultCommand::Act(host, _), false) => {
                 self.start(*host)
             }
@@ -162,13 +167,13 @@ impl World {
                 self.outcome.crashes += u64::from(self.hosts[*host].votor.take().is_some());
                 self.engine.forget(*host);
             }
-            (_, true) => self.faults.apply(verb, self.hosts.len()).expect("the scenario was checked"),
-            (_, false) => self.faults.undo(verb, self.hosts.len()),
+            (_, true) => self.faults.apply(command, self.hosts.len()).expect("the scenario was checked"),
+            (_, false) => self.faults.undo(command, self.hosts.len()),
         }
     }
 
     fn start(&mut self, number: usize) {
-        let is_liar = self.is_liar(number);
+        let is_byzantine = self.is_byzantine(number);
         let host = &mut self.hosts[number];
         if host.votor.is_some() {
             return;
@@ -181,7 +186,7 @@ impl World {
         host.fetching.clear();
         host.certified.clear();
         let replayed: Vec<BlockRef> = host.held.iter().filter(|block| block.slot > host.root.slot).copied().collect();
-        let own = self.ranks.of_node(&me).filter(|_| !is_liar);
+        let own = self.ranks.of_node(&me).filter(|_| !is_byzantine);
         let slots = Slot::ZERO..Slot::new(u64::MAX);
         self.input(
             number,
@@ -196,8 +201,9 @@ impl World {
     fn recover(&mut self) {
         self.faults = sundog_faults::Network::default();
         let newest = self.parents.keys().next_back().map_or(Slot::ZERO, |block| block.slot);
-        let correct: Vec<usize> =
-            (0..self.hosts.len()).filter(|host| self.hosts[*host].votor.is_some() && !self.is_liar(*host)).collect();
+        let correct: Vec<usize> = (0..self.hosts.len())
+            .filter(|host| self.hosts[*host].votor.is_some() && !self.is_byzantine(*host))
+            .collect();
         let began = self.engine.now();
         let has_recovered = |world: &Self| correct.iter().all(|host| world.finalized(*host) > newest);
         let done = self.run_looking(self.slot * RECOVERY_SLOTS, self.slot, |world| {
@@ -214,7 +220,7 @@ impl World {
         let blocking = blocking_slot(finalized, &held);
         if !done && self.outcome.standstill.is_none() && self.checker.is_deadlocked_with(blocking, &correct, &held) {
             // The one halt that the protocol permits. It must end when the offline stake returns.
-            self.outcome.standstill = Some(Standstill::Deadlock);
+            self.outcome.standstill = Some(HaltCause::Deadlock);
             self.outcome.late = true;
             (0..self.hosts.len()).for_each(|host| self.start(host));
             self.recover();
@@ -225,7 +231,7 @@ impl World {
             );
             self.checker.log_votes_around(blocking);
             tracing::debug!(?correct, stakes = ?self.outcome.stakes, liars = ?self.plan.equivocate, "online at the halt");
-            self.judge(|_| Err(Violation::Alpenglow { rule: RECOVERS, why }));
+            self.run_check(|_| Err(Violation::Alpenglow { rule: RECOVERS, why }));
         }
     }
 
@@ -239,18 +245,18 @@ impl World {
         VotesOutcome { roots, history, blocks: self.parents.len() as u64, ..self.outcome }
     }
 
-    fn is_liar(&self, host: usize) -> bool {
+    fn is_byzantine(&self, host: usize) -> bool {
         self.plan.equivocate.contains(&host)
     }
 
-    pub(super) fn judge(&mut self, check: impl FnOnce(&mut Checker) -> Result<(), Violation>) {
+    pub(super) fn run_check(&mut self, check: impl FnOnce(&mut Checker) -> Result<(), Violation>) {
         if self.outcome.violation.is_none() {
             self.outcome.violation = check(&mut self.checker).err();
         }
     }
 
     fn reaches(&self, from: usize, to: usize) -> bool {
-        let is_cut = self.faults.treatment(from, to, Flow::Votes).is_some_and(|treatment| treatment.block);
+        let is_cut = self.faults.treatment(from, to, Flow::Votes).is_some_and(|link_faults| link_faults.block);
         self.hosts[from].votor.is_some() && self.hosts[to].votor.is_some() && !is_cut
     }
 
@@ -282,7 +288,7 @@ impl World {
             self.hosts[host].fetching.remove(&block);
             return;
         }
-        let has_it = |peer: &usize| !self.is_liar(*peer) && self.hosts[*peer].held.contains(&block);
+        let has_it = |peer: &usize| !self.is_byzantine(*peer) && self.hosts[*peer].held.contains(&block);
         if let Some(peer) = (0..self.hosts.len()).filter(has_it).find(|peer| self.reaches(host, *peer)) {
             self.send(peer, host, Duration::ZERO, Event::Block(block));
         }
@@ -296,7 +302,7 @@ impl World {
     }
 
     fn lead(&mut self, host: usize, slot: Slot, parent: BlockRef) {
-        let block = if self.is_liar(host) {
+        let block = if self.is_byzantine(host) {
             self.equivocate(host, slot, parent)
         } else if self.hosts[host].held.contains(&parent) {
             let block = self.make_block(slot, parent);
@@ -321,7 +327,7 @@ impl World {
     }
 
     fn broadcast(&mut self, host: usize, message: &Message) {
-        self.judge(|checker| match message {
+        self.run_check(|checker| match message {
             Message::Vote(vote, _) => checker.vote(host, *vote),
             Message::Certificate(certificate) => checker.certificate(host, certificate.claim),
         });
@@ -329,14 +335,14 @@ impl World {
             self.hosts[host].certified.insert(certificate.claim);
         }
         for to in (0..self.hosts.len()).filter(|to| *to != host) {
-            if !self.is_liar(host) || self.rng.gen_bool(0.3) {
+            if !self.is_byzantine(host) || self.rng.gen_bool(0.3) {
                 self.send(host, to, Duration::ZERO, Event::Message(host, Box::new(message.clone())));
             }
         }
     }
 
     fn receive(&mut self, host: usize, from: usize, message: Message) {
-        self.engine.witness([host as u64, from as u64, message.slot().get()], &[]);
+        self.engine.add_to_history([host as u64, from as u64, message.slot().get()], &[]);
         match message {
             Message::Vote(vote, signature) => {
                 let rank = self.ranks.of_node(&identity(from)).expect("every node has stake");
@@ -344,8 +350,8 @@ impl World {
                 if let alpenglow::Vote::Notarize(block) = vote {
                     self.want(host, block);
                 }
-                if self.is_liar(host) {
-                    self.lie_about(host, vote.slot());
+                if self.is_byzantine(host) {
+                    self.cast_conflicting_votes(host, vote.slot());
                 }
             }
             Message::Certificate(certificate) => {
@@ -413,7 +419,7 @@ impl Play for World {
                     }
                 }
                 Effect::Finalized { block, .. } => {
-                    self.judge(|checker| checker.finalized(host, block));
+                    self.run_check(|checker| checker.finalized(host, block));
                     self.want(host, block);
                     if self.hosts[host].held.contains(&block) && self.rng.gen_bool(0.3) {
                         self.hosts[host].root = block;

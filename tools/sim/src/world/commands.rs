@@ -13,15 +13,15 @@ impl World {
     ///
     /// # Errors
     /// If the command does not fit the world's current state.
-    pub fn act(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
+    pub fn act(&mut self, command: &FaultCommand) -> Result<(), Refusal> {
         let mut faults = self.faults.table.clone();
-        faults.apply(verb, self.hosts.len())?;
-        if let Some(node) = verb.needs_down().filter(|node| self.hosts[*node].is_up()) {
+        faults.apply(command, self.hosts.len())?;
+        if let Some(node) = command.needs_down().filter(|node| self.hosts[*node].is_up()) {
             refuse!("node-{node} must be down first; `stop {node}` stops it");
         }
 
         self.set_faults(faults);
-        match *verb {
+        match *command {
             FaultCommand::Act(node, act) => self.act_on(node, act),
             FaultCommand::HardFork(slot) => return self.hard_fork(slot),
             _ => {}
@@ -30,15 +30,15 @@ impl World {
     }
 
     /// Ends the fault that a command started, if it is still in force.
-    pub fn undo(&mut self, verb: &FaultCommand) {
-        match *verb {
+    pub fn undo(&mut self, command: &FaultCommand) {
+        match *command {
             FaultCommand::Act(node, Act::Pause) => self.resume(node),
             FaultCommand::Act(node, _) if !self.hosts[node].is_up() => self.act_on(node, Act::RESTART),
             // The node is still up, so a power cut may be pending.
             FaultCommand::Act(node, _) => self.hosts[node].disk.writes_until_power_cut = None,
             _ => {
                 let mut faults = self.faults.table.clone();
-                faults.undo(verb, self.hosts.len());
+                faults.undo(command, self.hosts.len());
                 self.set_faults(faults);
             }
         }
@@ -159,10 +159,11 @@ impl World {
 
     /// Gives a running node the faults that the table lists for it.
     pub(super) fn update_saboteur(&mut self, host: usize) {
-        let conduct = self.faults.table.conduct(host, self.hosts.iter().map(|host| host.identity.pubkey().to_string()));
+        let node_faults =
+            self.faults.table.conduct(host, self.hosts.iter().map(|host| host.identity.pubkey().to_string()));
         let host = &mut self.hosts[host];
         if let Some(node) = &mut host.node {
-            host.faults.saboteur.set(node, conduct);
+            host.faults.saboteur.set(node, node_faults);
         }
     }
 

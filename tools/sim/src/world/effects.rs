@@ -39,7 +39,7 @@ impl Play for World {
         match event {
             Event::Input(input) => {
                 // SHA-256 over every packet would take an eighth of a run.
-                self.engine.witness([host as u64, xxh3_64(super::event::history_bytes(&input))], &[]);
+                self.engine.add_to_history([host as u64, xxh3_64(super::event::history_bytes(&input))], &[]);
                 if let Input::Shred { bytes, .. } | Input::RepairResponse { bytes, .. } = &input
                     && let Some(node) = &mut self.hosts[host].node
                 {
@@ -69,10 +69,10 @@ impl Play for World {
             if let Some(clients) = &mut self.checkers.clients {
                 clients.check_effect(host, &effect);
             }
-            if let Some(film) = &mut self.film {
-                film.record_effect(now, host, &effect);
+            if let Some(writer) = &mut self.journal_writer {
+                writer.record_effect(now, host, &effect);
                 if matches!(effect, Effect::Publish(_)) {
-                    film.record_network(now, &self.hosts, &self.faults.table, &self.engine.cuts);
+                    writer.record_network(now, &self.hosts, &self.faults.table, &self.engine.cuts);
                 }
             }
 

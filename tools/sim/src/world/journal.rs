@@ -8,7 +8,7 @@ use sundog_types::Now;
 use sundog_watch::{Journal, Member};
 
 /// The recording of one run.
-pub(super) struct Film {
+pub(super) struct JournalWriter {
     /// The blocks, votes and faults over time, which the dashboard plays back.
     pub(super) journal: Journal,
     /// The steps that each transaction took on each node, which the explorer shows.
@@ -17,7 +17,7 @@ pub(super) struct Film {
     observers: Vec<Observer>,
 }
 
-impl Film {
+impl JournalWriter {
     pub(super) fn new(config: &WorldConfig, hosts: &[Host]) -> Self {
         let member = |index: usize| Member::new(&hosts[index].identity.pubkey(), config.stakes[index]).numbered(index);
         let journal = crate::journal::start(config.seed, UNIX_START_MS, (0..hosts.len()).map(member).collect());

@@ -35,7 +35,7 @@ mod workers;
 
 use self::addresses::{Dns, Locations};
 use self::config::{OnViolation, Setup, UNIX_START_MS, WorldConfig};
-use self::{checkers::Checkers, event::Event, faults::ActiveFaults, host::Host, journal::Film, marks::Marks};
+use self::{checkers::Checkers, event::Event, faults::ActiveFaults, host::Host, journal::JournalWriter, marks::Marks};
 use self::{known_shreds::KnownShreds, outcome::Outcome, sync_links::SyncLinks, wire::Wire};
 use crate::{Coverage, Play as _, Port, engine::Engine, votes::Violation, work::Work};
 use bytes::Bytes;
@@ -74,7 +74,7 @@ pub struct World {
     sync_links: SyncLinks,
     work: Work,
     known_shreds: KnownShreds,
-    film: Option<Film>,
+    journal_writer: Option<JournalWriter>,
 }
 
 impl World {
@@ -115,7 +115,7 @@ impl World {
             dns: Dns::default(),
             sync_links: SyncLinks::default(),
             known_shreds: KnownShreds::default(),
-            film: None,
+            journal_writer: None,
         };
         for host in 0..nodes {
             world.start(host);
@@ -310,18 +310,18 @@ impl World {
     }
 
     /// Starts recording the run for the dashboard.
-    pub fn start_film(&mut self) {
-        self.film = Some(Film::new(&self.config, &self.hosts));
+    pub fn start_journal(&mut self) {
+        self.journal_writer = Some(JournalWriter::new(&self.config, &self.hosts));
     }
 
-    /// Takes the transaction steps recorded since [`Self::start_film`].
+    /// Takes the transaction steps recorded since [`Self::start_journal`].
     pub fn take_marks(&mut self) -> Marks {
-        self.film.as_mut().map(|film| std::mem::take(&mut film.marks)).unwrap_or_default()
+        self.journal_writer.as_mut().map(|writer| std::mem::take(&mut writer.marks)).unwrap_or_default()
     }
 
-    /// Stops recording, and returns the notes since [`Self::start_film`]. They end with the `broken` rule, if any.
-    pub fn end_film(&mut self, broken: Option<String>) -> sundog_watch::Batch {
-        let Some(film) = self.film.take() else { return sundog_watch::Batch::default() };
-        crate::journal::end(film.journal, self.engine.now().unix_ms, broken)
+    /// Stops recording, and returns the notes since [`Self::start_journal`]. They end with the `broken` rule, if any.
+    pub fn end_journal(&mut self, broken: Option<String>) -> sundog_watch::Batch {
+        let Some(writer) = self.journal_writer.take() else { return sundog_watch::Batch::default() };
+        crate::journal::end(writer.journal, self.engine.now().unix_ms, broken)
     }
 }

@@ -14,7 +14,7 @@ impl World {
     pub fn recover(&mut self) -> Recovery {
         let healed_at = self.engine.now();
         let root = self.hosts.iter().map(Host::root).max().unwrap_or_default();
-        let lockout = self.slots_until(self.checkers.tower.bound_until());
+        let lockout = self.slots_until(self.checkers.tower.locked_out_until());
         let mut recovery = Recovery { root, slots: None, promised: lockout, promised_since: lockout };
         let mut watch = HaltWatch::default();
         self.checkers.permitted_halt = None;

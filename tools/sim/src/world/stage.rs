@@ -63,7 +63,7 @@ impl SimStage {
         for host in next_host..scenario.nodes() {
             world.kill(host);
         }
-        world.start_film();
+        world.start_journal();
         Self { world, recovery: None, next_host, next_note: 0 }
     }
 
@@ -127,7 +127,8 @@ impl Stage for SimStage {
             return Err(Broken::new("no two versions by an honest leader", format!("slot {slot} was signed twice")));
         }
 
-        let batch = self.world.film.as_ref().map(|film| film.journal.since(self.next_note)).unwrap_or_default();
+        let batch =
+            self.world.journal_writer.as_ref().map(|writer| writer.journal.since(self.next_note)).unwrap_or_default();
         self.next_note = batch.next;
         Ok(batch)
     }
@@ -136,16 +137,16 @@ impl Stage for SimStage {
         Duration::from_micros(self.world.engine.now().mono_us)
     }
 
-    fn act(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
-        if *verb != FaultCommand::Add {
-            return self.world.act(verb);
+    fn act(&mut self, command: &FaultCommand) -> Result<(), Refusal> {
+        if *command != FaultCommand::Add {
+            return self.world.act(command);
         }
         self.next_host += 1;
         self.world.act(&FaultCommand::Act(self.next_host - 1, Act::RESTART))
     }
 
-    fn undo(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
-        self.world.undo(verb);
+    fn undo(&mut self, command: &FaultCommand) -> Result<(), Refusal> {
+        self.world.undo(command);
         Ok(())
     }
 
@@ -233,8 +234,8 @@ impl Stage for SimStage {
             let simulated = ExecutedTransaction { transaction: transaction.clone(), meta };
             let failure = Failure::rejected(self.world.engine.now().unix_ms, simulated);
             let error = failure.why.clone();
-            if let Some(film) = &mut self.world.film {
-                film.marks.record_failure(node, failure);
+            if let Some(writer) = &mut self.world.journal_writer {
+                writer.marks.record_failure(node, failure);
             }
             refuse!("Transaction simulation failed: {error}");
         }

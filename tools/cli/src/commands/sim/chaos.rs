@@ -9,7 +9,7 @@ use sundog_scenario::Without;
 use sundog_sim::{
     chaos::{self, ChaosConfig, ChaosOutcome},
     search::{Outcome, Trial},
-    votes::{self, VotesConfig, VotesOutcome, checker::Standstill},
+    votes::{self, VotesConfig, VotesOutcome, checker::HaltCause},
 };
 use sundog_terminal::{invocation::quoted, say, say_json, tell, text::counted};
 
@@ -179,17 +179,17 @@ struct SeedJson<'a> {
     halted_over_a_third: bool,
     /// Only for full validators: a consensus-only outcome has this key already.
     #[serde(skip_serializing_if = "Option::is_none")]
-    standstill: Option<Standstill>,
+    standstill: Option<HaltCause>,
 }
 
 impl<'a> SeedJson<'a> {
-    fn new(outcome: &'a Outcome, halt: Option<Standstill>, halted_over_a_third: bool) -> Self {
+    fn new(outcome: &'a Outcome, halt: Option<HaltCause>, halted_over_a_third: bool) -> Self {
         let standstill = halt.filter(|_| matches!(outcome, Outcome::Whole(_)));
         Self { outcome, halted: halt.is_some(), halted_over_a_third, standstill }
     }
 }
 
-fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Standstill>) {
+fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<HaltCause>) {
     if let Some(why) = halt {
         say(format_args!("halted, as the protocol permits: {why}"));
         say(example_of(why));
@@ -198,7 +198,7 @@ fn tell_ending(recovered_in: Option<u64>, allowed: Option<u64>, halt: Option<Sta
     }
 }
 
-fn tell_whole(outcome: &ChaosOutcome, halt: Option<Standstill>) {
+fn tell_whole(outcome: &ChaosOutcome, halt: Option<HaltCause>) {
     for (node, (stake, root)) in outcome.stakes.iter().zip(&outcome.roots).enumerate() {
         say(format_args!("node-{node}  stake {stake:>5}  root {root:>5}"));
     }

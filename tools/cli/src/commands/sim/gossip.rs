@@ -74,7 +74,8 @@ fn run_one(plan: &Plan) -> Row {
 }
 
 pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
-    let measurement = Measurement { place: gossip::PLACE, at_once: RUNS_MAX, run: run_one, columns: &gossip::COLUMNS };
+    let measurement =
+        Measurement { markers: gossip::MARKERS, at_once: RUNS_MAX, run: run_one, columns: &gossip::COLUMNS };
     let rows = args.output.make(&measurement, &args.plans())?;
     if let Some(path) = &args.output.write {
         let picture = path.with_extension("svg");

@@ -125,7 +125,7 @@ pub fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     let heartbeat = Heartbeat::start("simulating: starting the validators".to_owned());
     let mut world = World::with_setup(config, setup);
     if args.page.is_some() {
-        world.start_film();
+        world.start_journal();
     }
     let target = Slot::new(slots);
     let done = run_to_root(&mut world, target, limit, &heartbeat);

@@ -18,7 +18,7 @@ pub fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::
 /// The same, with what they know about these transactions.
 pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named: &[Signature]) -> anyhow::Result<()> {
     let marks = world.take_marks();
-    let batch = world.end_film(broken);
+    let batch = world.end_journal(broken);
     let foremost = world.hosts.iter().filter_map(|host| host.view.as_ref()).max_by_key(|view| view.confirmed.slot());
     let numbering = foremost.map(|view| numbers::numbering(view)).unwrap_or_default();
 
@@ -54,5 +54,5 @@ fn explore(world: &World, path: &str) -> Vec<Answer> {
 
 /// Plays a scenario of consensus alone, and writes its notes.
 pub fn write_alone(path: &Path, scenario: &sundog_scenario::Scenario) -> anyhow::Result<()> {
-    write_replay(path, &Recording::new(sundog_sim::votes::film(scenario).1, |_| Vec::new()))
+    write_replay(path, &Recording::new(sundog_sim::votes::play_with_journal(scenario).1, |_| Vec::new()))
 }

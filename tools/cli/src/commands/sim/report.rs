@@ -10,7 +10,7 @@ use std::{
     path::{Path, PathBuf},
     sync::atomic::{AtomicUsize, Ordering},
 };
-use sundog_sim::page::{self, Column, Place};
+use sundog_sim::page::{self, Column, TableMarkers};
 use sundog_terminal::{say, say_json};
 
 /// Runs all plans, at most `at_once` in parallel; the rows are in the order of the plans.
@@ -35,7 +35,7 @@ fn run_all<P: Sync, R: Send>(
 /// How a simulation is measured, and where its figures go.
 pub(super) struct Measurement<P, R: 'static> {
     /// The place in a document.
-    pub(super) place: Place,
+    pub(super) markers: TableMarkers,
     /// Maximum number of parallel runs.
     pub(super) at_once: usize,
     pub(super) run: fn(&P) -> R,
@@ -64,7 +64,7 @@ impl Output {
         plans: &[P],
     ) -> anyhow::Result<Vec<R>> {
         sundog_shell::log_to_stderr("info");
-        let page = self.write.as_deref().map(|path| Page::open(path, measurement.place)).transpose()?;
+        let page = self.write.as_deref().map(|path| Page::open(path, measurement.markers)).transpose()?;
         let rows = run_all(plans, measurement.at_once, measurement.run)?;
         let table = page::table(measurement.columns, &rows);
         if self.json {
@@ -83,23 +83,23 @@ impl Output {
 struct Page {
     path: PathBuf,
     text: String,
-    place: Place,
+    markers: TableMarkers,
 }
 
 impl Page {
     /// Opens the page and checks that it has a place for the table before the runs, which take long.
-    fn open(path: &Path, place: Place) -> anyhow::Result<Self> {
+    fn open(path: &Path, markers: TableMarkers) -> anyhow::Result<Self> {
         let unreadable = || format!("cannot read {}; pass an existing document", path.display());
         let text = fs::read_to_string(path).with_context(unreadable)?;
-        let no_place =
-            || format!("{} is missing the lines `{}` and `{}`; add them", path.display(), place.begin, place.end);
-        place.insert(&text, "").with_context(no_place)?;
-        Ok(Self { path: path.to_owned(), text, place })
+        let no_markers =
+            || format!("{} is missing the lines `{}` and `{}`; add them", path.display(), markers.begin, markers.end);
+        markers.insert(&text, "").with_context(no_markers)?;
+        Ok(Self { path: path.to_owned(), text, markers })
     }
 
     /// Writes the page with this table.
     fn write(&self, table: &str) -> anyhow::Result<()> {
-        let text = self.place.insert(&self.text, table).expect("it was opened with its place");
+        let text = self.markers.insert(&self.text, table).expect("it was opened with its markers");
         Ok(sundog_storage::files::write_whole(&self.path, text.as_bytes())?)
     }
 }
@@ -112,15 +112,15 @@ mod tests {
     fn a_document_without_a_place_for_the_table_is_refused_before_anything_runs() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("page.md");
-        let place = Place { begin: "<!-- begin -->", end: "<!-- end -->" };
-        let refused = |path: &Path| Page::open(path, place).err().expect("refused").to_string();
+        let markers = TableMarkers { begin: "<!-- begin -->", end: "<!-- end -->" };
+        let refused = |path: &Path| Page::open(path, markers).err().expect("refused").to_string();
         assert!(refused(&path).contains("cannot read"), "it is not there");
         fs::write(&path, "# A page\n").expect("written");
         assert!(refused(&path).contains("add them"));
         fs::write(&path, "<!-- end -->\n<!-- begin -->\n").expect("written");
         assert!(refused(&path).contains("add them"), "the markers are in the wrong order");
         fs::write(&path, "<!-- begin -->\nold\n<!-- end -->\n").expect("written");
-        Page::open(&path, place).expect("good").write("new\n").expect("written");
+        Page::open(&path, markers).expect("good").write("new\n").expect("written");
         assert_eq!(fs::read_to_string(&path).expect("read"), "<!-- begin -->\nnew\n<!-- end -->\n");
     }
 

@@ -7,7 +7,7 @@ use rayon::prelude::*;
 use serde::Serialize;
 use std::{collections::BTreeMap, ops::Range, path::PathBuf};
 use sundog_faults::notation::listed;
-use sundog_sim::stress::{self, Plan, StressOutcome, Trouble};
+use sundog_sim::stress::{self, Disruption, Plan, StressOutcome};
 use sundog_terminal::{say, say_json, tell, text::counted};
 
 /// A search reports its progress, and may stop, after this many seeds for each CPU.
@@ -91,8 +91,8 @@ struct Totals {
 
 impl Totals {
     fn add(&mut self, plan: &Plan, outcome: StressOutcome) {
-        let drawn = plan.trouble_names();
-        for fault in Trouble::NAMES {
+        let drawn = plan.disruption_names();
+        for fault in Disruption::NAMES {
             *self.faults.entry(fault).or_default() += u64::from(drawn.contains(fault));
         }
         for (path, is_reached) in &outcome.paths {

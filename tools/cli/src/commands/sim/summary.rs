@@ -3,7 +3,7 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_sim::{
     search::{Outcome, Search, Sums},
-    votes::checker::Standstill,
+    votes::checker::HaltCause,
 };
 use sundog_terminal::text::counted;
 
@@ -13,7 +13,7 @@ pub(super) struct Summary<'a> {
     #[serde(flatten)]
     sums: Sums,
     halted: u64,
-    halted_by_cause: &'a BTreeMap<Standstill, u64>,
+    halted_by_cause: &'a BTreeMap<HaltCause, u64>,
     halted_over_a_third: u64,
     slow: u64,
     branches: BTreeMap<String, bool>,
@@ -105,7 +105,7 @@ impl<'a> Summary<'a> {
 }
 
 /// Points to the library scenario that shows a halt.
-pub(super) fn example_of(cause: Standstill) -> String {
+pub(super) fn example_of(cause: HaltCause) -> String {
     format!("for a small example, run `sundog scenario run {}`", cause.scenario())
 }
 
@@ -117,14 +117,14 @@ mod tests {
     fn the_most_common_cause_comes_first_and_the_counts_add_up_after_a_resume() {
         let mut search = Search::default();
         search.halted = 10;
-        search.halted_by_cause = [(Standstill::Divided, 2), (Standstill::Versions, 5)].into();
+        search.halted_by_cause = [(HaltCause::Divided, 2), (HaltCause::Versions, 5)].into();
 
         let text = Summary::new(&search, 0, None).text(false);
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         assert!(lines[1].starts_with("10 seeds halted"), "{text}");
-        assert_eq!(lines[2], format!("5  {}", Standstill::Versions));
+        assert_eq!(lines[2], format!("5  {}", HaltCause::Versions));
         assert!(lines[3].ends_with("`sundog scenario run halts/duplicate-block`"), "{text}");
-        assert_eq!(lines[4], format!("2  {}", Standstill::Divided));
+        assert_eq!(lines[4], format!("2  {}", HaltCause::Divided));
         assert_eq!(lines[6..], ["3  were resumed from a file that does not list their causes", "0 violations"]);
     }
 }

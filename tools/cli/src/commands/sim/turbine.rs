@@ -69,6 +69,7 @@ fn run_one(plan: &Plan) -> Row {
 }
 
 pub fn run(args: &TurbineArgs) -> anyhow::Result<()> {
-    let measurement = Measurement { place: spread::PLACE, at_once: RUNS_MAX, run: run_one, columns: &spread::COLUMNS };
+    let measurement =
+        Measurement { markers: spread::MARKERS, at_once: RUNS_MAX, run: run_one, columns: &spread::COLUMNS };
     args.output.make(&measurement, &args.plans()).map(drop)
 }

@@ -10,7 +10,7 @@ use super::{
 use crate::{
     Port,
     engine::{Engine, Play},
-    fake_signatures::{StampVerifier, StampingSigner},
+    fake_signatures::{FakeSigner, FakeVerifier},
     participants::{SHRED_VERSION, START, keypairs, peer},
     stakes,
 };
@@ -71,7 +71,7 @@ pub struct GossipWorld {
     pub engine: Engine<Event>,
     pub(crate) config: GossipWorldConfig,
     rng: ChaCha8Rng,
-    verifier: StampVerifier,
+    verifier: FakeVerifier,
     pub(crate) stakes: Arc<BTreeMap<Pubkey, u64>>,
     roster: Option<Roster>,
 }
@@ -102,7 +102,7 @@ impl GossipWorld {
             engine,
             config,
             rng,
-            verifier: StampVerifier::default(),
+            verifier: FakeVerifier::default(),
         }
     }
 
@@ -131,7 +131,7 @@ impl GossipWorld {
         config.entrypoints = (0..ENTRYPOINTS.min(self.config.nodes)).map(|node| Port::Gossip.address(node)).collect();
         config.roster = self.roster.clone();
         (self.config.tune)(&mut config);
-        let signer = Arc::new(StampingSigner::new(&host.keypair));
+        let signer = Arc::new(FakeSigner::new(&host.keypair));
         let gossip = Gossip::new(config, signer, self.rng.r#gen(), now).expect("the settings agree");
         (host.gossip, host.since) = (Some(gossip), now);
         self.input(node, Input::Stakes(Arc::clone(&self.stakes)));
@@ -159,7 +159,7 @@ impl GossipWorld {
 
     fn arrive(&mut self, from: SocketAddr, to: usize, datagram: &Datagram) {
         let (now, bytes) = (self.engine.now(), &datagram.bytes);
-        self.engine.witness([from.port().into(), to as u64], &bytes[..bytes.len().min(HASHED_BYTES)]);
+        self.engine.add_to_history([from.port().into(), to as u64], &bytes[..bytes.len().min(HASHED_BYTES)]);
         let host = &mut self.hosts[to];
         let Some(gossip) = host.gossip.as_mut() else { return };
         host.traffic.received[class(bytes)] += bytes.len() as u64;
@@ -251,6 +251,6 @@ fn roster(hosts: &[GossipHost], tracked: usize) -> Roster {
     let mut peers: Vec<_> = hosts.iter().enumerate().map(peer).collect();
     peers.compact_sort_by_key(|peer| peer.identity);
     let tracked = tracked.min(hosts.len());
-    let tracked = (0..tracked).map(|place| hosts[place * hosts.len() / tracked].key());
+    let tracked = (0..tracked).map(|index| hosts[index * hosts.len() / tracked].key());
     Roster { peers: Arc::new(peers), tracked: Arc::new(tracked.collect_set()) }
 }

@@ -20,7 +20,7 @@ const SLOT: Duration = Duration::from_millis(400);
 /// Slots that a node reports in one bitmap.
 const SLOTS_REPORTED: u64 = 512;
 /// Indices for epoch slots, which a node uses in turn.
-const PLACES: u64 = 255;
+const EPOCH_SLOTS_INDEXES: u64 = 255;
 
 impl GossipWorld {
     /// Runs the world for this long while these nodes vote and publish their epoch slots in each slot. They take turns
@@ -51,7 +51,7 @@ impl GossipWorld {
         let surplus = host.voted.len().saturating_sub(TOWER);
         host.voted.drain(..surplus);
         let count = host.voted.len() as u32;
-        let slots = host.voted.iter().enumerate().map(|(place, slot)| (*slot, count - place as u32));
+        let slots = host.voted.iter().enumerate().map(|(index, slot)| (*slot, count - index as u32));
         let vote = VoteOnWire {
             vote_account: host.key(),
             slots: slots.collect(),
@@ -77,9 +77,9 @@ impl GossipWorld {
         let slots: Vec<_> = (slot.saturating_sub(SLOTS_REPORTED)..=slot).filter(|slot| slot % 13 != 0).collect();
         let Some(part) = CompressedSlots::pack(&slots) else { return };
         let slots = EpochSlots { from: self.hosts[node].key(), parts: vec![part], wallclock: 0 };
-        let place = (slot % PLACES) as u8;
+        let index = (slot % EPOCH_SLOTS_INDEXES) as u8;
         self.tally.published[2] += u64::from(self.hosts[node].runs());
-        self.input(node, Input::Publish(Box::new(CrdsData::EpochSlots(place, slots))));
+        self.input(node, Input::Publish(Box::new(CrdsData::EpochSlots(index, slots))));
     }
 
     /// A vote arrived at a node.

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     Port,
     engine::Engine,
-    fake_signatures::StampingSigner,
+    fake_signatures::FakeSigner,
     participants::{SHRED_VERSION, START, keypairs, peer},
     stakes,
     work::Work,
@@ -100,8 +100,7 @@ impl SpreadWorld {
     pub fn new(config: SpreadConfig) -> Self {
         // Separate from the network's random numbers, so that runs with and without repair have the same nodes.
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
-        let keypairs =
-            keypairs(config.nodes, &mut rng).into_iter().map(|keypair| Arc::new(StampingSigner::new(&keypair)));
+        let keypairs = keypairs(config.nodes, &mut rng).into_iter().map(|keypair| Arc::new(FakeSigner::new(&keypair)));
         let nodes: Vec<_> = keypairs.zip(stakes::of_most(config.nodes)).collect();
         let epoch = epoch(&nodes);
         let registry = nodes.iter().enumerate().map(|(node, (key, stake))| peer(node, key.identity(), *stake));
@@ -133,7 +132,7 @@ impl SpreadWorld {
         world
     }
 
-    fn add(&mut self, identity: Arc<StampingSigner>, stored: Arc<StoredShreds>, trees: &Arc<TreeCache>) {
+    fn add(&mut self, identity: Arc<FakeSigner>, stored: Arc<StoredShreds>, trees: &Arc<TreeCache>) {
         let config = TurbineConfig { fanout: Some(self.config.fanout), ..TurbineConfig::new(SHRED_VERSION) };
         let signer = Arc::clone(&identity) as Arc<dyn Sign>;
         let mut turbine = Turbine::new(config, signer, Arc::clone(&stored) as _, self.rng.r#gen());
@@ -160,8 +159,8 @@ impl SpreadWorld {
     pub fn kill(&mut self, count: usize, spared: impl IntoIterator<Item = Slot>) {
         let leaders: Vec<_> = spared.into_iter().map(|slot| self.leader(slot)).collect();
         let mortal: Vec<_> = (0..self.hosts.len()).filter(|number| !leaders.contains(number)).collect();
-        for place in index::sample(&mut self.rng, mortal.len(), count.min(mortal.len())) {
-            self.hosts[mortal[place]].alive = false;
+        for position in index::sample(&mut self.rng, mortal.len(), count.min(mortal.len())) {
+            self.hosts[mortal[position]].alive = false;
         }
     }
 
@@ -233,7 +232,7 @@ impl SpreadWorld {
             return;
         }
         let Datagram { from, bytes, .. } = &datagram;
-        self.engine.witness([*from as u64, to as u64], &bytes[..bytes.len().min(80)]);
+        self.engine.add_to_history([*from as u64, to as u64], &bytes[..bytes.len().min(80)]);
         if let Some(actor) = host.actor.as_mut() {
             let sendings = actor.receive(self.engine.now(), &datagram);
             let honest = actor.also_honest();
@@ -267,7 +266,7 @@ impl SpreadWorld {
     }
 }
 
-fn epoch(nodes: &[(Arc<StampingSigner>, u64)]) -> EpochInfo {
+fn epoch(nodes: &[(Arc<FakeSigner>, u64)]) -> EpochInfo {
     let votes = nodes.iter().filter(|(_, stake)| *stake > 0).map(|(key, stake)| {
         let node = key.identity();
         // The vote account's key does not matter here, so the node's own is used.

@@ -3,7 +3,7 @@
 //! In each round every honest validator leads once. After each fresh block, every validator votes on its heaviest fork
 //! if it is on that fork already or has a switch proof. Byzantine validators stay silent.
 
-use super::{Checker, Promise, Votes, stack::last_bound, view::View, vote_rules::is_proof, voters::Voters};
+use super::{Checker, SentVote, Votes, stack::last_locked_out, view::View, vote_rules::is_proof, voters::Voters};
 use crate::{recovery::LONGEST_SLOTS, tree::BlockId};
 use std::cmp::Reverse;
 use sundog_types::{Hash, Slot, compact::CompactCollect};
@@ -36,10 +36,10 @@ impl Forecast {
     pub(super) fn new(checker: &Checker, views: Vec<View>, wait_out: WaitOut) -> Self {
         let slot = checker.tree.all().map(|block| checker.slot(block)).max().unwrap_or_default();
         let holds = |&&(voted, count): &&(u64, u32)| {
-            let until = last_bound(voted, count);
+            let until = last_locked_out(voted, count);
             wait_out == WaitOut::Short && until - voted > LONGEST_SLOTS && until >= slot.get()
         };
-        let locked_to = |vote: &Promise| {
+        let locked_to = |vote: &SentVote| {
             let voted = vote.stack.iter().filter(holds).map(|(voted, _)| *voted).chain([vote.root]);
             voted.map(|voted| checker.slot(checker.tree.not_above(vote.block, Slot::new(voted)))).collect()
         };
@@ -71,7 +71,7 @@ impl Forecast {
         true
     }
 
-    fn votes(&self) -> impl Iterator<Item = &Promise> {
+    fn votes(&self) -> impl Iterator<Item = &SentVote> {
         self.views.iter().filter_map(|view| self.chain.newest[view.voter].as_ref())
     }
 
@@ -178,13 +178,13 @@ impl Forecast {
     fn may_move_to(&self, view: &View, block: BlockId) -> bool {
         let tree = &self.chain.tree;
         let last = self.last_vote(view);
-        let is_evidence = |vote: &&Promise| {
+        let is_evidence = |vote: &&SentVote| {
             let is_newer = self.chain.slot(vote.block) > self.chain.slot(last);
             view.replayed.contains(&vote.block) && (is_newer || view.landed[vote.voter] == Some(vote.block))
         };
         tree.one_line(block, last)
             || view.proven.is_some_and(|proven| tree.descends(block, proven))
-            || is_proof(self.chain.bound_elsewhere(last, block, self.votes().filter(is_evidence)))
+            || is_proof(self.chain.locked_out_elsewhere(last, block, self.votes().filter(is_evidence)))
     }
 
     /// The block that a node builds on.
@@ -261,7 +261,7 @@ impl Forecast {
             }
             switched |= !self.chain.tree.descends(block, self.last_vote(view));
             self.views[node].proven = None;
-            self.chain.newest[voter] = Some(Promise { voter, block, stack: vec![(self.slot.get(), 1)], root: 0 });
+            self.chain.newest[voter] = Some(SentVote { voter, block, stack: vec![(self.slot.get(), 1)], root: 0 });
         }
         switched
     }

@@ -1,15 +1,18 @@
 //! The halts that the protocol permits (tools/sim/README.md).
 
 use super::{
-    Checker, Promise,
+    Checker, SentVote,
     forecast::{Forecast, WaitOut},
-    stack::last_bound,
+    stack::last_locked_out,
     view::View,
 };
 use crate::tree::BlockId;
 use std::fmt;
 use sundog_tower::Consensus;
 use sundog_types::Slot;
+
+// Released signatures fix the name of the definition.
+pub use self::Standstill as HaltCause;
 
 /// Why the rules let no voter continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
@@ -25,7 +28,7 @@ pub enum Standstill {
     Deadlock,
 }
 
-impl Standstill {
+impl HaltCause {
     /// The name of the library scenario that shows this halt.
     #[must_use]
     pub const fn scenario(self) -> &'static str {
@@ -38,7 +41,7 @@ impl Standstill {
     }
 }
 
-impl fmt::Display for Standstill {
+impl fmt::Display for HaltCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Divided => {
@@ -57,27 +60,27 @@ impl Checker {
     /// Why the protocol halts the cluster, if it does: no fork would reach two thirds of the stake even if every honest
     /// validator led, and voted on the fresh blocks whenever it may. Assumes that all votes have landed.
     #[must_use]
-    pub fn standstill(&self) -> Option<Standstill> {
+    pub fn halt_cause(&self) -> Option<HaltCause> {
         self.halt(|_| None, |_, _| None)
     }
 
-    /// As [`Self::standstill`], but starts from the blocks and votes that each running node has received.
+    /// As [`Self::halt_cause`], but starts from the blocks and votes that each running node has received.
     /// `stored_parent` looks up a slot's parent in a voter's ledger.
     pub(crate) fn halt<'a>(
         &self,
         node: impl Fn(usize) -> Option<&'a Consensus>,
         stored_parent: impl Fn(usize, Slot) -> Option<Slot>,
-    ) -> Option<Standstill> {
+    ) -> Option<HaltCause> {
         let views = self.views(node, stored_parent);
         let recovers = |wait_out| Forecast::new(self, views.clone(), wait_out).recovers();
         if recovers(WaitOut::Short) || self.dumped_common_fork(&views) {
             None
         } else if recovers(WaitOut::All) {
-            Some(Standstill::Bound)
+            Some(HaltCause::Bound)
         } else if self.is_split_by_duplicate(&views) {
-            Some(Standstill::Versions)
+            Some(HaltCause::Versions)
         } else {
-            Some(Standstill::Divided)
+            Some(HaltCause::Divided)
         }
     }
 
@@ -124,16 +127,16 @@ impl Checker {
     /// The last slot at which the longest lockout that keeps voters apart still binds. Only votes above the newest
     /// common block count: the newest that all have voted for, directly or through a descendant. 0 if there is no such
     /// lockout.
-    pub(crate) fn bound_until(&self) -> u64 {
+    pub(crate) fn locked_out_until(&self) -> u64 {
         let votes = self.newest.iter().flatten();
         let common = votes.clone().map(|vote| vote.block).reduce(|a, b| self.tree.fork_point(a, b)).unwrap_or(0);
         votes.map(|vote| self.locked_above(vote, common)).max().unwrap_or_default()
     }
 
-    /// As [`Self::bound_until`], but only for votes on conflicting forks: no lockout holds up a voter that merely lags.
+    /// As [`Self::locked_out_until`], but only for votes on conflicting forks: no lockout holds up a voter that merely lags.
     pub(crate) fn conflicting_until(&self) -> u64 {
         let votes = || self.newest.iter().flatten();
-        let until = |vote: &Promise| {
+        let until = |vote: &SentVote| {
             let rivals = votes().filter(|other| !self.tree.one_line(vote.block, other.block));
             let common = rivals.map(|other| self.tree.fork_point(vote.block, other.block)).min()?;
             Some(self.locked_above(vote, common))
@@ -141,9 +144,9 @@ impl Checker {
         votes().filter_map(until).max().unwrap_or_default()
     }
 
-    fn locked_above(&self, vote: &Promise, ancestor: BlockId) -> u64 {
+    fn locked_above(&self, vote: &SentVote, ancestor: BlockId) -> u64 {
         let above = vote.stack.iter().filter(|(slot, _)| *slot > self.slot(ancestor).get());
-        above.map(|&(slot, count)| last_bound(slot, count)).max().unwrap_or_default()
+        above.map(|&(slot, count)| last_locked_out(slot, count)).max().unwrap_or_default()
     }
 }
 
@@ -191,52 +194,52 @@ mod tests {
         let halt = |stakes| {
             let mut checker = cluster(stakes, &[(1, 0), (2, 1), (60, 2)], &[(0, 60), (1, 1), (2, 1)]);
             checker.invalid_slots.insert(Slot::new(2));
-            checker.standstill()
+            checker.halt_cause()
         };
         assert_eq!(halt([40, 31, 29, 0]), None);
-        assert_eq!(halt([55, 25, 20, 0]), Some(Standstill::Divided));
-        assert_eq!(halt([70, 20, 10, 0]), Some(Standstill::Divided), "no majority makes the block valid");
+        assert_eq!(halt([55, 25, 20, 0]), Some(HaltCause::Divided));
+        assert_eq!(halt([70, 20, 10, 0]), Some(HaltCause::Divided), "no majority makes the block valid");
     }
 
     #[test]
     fn expired_votes_on_the_heaviest_fork_are_no_halt_because_their_voters_can_vote_again() {
-        assert_eq!(cluster([40, 30, 30, 0], &[(1, 0), (50, 0)], &[(0, 50), (1, 1), (2, 1)]).standstill(), None);
+        assert_eq!(cluster([40, 30, 30, 0], &[(1, 0), (50, 0)], &[(0, 50), (1, 1), (2, 1)]).halt_cause(), None);
     }
 
     #[test]
     fn a_switch_proof_needs_more_than_38_percent_of_honest_stake() {
-        let halt = |stakes| cluster(stakes, &[(1, 0), (2, 0)], &[(0, 2), (1, 1), (3, 2)]).standstill();
-        assert_eq!(halt([38, 32, 0, 30]), Some(Standstill::Divided));
+        let halt = |stakes| cluster(stakes, &[(1, 0), (2, 0)], &[(0, 2), (1, 1), (3, 2)]).halt_cause();
+        assert_eq!(halt([38, 32, 0, 30]), Some(HaltCause::Divided));
         assert_eq!(halt([39, 31, 0, 30]), None);
         assert_eq!(halt([38, 31, 1, 30]), None, "a validator that has not voted yet completes the proof");
     }
 
     #[test]
     fn a_silent_byzantine_vote_still_weighs_in_fork_choice() {
-        let halt = |block| cluster([39, 29, 0, 32], &[(1, 0), (2, 0)], &[(0, 1), (1, 2), (3, block)]).standstill();
-        assert_eq!([1, 2].map(halt), [None, Some(Standstill::Divided)]);
+        let halt = |block| cluster([39, 29, 0, 32], &[(1, 0), (2, 0)], &[(0, 1), (1, 2), (3, block)]).halt_cause();
+        assert_eq!([1, 2].map(halt), [None, Some(HaltCause::Divided)]);
     }
 
     #[test]
     fn a_duplicate_block_halts_the_cluster_unless_52_percent_confirm_it_or_38_percent_are_free() {
-        let halt = |stakes| cluster(stakes, &[(1, 0), (2, 1), (102, 1)], &[(0, 2), (1, 102), (2, 1)]).standstill();
-        assert_eq!(halt([52, 48, 0, 0]), Some(Standstill::Versions));
+        let halt = |stakes| cluster(stakes, &[(1, 0), (2, 1), (102, 1)], &[(0, 2), (1, 102), (2, 1)]).halt_cause();
+        assert_eq!(halt([52, 48, 0, 0]), Some(HaltCause::Versions));
         assert_eq!(halt([53, 47, 0, 0]), None);
-        assert_eq!(halt([31, 31, 38, 0]), Some(Standstill::Versions));
+        assert_eq!(halt([31, 31, 38, 0]), Some(HaltCause::Versions));
         assert_eq!(halt([31, 30, 39, 0]), None);
     }
 
     #[test]
     fn votes_on_a_duplicate_block_are_no_evidence_for_a_node_that_cannot_replay_it() {
         let halt =
-            |blocks: &[(u8, u8)]| cluster([30, 20, 20, 30], blocks, &[(0, 1), (1, 2), (2, 3), (3, 2)]).standstill();
+            |blocks: &[(u8, u8)]| cluster([30, 20, 20, 30], blocks, &[(0, 1), (1, 2), (2, 3), (3, 2)]).halt_cause();
         assert_eq!(halt(&[(1, 0), (2, 0), (3, 0)]), None);
-        assert_eq!(halt(&[(1, 0), (2, 0), (3, 0), (101, 0), (103, 0)]), Some(Standstill::Versions));
+        assert_eq!(halt(&[(1, 0), (2, 0), (3, 0), (101, 0), (103, 0)]), Some(HaltCause::Versions));
     }
 
     /// Voters 0 and 1 confirm the fork 1, 4, 5, and need voter 2, which has only replayed block 1. Slot 4 has other
     /// versions on slots 2 and 3. `stored` lists the ledgers' entries as voter, slot and parent.
-    fn halt_with_ledgers(stakes: [u64; 4], stored: &[(usize, u64, u64)]) -> Option<Standstill> {
+    fn halt_with_ledgers(stakes: [u64; 4], stored: &[(usize, u64, u64)]) -> Option<HaltCause> {
         let blocks = [(1, 0), (101, 0), (2, 101), (3, 0), (4, 1), (104, 2), (204, 3), (5, 4)];
         let stored_parent = |voter, slot: Slot| {
             stored.iter().find(|entry| (entry.0, entry.1) == (voter, slot.get())).map(|entry| Slot::new(entry.2))
@@ -247,7 +250,7 @@ mod tests {
     #[test]
     fn a_duplicate_block_on_a_dead_or_lost_fork_strands_a_node_unless_a_third_names_a_block_id() {
         for stored in [&[(2, 4, 2), (2, 2, 1)][..], &[(2, 4, 2)]] {
-            assert_eq!(halt_with_ledgers([24, 33, 16, 27], stored), Some(Standstill::Versions));
+            assert_eq!(halt_with_ledgers([24, 33, 16, 27], stored), Some(HaltCause::Versions));
             assert_eq!(halt_with_ledgers([23, 34, 16, 27], stored), None, "a node that fails to trace is to blame");
         }
     }
@@ -289,9 +292,9 @@ mod tests {
         let halt = |confirmations| {
             let mut checker = cluster([27, 30, 10, 33], &[(1, 0), (3, 0)], &[(1, 3), (2, 3), (3, 3)]);
             vote(&mut checker, 0, 1, confirmations);
-            checker.standstill()
+            checker.halt_cause()
         };
-        assert_eq!([9, 10].map(halt), [None, Some(Standstill::Bound)]);
+        assert_eq!([9, 10].map(halt), [None, Some(HaltCause::Bound)]);
     }
 
     /// Voter 0 is locked to slots 1 and 2. The others have confirmed another version of slot 2.
@@ -301,10 +304,10 @@ mod tests {
             let blocks = [(1, 0), (2, 1), (102, parent), (3, 102)];
             let mut checker = cluster([20, 30, 25, 25], &blocks, &[(1, 3), (2, 3)]);
             let block = checker.tree.find(key(2)).expect("the first version");
-            checker.newest[0] = Some(Promise { voter: 0, block, stack: vec![(1, 11), (2, 10)], root: 0 });
-            checker.standstill()
+            checker.newest[0] = Some(SentVote { voter: 0, block, stack: vec![(1, 11), (2, 10)], root: 0 });
+            checker.halt_cause()
         };
-        assert_eq!(halt(0), Some(Standstill::Bound));
+        assert_eq!(halt(0), Some(HaltCause::Bound));
         assert_eq!(halt(1), None, "a node that fails to switch is to blame");
     }
 

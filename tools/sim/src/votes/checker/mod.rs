@@ -20,7 +20,7 @@ mod voters;
 
 pub use blocker::Blocker;
 pub(crate) use blocker::find_blocker;
-pub use halt_cause::Standstill;
+pub use halt_cause::HaltCause;
 pub use violation::Violation;
 
 use crate::tree::{BlockId, Tree};
@@ -30,7 +30,10 @@ use sundog_types::{Hash, Pubkey, Slot, compact::CompactCollect, vote::VoteOnWire
 use voters::Voters;
 
 #[doc(hidden)]
-pub use {crate::tree::BlockKey, voters::MAX_VOTERS};
+pub use {
+    crate::{compat::names::Standstill, tree::BlockKey},
+    voters::MAX_VOTERS,
+};
 
 /// A voter.
 #[derive(Clone, Copy, Debug)]
@@ -58,7 +61,7 @@ pub(crate) struct Votes {
 
 /// A vote as sent.
 #[derive(Clone, Debug)]
-struct Promise {
+struct SentVote {
     voter: usize,
     block: BlockId,
     stack: Stack,
@@ -76,14 +79,14 @@ pub struct Checker {
     /// The voters' stakes from each epoch on, by the epoch's first slot.
     stakes: BTreeMap<Slot, Vec<u64>>,
     /// Who lies in votes. Optimistic confirmation must hold only while they have at most 4 % of the stake.
-    liars: Voters,
+    byzantine: Voters,
     pub(crate) tree: Tree<Votes>,
     executed: BTreeMap<Hash, Hash>,
     /// Slots in which the leader signed a block that fails replay.
     pub(crate) invalid_slots: BTreeSet<Slot>,
-    newest: Vec<Option<Promise>>,
+    newest: Vec<Option<SentVote>>,
     /// Every vote.
-    promises: Vec<Promise>,
+    sent_votes: Vec<SentVote>,
     roots: Vec<BlockId>,
     /// The newest root of any honest node, and that node.
     pub(crate) top_root: (BlockId, usize),
@@ -107,12 +110,12 @@ impl Checker {
             broken: None,
             abandoned: 0,
             stakes: [(Slot::ZERO, voters.iter().map(|voter| voter.stake).collect())].into_iter().collect_map(),
-            liars: (0..voters.len()).filter(|&voter| !voters[voter].honest).collect(),
+            byzantine: (0..voters.len()).filter(|&voter| !voters[voter].honest).collect(),
             tree: Tree::new(start, Votes::default()),
             executed: BTreeMap::new(),
             invalid_slots: BTreeSet::new(),
             newest: vec![None; voters.len()],
-            promises: Vec::new(),
+            sent_votes: Vec::new(),
             roots: vec![0; voters.len()],
             top_root: (0, 0),
             top_confirmed: 0,
@@ -124,8 +127,8 @@ impl Checker {
 
     /// Tells the judge something, and remembers the first rule that is broken.
     pub fn hear(&mut self, said: impl FnOnce(&mut Self) -> Result<(), Violation>) {
-        let judged = said(self);
-        self.broken = self.broken.take().or(judged.err());
+        let result = said(self);
+        self.broken = self.broken.take().or(result.err());
     }
 
     /// Sets the voters' stakes, in their order, from this slot on. It is the first of an epoch.
@@ -184,26 +187,26 @@ impl Checker {
             Ok(block) => block,
             Err(unknown) => return if honest { Err(unknown) } else { Ok(()) },
         };
-        let judged = if honest { self.judge(voter, block, vote) } else { Ok(()) };
+        let result = if honest { self.check_vote(voter, block, vote) } else { Ok(()) };
         self.tree[block].notes.exact.insert(voter);
         let mut at = block;
         while !self.tree[at].notes.behind.contains(voter) {
             self.tree[at].notes.behind.insert(voter);
             at = self.tree[at].parent;
         }
-        let promise = Promise { voter, block, stack: vote.slots.clone(), root: vote.root.unwrap_or(0) };
-        self.promises.push(promise.clone());
+        let sent = SentVote { voter, block, stack: vote.slots.clone(), root: vote.root.unwrap_or(0) };
+        self.sent_votes.push(sent.clone());
         // If two machines vote for one liar, the newer vote counts.
-        let newest = self.newest[voter].as_ref().is_none_or(|promise| self.slot(promise.block) <= slot);
+        let newest = self.newest[voter].as_ref().is_none_or(|sent| self.slot(sent.block) <= slot);
         if newest || honest {
-            self.newest[voter] = Some(promise);
+            self.newest[voter] = Some(sent);
         }
-        judged
+        result
     }
 
     /// The block that a voter voted for last.
     pub(crate) fn voted(&self, voter: usize) -> Option<BlockId> {
-        self.newest[voter].as_ref().map(|promise| promise.block)
+        self.newest[voter].as_ref().map(|sent| sent.block)
     }
 
     fn known(&self, node: usize, slot: Slot, hash: Hash) -> Result<BlockId, Violation> {
@@ -218,13 +221,13 @@ impl Checker {
     /// A node lies from now on. Its votes are counted, but not judged.
     pub(crate) fn distrust(&mut self, node: usize) {
         self.voters[node].honest = false;
-        self.liars.insert(node);
+        self.byzantine.insert(node);
     }
 
     /// A node was allowed to leave its fork without proof. Confirmations rest on such proofs, so its stake counts as
     /// lying from now on. Its votes are still judged.
     pub(crate) const fn left_without_proof(&mut self, node: usize) {
-        self.liars.insert(node);
+        self.byzantine.insert(node);
     }
 
     /// A node found the block of a misbehaving leader dead or duplicate. Nobody need have replayed a second version.
@@ -244,7 +247,7 @@ impl Checker {
     /// that.
     pub fn restarted(&mut self) {
         self.newest.fill(None);
-        self.promises.clear();
+        self.sent_votes.clear();
         self.roots.fill(0);
         // The block that they restart from gets another bank hash.
         self.executed.clear();
@@ -284,8 +287,8 @@ impl Checker {
     /// A confirmed block is left behind.
     fn abandon(&mut self, violation: Violation) -> Result<(), Violation> {
         self.abandoned += 1;
-        let (lying, total) = self.stake(self.liars, self.slot(self.top_confirmed));
-        if lying * 100 <= total * 4 { Err(violation) } else { Ok(()) }
+        let (byzantine_stake, total) = self.stake(self.byzantine, self.slot(self.top_confirmed));
+        if byzantine_stake * 100 <= total * 4 { Err(violation) } else { Ok(()) }
     }
 
     /// A node reports a block as optimistically confirmed.
@@ -344,20 +347,20 @@ mod tests {
 
     /// Honest voters with 40, 30, 20 and 7 % of the stake, and a liar with 3 %. Version 0 is a chain of blocks for
     /// slots 1 to 40; version 1 is a chain for slots 2 to 40 on top of block 1.
-    fn judge_of(stakes: [u64; 5]) -> Checker {
+    fn checker_of(stakes: [u64; 5]) -> Checker {
         let voter = |(n, stake)| Voter { account: account(n), stake, honest: n < 4 };
-        let mut judge = Checker::new(stakes.into_iter().enumerate().map(voter).collect(), START);
+        let mut checker = Checker::new(stakes.into_iter().enumerate().map(voter).collect(), START);
         for version in [0, 1] {
             for slot in 1 + u64::from(version)..=40 {
                 let parent = if slot == 2 { key(1, 0) } else { key(slot - 1, version) };
-                judge.block(Slot::new(slot), hash(slot, version), parent).expect("a new block");
+                checker.block(Slot::new(slot), hash(slot, version), parent).expect("a new block");
             }
         }
-        judge
+        checker
     }
 
-    fn judge() -> Checker {
-        judge_of([40, 30, 20, 7, 3])
+    fn checker() -> Checker {
+        checker_of([40, 30, 20, 7, 3])
     }
 
     fn vote(voter: usize, version: u8, slots: &[(u64, u32)]) -> VoteOnWire {
@@ -374,12 +377,12 @@ mod tests {
 
     /// The result of the last of some votes. All votes before it must be fine.
     #[track_caller]
-    fn last(judge: &mut Checker, votes: &[Told<'_>]) -> Result<(), Violation> {
+    fn last(checker: &mut Checker, votes: &[Told<'_>]) -> Result<(), Violation> {
         let (last, before) = votes.split_last().expect("some votes");
         for (voter, version, slots) in before {
-            judge.vote(*voter, &vote(*voter, *version, slots)).expect("a fine vote");
+            checker.vote(*voter, &vote(*voter, *version, slots)).expect("a fine vote");
         }
-        judge.vote(last.0, &vote(last.0, last.1, last.2))
+        checker.vote(last.0, &vote(last.0, last.1, last.2))
     }
 
     #[track_caller]
@@ -390,77 +393,77 @@ mod tests {
 
     #[test]
     fn votes_weigh_what_the_epoch_of_their_slot_says() {
-        let mut judge = judge();
-        judge.epoch(Slot::new(21), vec![3, 30, 20, 40, 7]);
+        let mut checker = checker();
+        checker.epoch(Slot::new(21), vec![3, 30, 20, 40, 7]);
         for voter in [0, 1] {
-            judge.vote(voter, &vote(voter, 0, &[(20, 1)])).expect("a fine vote");
-            judge.vote(voter, &vote(voter, 0, &[(20, 2), (21, 1)])).expect("another");
+            checker.vote(voter, &vote(voter, 0, &[(20, 1)])).expect("a fine vote");
+            checker.vote(voter, &vote(voter, 0, &[(20, 2), (21, 1)])).expect("another");
         }
-        let confirmed = |judge: &mut Checker, slot| judge.confirmed(0, Slot::new(slot), hash(slot, 0));
-        assert_eq!(confirmed(&mut judge, 20), Ok(()), "70 %");
-        found("Unconfirmed", confirmed(&mut judge, 21));
-        judge.vote(3, &vote(3, 0, &[(21, 1)])).expect("a fine vote");
-        assert_eq!(confirmed(&mut judge, 21), Ok(()), "73 %");
+        let confirmed = |checker: &mut Checker, slot| checker.confirmed(0, Slot::new(slot), hash(slot, 0));
+        assert_eq!(confirmed(&mut checker, 20), Ok(()), "70 %");
+        found("Unconfirmed", confirmed(&mut checker, 21));
+        checker.vote(3, &vote(3, 0, &[(21, 1)])).expect("a fine vote");
+        assert_eq!(confirmed(&mut checker, 21), Ok(()), "73 %");
     }
 
     #[test]
     fn a_voter_that_follows_one_fork_is_fine() {
         let votes: &[Told<'_>] =
             &[(0, 0, &[(1, 1)]), (0, 0, &[(1, 2), (2, 1)]), (0, 0, &[(1, 2), (2, 1)]), (0, 0, &[(1, 2), (5, 1)])];
-        assert_eq!(last(&mut judge(), votes), Ok(()), "it votes, sends it again, and skips slots");
+        assert_eq!(last(&mut checker(), votes), Ok(()), "it votes, sends it again, and skips slots");
     }
 
     #[test]
     fn a_vote_that_still_binds_is_not_left_behind() {
-        found("PromiseBroken", last(&mut judge(), &[(0, 0, &[(2, 1)]), (0, 1, &[(3, 1)])]));
+        found("PromiseBroken", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(3, 1)])]));
         // Towers contain only slots: a tower can keep the slot although the voter left the block.
-        found("NoSwitchProof", last(&mut judge(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 2), (3, 1)])]));
+        found("NoSwitchProof", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 2), (3, 1)])]));
     }
 
     #[test]
     fn a_fork_is_left_only_with_more_than_38_percent_bound_elsewhere() {
         let votes: &[Told<'_>] = &[(0, 0, &[(2, 1)]), (1, 1, &[(5, 1)]), (0, 1, &[(9, 1)])];
-        found("NoSwitchProof", last(&mut judge(), votes));
+        found("NoSwitchProof", last(&mut checker(), votes));
         let more: &[Told<'_>] = &[(0, 0, &[(2, 1)]), (1, 1, &[(5, 1)]), (2, 1, &[(5, 1)]), (0, 1, &[(9, 1)])];
-        assert_eq!(last(&mut judge(), more), Ok(()), "50 % are");
+        assert_eq!(last(&mut checker(), more), Ok(()), "50 % are");
         let expired: &[Told<'_>] = &[(1, 1, &[(5, 1)]), (2, 1, &[(5, 1)]), (0, 0, &[(20, 1)]), (0, 1, &[(30, 1)])];
-        found("NoSwitchProof", last(&mut judge(), expired));
+        found("NoSwitchProof", last(&mut checker(), expired));
     }
 
     #[test]
     fn a_version_that_lost_is_left_without_proof() {
         let votes: &[Told<'_>] = &[(3, 0, &[(2, 1)]), (0, 1, &[(2, 1)]), (1, 1, &[(2, 1)]), (3, 1, &[(9, 1)])];
-        assert_eq!(last(&mut judge(), votes), Ok(()), "70 % have the other");
+        assert_eq!(last(&mut checker(), votes), Ok(()), "70 % have the other");
     }
 
     #[test]
     fn one_votes_once_for_a_slot_and_never_back() {
-        found("VotedTwice", last(&mut judge(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 1)])]));
-        found("WentBack", last(&mut judge(), &[(0, 0, &[(3, 1)]), (0, 0, &[(2, 1)])]));
-        let mut judge = judge();
-        judge.vote(0, &VoteOnWire { root: Some(1), ..vote(0, 0, &[(3, 1)]) }).expect("fine");
-        found("WentBack", judge.vote(0, &vote(0, 0, &[(4, 1)])));
+        found("VotedTwice", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 1)])]));
+        found("WentBack", last(&mut checker(), &[(0, 0, &[(3, 1)]), (0, 0, &[(2, 1)])]));
+        let mut checker = checker();
+        checker.vote(0, &VoteOnWire { root: Some(1), ..vote(0, 0, &[(3, 1)]) }).expect("fine");
+        found("WentBack", checker.vote(0, &vote(0, 0, &[(4, 1)])));
     }
 
     #[test]
     fn a_tower_is_what_its_votes_add_up_to() {
-        found("NoTower", last(&mut judge(), &[(0, 0, &[(2, 1), (3, 1)])]));
-        found("NoTower", last(&mut judge(), &[(0, 0, &[(2, 0)])]));
-        found("NoTower", last(&mut judge(), &[(0, 0, &[(2, 2), (9, 1)])]));
-        found("NoTower", last(&mut judge(), &[(0, 0, &[(1, 3), (2, 2), (3, 1)]), (0, 0, &[(1, 3), (2, 2), (4, 1)])]));
+        found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 1), (3, 1)])]));
+        found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 0)])]));
+        found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 2), (9, 1)])]));
+        found("NoTower", last(&mut checker(), &[(0, 0, &[(1, 3), (2, 2), (3, 1)]), (0, 0, &[(1, 3), (2, 2), (4, 1)])]));
         let many: Vec<(u64, u32)> = (1..=32).map(|slot| (slot, 33 - slot as u32)).collect();
-        found("NoTower", judge().vote(0, &vote(0, 0, &many)));
+        found("NoTower", checker().vote(0, &vote(0, 0, &many)));
         let rooted = VoteOnWire { root: Some(1), ..vote(0, 0, &[(1, 2), (2, 1)]) };
-        found("NoTower", judge().vote(0, &rooted));
+        found("NoTower", checker().vote(0, &rooted));
     }
 
     #[test]
     fn nothing_is_buried_that_two_thirds_do_not_stand_behind() {
         let nine: Vec<(u64, u32)> = (1..=9).map(|slot| (slot, 10 - slot as u32)).collect();
-        found("Buried", last(&mut judge(), &[(0, 0, &nine)]));
+        found("Buried", last(&mut checker(), &[(0, 0, &nine)]));
         let behind: &[Told<'_>] = &[(0, 0, &[(1, 1)]), (1, 0, &[(2, 1)]), (0, 0, &nine)];
-        assert_eq!(last(&mut judge(), behind), Ok(()), "70 % with its own");
-        assert_eq!(last(&mut judge(), &[(0, 0, &nine[..8])]), Ok(()), "eight are not deep");
+        assert_eq!(last(&mut checker(), behind), Ok(()), "70 % with its own");
+        assert_eq!(last(&mut checker(), &[(0, 0, &nine[..8])]), Ok(()), "eight are not deep");
     }
 
     #[test]
@@ -471,7 +474,7 @@ mod tests {
             let (tower, newest): (Vec<_>, &[_]) = (kept.chain([(20, 1)]).collect(), &[(13, 1)]);
             let others = [(1, 0, newest), (4, 0, newest), (4, 1, newest), (2, 1, newest)];
             let own: [Told<'_>; 3] = [(0, 0, &[(5, 1)]), (0, 0, &twelve), (0, 1, &tower)];
-            last(&mut judge_of([20, 20, 30, 0, 30]), &[&others[..], &own].concat())
+            last(&mut checker_of([20, 20, 30, 0, 30]), &[&others[..], &own].concat())
         };
         assert_eq!(goes_over(0), Ok(()));
         found("Buried", goes_over(1));
@@ -479,70 +482,70 @@ mod tests {
 
     #[test]
     fn nobody_speaks_of_blocks_that_nobody_executed() {
-        found("UnknownBlock", last(&mut judge(), &[(0, 7, &[(2, 1)])]));
-        found("UnknownBlock", judge().root(0, Slot::new(2), hash(2, 7)));
-        found("UnknownBlock", judge().confirmed(0, Slot::new(2), hash(2, 7)));
-        assert_eq!(last(&mut judge(), &[(4, 7, &[(2, 1)])]), Ok(()), "a liar may");
+        found("UnknownBlock", last(&mut checker(), &[(0, 7, &[(2, 1)])]));
+        found("UnknownBlock", checker().root(0, Slot::new(2), hash(2, 7)));
+        found("UnknownBlock", checker().confirmed(0, Slot::new(2), hash(2, 7)));
+        assert_eq!(last(&mut checker(), &[(4, 7, &[(2, 1)])]), Ok(()), "a liar may");
     }
 
     #[test]
     fn liars_are_counted_and_not_judged() {
         let votes: &[Told<'_>] = &[(4, 0, &[(2, 1)]), (4, 1, &[(2, 1)]), (4, 0, &[(3, 1), (4, 1)])];
-        assert_eq!(last(&mut judge(), votes), Ok(()));
+        assert_eq!(last(&mut checker(), votes), Ok(()));
     }
 
     #[test]
     fn roots_are_on_one_line_and_only_grow() {
-        let mut judge = judge();
-        let root = |judge: &mut Checker, node, (slot, hash)| judge.root(node, slot, hash);
-        assert_eq!(root(&mut judge, 0, key(5, 0)), Ok(()));
-        assert_eq!(root(&mut judge, 1, key(3, 0)), Ok(()), "one may be behind");
-        assert_eq!(root(&mut judge, 0, key(5, 0)), Ok(()), "or say it twice");
-        found("RootWentBack", root(&mut judge, 0, key(4, 0)));
-        found("RootConflict", root(&mut judge, 2, key(2, 1)));
-        judge.died(1);
-        assert_eq!(root(&mut judge, 1, key(1, 0)), Ok(()), "after a crash it starts from an older one");
+        let mut checker = checker();
+        let root = |checker: &mut Checker, node, (slot, hash)| checker.root(node, slot, hash);
+        assert_eq!(root(&mut checker, 0, key(5, 0)), Ok(()));
+        assert_eq!(root(&mut checker, 1, key(3, 0)), Ok(()), "one may be behind");
+        assert_eq!(root(&mut checker, 0, key(5, 0)), Ok(()), "or say it twice");
+        found("RootWentBack", root(&mut checker, 0, key(4, 0)));
+        found("RootConflict", root(&mut checker, 2, key(2, 1)));
+        checker.died(1);
+        assert_eq!(root(&mut checker, 1, key(1, 0)), Ok(()), "after a crash it starts from an older one");
     }
 
     #[test]
     fn two_thirds_confirm_and_what_is_confirmed_stays() {
-        let mut judge = judge();
-        last(&mut judge, &[(0, 0, &[(2, 1)]), (2, 0, &[(2, 1)]), (3, 0, &[(3, 1)])]).expect("fine");
-        found("Unconfirmed", judge.confirmed(0, Slot::new(2), hash(2, 0)));
-        last(&mut judge, &[(1, 0, &[(2, 1)])]).expect("fine");
-        assert_eq!(judge.confirmed(0, Slot::new(2), hash(2, 0)), Ok(()));
-        found("Abandoned", judge.clone().root(3, Slot::new(4), hash(4, 1)));
+        let mut checker = checker();
+        last(&mut checker, &[(0, 0, &[(2, 1)]), (2, 0, &[(2, 1)]), (3, 0, &[(3, 1)])]).expect("fine");
+        found("Unconfirmed", checker.confirmed(0, Slot::new(2), hash(2, 0)));
+        last(&mut checker, &[(1, 0, &[(2, 1)])]).expect("fine");
+        assert_eq!(checker.confirmed(0, Slot::new(2), hash(2, 0)), Ok(()));
+        found("Abandoned", checker.clone().root(3, Slot::new(4), hash(4, 1)));
         // Liars have 3 %, so no other version can be confirmed. If it did happen, it would be reported.
-        for voter in &mut judge.voters {
+        for voter in &mut checker.voters {
             voter.honest = false;
         }
-        last(&mut judge, &[(0, 1, &[(5, 1)]), (1, 1, &[(5, 1)])]).expect("liars are not judged");
-        found("ConfirmedConflict", judge.confirmed(0, Slot::new(5), hash(5, 1)));
+        last(&mut checker, &[(0, 1, &[(5, 1)]), (1, 1, &[(5, 1)])]).expect("liars are not judged");
+        found("ConfirmedConflict", checker.confirmed(0, Slot::new(5), hash(5, 1)));
     }
 
     #[test]
     fn with_more_than_4_percent_lying_confirmations_may_be_left_behind_and_are_counted() {
-        let mut judge = judge_of([40, 30, 18, 7, 5]);
-        last(&mut judge, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)])]).expect("fine");
-        assert_eq!(judge.confirmed(0, Slot::new(2), hash(2, 0)), Ok(()));
-        assert_eq!(judge.root(3, Slot::new(4), hash(4, 1)), Ok(()));
-        assert_eq!(judge.abandoned, 1);
+        let mut checker = checker_of([40, 30, 18, 7, 5]);
+        last(&mut checker, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)])]).expect("fine");
+        assert_eq!(checker.confirmed(0, Slot::new(2), hash(2, 0)), Ok(()));
+        assert_eq!(checker.root(3, Slot::new(4), hash(4, 1)), Ok(()));
+        assert_eq!(checker.abandoned, 1);
     }
 
     #[test]
     fn who_left_without_proof_counts_towards_the_4_percent_and_is_still_judged() {
         let left = |stakes| {
-            let mut judge = judge_of(stakes);
-            last(&mut judge, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (3, 0, &[(2, 1)])]).expect("fine");
-            judge.confirmed(0, Slot::new(2), hash(2, 0)).expect("fine");
-            judge.left_without_proof(3);
-            judge
+            let mut checker = checker_of(stakes);
+            last(&mut checker, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (3, 0, &[(2, 1)])]).expect("fine");
+            checker.confirmed(0, Slot::new(2), hash(2, 0)).expect("fine");
+            checker.left_without_proof(3);
+            checker
         };
         found("Abandoned", left([40, 30, 26, 1, 3]).root(2, Slot::new(4), hash(4, 1)));
-        let mut judge = left([40, 30, 25, 2, 3]);
-        assert_eq!(judge.root(2, Slot::new(4), hash(4, 1)), Ok(()));
-        found("RootConflict", judge.root(0, Slot::new(2), hash(2, 0)));
-        found("PromiseBroken", last(&mut judge, &[(3, 1, &[(3, 1)])]));
+        let mut checker = left([40, 30, 25, 2, 3]);
+        assert_eq!(checker.root(2, Slot::new(4), hash(4, 1)), Ok(()));
+        found("RootConflict", checker.root(0, Slot::new(2), hash(2, 0)));
+        found("PromiseBroken", last(&mut checker, &[(3, 1, &[(3, 1)])]));
     }
 
     #[test]
@@ -550,9 +553,9 @@ mod tests {
         // 60 % are locked out on the other fork, so a voter that is not locked out may switch to it.
         let elsewhere: [Told<'_>; 2] = [(1, 1, &[(9, 1)]), (2, 1, &[(9, 1)])];
         let leaves = |slot: u64| {
-            let mut judge = judge_of([37, 30, 30, 0, 3]);
-            last(&mut judge, &elsewhere).expect("fine");
-            last(&mut judge, &[(0, 0, &[(8, 1)]), (0, 1, &[(slot, 1)])])
+            let mut checker = checker_of([37, 30, 30, 0, 3]);
+            last(&mut checker, &elsewhere).expect("fine");
+            last(&mut checker, &[(0, 0, &[(8, 1)]), (0, 1, &[(slot, 1)])])
         };
         found("PromiseBroken", leaves(10));
         assert_eq!(leaves(11), Ok(()), "the vote for 8 binds through 10");
@@ -562,10 +565,10 @@ mod tests {
     fn the_root_that_a_vote_names_is_on_its_line() {
         let rooted = |version, slot| {
             let vote = VoteOnWire { root: Some(3), ..vote(0, version, &[(slot, 1)]) };
-            let mut judge = judge();
+            let mut checker = checker();
             // Slot 3 was skipped on the way to this block.
-            judge.block(Slot::new(41), hash(41, 2), key(2, 1)).expect("a new block");
-            judge.vote(0, &vote)
+            checker.block(Slot::new(41), hash(41, 2), key(2, 1)).expect("a new block");
+            checker.vote(0, &vote)
         };
         assert_eq!(rooted(1, 4), Ok(()));
         found("PromiseBroken", rooted(2, 41));
@@ -575,63 +578,66 @@ mod tests {
     fn a_promise_may_be_deeper_than_the_votes_that_were_heard_and_never_less_deep() {
         // A vote that was decided before a crash and never sent has deepened the lockouts of the others.
         let votes: &[Told<'_>] = &[(0, 0, &[(1, 2), (2, 1)]), (0, 0, &[(1, 4), (2, 3), (4, 1)])];
-        assert_eq!(last(&mut judge(), votes), Ok(()));
+        assert_eq!(last(&mut checker(), votes), Ok(()));
         let votes: &[Told<'_>] = &[(0, 0, &[(1, 3), (2, 2)]), (0, 0, &[(1, 3), (2, 2), (3, 1)])];
-        assert_eq!(last(&mut judge(), votes), Ok(()), "as deep as promise");
+        assert_eq!(last(&mut checker(), votes), Ok(()), "as deep as promise");
         let votes: &[Told<'_>] = &[(0, 0, &[(1, 4), (2, 3)]), (0, 0, &[(1, 4), (2, 2), (3, 1)])];
-        found("NoTower", last(&mut judge(), votes));
+        found("NoTower", last(&mut checker(), votes));
     }
 
     #[test]
     fn exactly_38_percent_are_no_proof_and_exactly_two_thirds_neither_confirm_nor_bury() {
-        let leaves = |bound| {
+        let leaves = |locked_out| {
             let votes: &[Told<'_>] = &[(0, 0, &[(2, 1)]), (1, 1, &[(5, 1)]), (0, 1, &[(9, 1)])];
-            last(&mut judge_of([30, bound, 70 - bound, 0, 0]), votes)
+            last(&mut checker_of([30, locked_out, 70 - locked_out, 0, 0]), votes)
         };
         found("NoSwitchProof", leaves(38));
         assert_eq!(leaves(39), Ok(()));
         let nine: Vec<(u64, u32)> = (1..=9).map(|slot| (slot, 10 - slot as u32)).collect();
         for (stakes, enough) in [([40, 20, 30, 0, 0], false), ([41, 20, 29, 0, 0], true)] {
             let votes: &[Told<'_>] = &[(0, 0, &[(1, 1)]), (1, 0, &[(1, 1)])];
-            let mut judge = judge_of(stakes);
-            last(&mut judge, votes).expect("fine");
-            assert_eq!(judge.clone().confirmed(2, Slot::new(1), hash(1, 0)).is_ok(), enough, "{stakes:?}");
-            assert_eq!(last(&mut judge, &[(0, 0, &nine)]).is_ok(), enough, "{stakes:?}");
+            let mut checker = checker_of(stakes);
+            last(&mut checker, votes).expect("fine");
+            assert_eq!(checker.clone().confirmed(2, Slot::new(1), hash(1, 0)).is_ok(), enough, "{stakes:?}");
+            assert_eq!(last(&mut checker, &[(0, 0, &nine)]).is_ok(), enough, "{stakes:?}");
         }
     }
 
     #[test]
     fn confirmations_on_one_line_are_fine_in_any_order_and_what_is_rooted_needs_no_votes() {
-        let mut judge = judge();
-        last(&mut judge, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (0, 0, &[(2, 2), (3, 1)]), (1, 0, &[(2, 2), (3, 1)])])
-            .expect("fine");
-        assert_eq!(judge.confirmed(0, Slot::new(3), hash(3, 0)), Ok(()));
-        assert_eq!(judge.confirmed(1, Slot::new(2), hash(2, 0)), Ok(()), "who hears late tells late");
-        assert_eq!(judge.root(0, Slot::new(5), hash(5, 0)), Ok(()));
-        assert_eq!(judge.confirmed(2, Slot::new(4), hash(4, 0)), Ok(()), "its votes ran out before they left");
-        found("Unconfirmed", judge.confirmed(2, Slot::new(6), hash(6, 0)));
+        let mut checker = checker();
+        last(
+            &mut checker,
+            &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (0, 0, &[(2, 2), (3, 1)]), (1, 0, &[(2, 2), (3, 1)])],
+        )
+        .expect("fine");
+        assert_eq!(checker.confirmed(0, Slot::new(3), hash(3, 0)), Ok(()));
+        assert_eq!(checker.confirmed(1, Slot::new(2), hash(2, 0)), Ok(()), "who hears late tells late");
+        assert_eq!(checker.root(0, Slot::new(5), hash(5, 0)), Ok(()));
+        assert_eq!(checker.confirmed(2, Slot::new(4), hash(4, 0)), Ok(()), "its votes ran out before they left");
+        found("Unconfirmed", checker.confirmed(2, Slot::new(6), hash(6, 0)));
     }
 
     #[test]
     fn a_restart_of_all_frees_everybody() {
-        let mut judge = judge();
-        last(&mut judge, &[(0, 0, &[(2, 1)])]).expect("fine");
-        judge.root(0, Slot::new(2), hash(2, 0)).expect("fine");
-        let mut bound = judge.clone();
-        found("RootConflict", bound.root(1, Slot::new(2), hash(2, 1)));
-        found("PromiseBroken", last(&mut bound, &[(0, 1, &[(3, 1)])]));
-        judge.restarted();
-        assert_eq!(judge.root(1, Slot::new(2), hash(2, 1)), Ok(()));
-        assert_eq!(last(&mut judge, &[(0, 1, &[(3, 1)])]), Ok(()));
+        let mut checker = checker();
+        last(&mut checker, &[(0, 0, &[(2, 1)])]).expect("fine");
+        checker.root(0, Slot::new(2), hash(2, 0)).expect("fine");
+        let mut locked_out = checker.clone();
+        found("RootConflict", locked_out.root(1, Slot::new(2), hash(2, 1)));
+        found("PromiseBroken", last(&mut locked_out, &[(0, 1, &[(3, 1)])]));
+        checker.restarted();
+        assert_eq!(checker.root(1, Slot::new(2), hash(2, 1)), Ok(()));
+        assert_eq!(last(&mut checker, &[(0, 1, &[(3, 1)])]), Ok(()));
     }
 
     #[test]
     fn equal_blocks_give_equal_hashes_and_have_one_parent() {
-        let mut judge = judge();
-        assert_eq!(judge.executed(0, Slot::new(2), hash(2, 9), hash(2, 0)), Ok(()));
-        assert_eq!(judge.executed(1, Slot::new(2), hash(2, 9), hash(2, 0)), Ok(()));
-        found("HashesDiffer", judge.executed(2, Slot::new(2), hash(2, 9), hash(2, 1)));
-        assert_eq!(judge.block(Slot::new(3), hash(3, 0), key(2, 0)), Ok(()));
-        found("TwoParents", judge.block(Slot::new(3), hash(3, 0), key(2, 1)));
+        let mut checker = checker();
+        assert_eq!(checker.executed(0, Slot::new(2), hash(2, 9), hash(2, 0)), Ok(()));
+        assert_eq!(checker.executed(1, Slot::new(2), hash(2, 9), hash(2, 0)), Ok(()));
+        found("HashesDiffer", checker.executed(2, Slot::new(2), hash(2, 9), hash(2, 1)));
+        assert_eq!(checker.block(Slot::new(3), hash(3, 0), key(2, 0)), Ok(()));
+        found("TwoParents", checker.block(Slot::new(3), hash(3, 0), key(2, 1)));
     }
 }

@@ -1,8 +1,8 @@
 //! The rules for a vote (protocol/votes.md#lockouts, protocol/votes.md#casting), implemented independently.
 
 use super::{
-    Checker, Promise, Violation, Votes,
-    stack::{is_tower, last_bound, push},
+    Checker, SentVote, Violation, Votes,
+    stack::{is_tower, last_locked_out, push},
     voters::Voters,
 };
 use crate::tree::BlockId;
@@ -13,7 +13,7 @@ const SHALLOW: usize = 8;
 
 impl Checker {
     /// Judges an honest voter's vote against everything that was sent before it.
-    pub(super) fn judge(&self, node: usize, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
+    pub(super) fn check_vote(&self, node: usize, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
         let voted = self.slot(block);
         if !is_tower(&vote.slots) || vote.slots.iter().any(|(slot, _)| Some(*slot) <= vote.root) {
             return Err(Violation::NoTower { node, voted, slots: vote.slots.clone() });
@@ -25,7 +25,7 @@ impl Checker {
             off_line = Some((slot, count)).filter(|_| self.slot(at).get() != slot).or(off_line);
         }
         if let Some((slot, count)) = off_line {
-            let until = Slot::new(last_bound(slot, count));
+            let until = Slot::new(last_locked_out(slot, count));
             return Err(Violation::PromiseBroken { node, promise: Slot::new(slot), until, voted });
         }
         if root <= voted && !self.is_on_line(block, root) {
@@ -45,7 +45,7 @@ impl Checker {
 
     /// Whether the tower is what the previous one and the new votes add up to. It may include votes that were decided
     /// but never sent because the node crashed: they only deepen lockouts.
-    fn follows(&self, before: &Promise, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
+    fn follows(&self, before: &SentVote, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
         let (node, voted, root) = (before.voter, self.slot(block), vote.root.unwrap_or(0));
         let last = self.slot(before.block);
         if voted < last || root < before.root {
@@ -61,14 +61,14 @@ impl Checker {
             push(&mut stack, slot);
         }
         for (slot, count) in stack {
-            match vote.slots.iter().find(|(promise, _)| *promise == slot) {
-                Some(&(_, promise)) if promise < count => {
+            match vote.slots.iter().find(|(voted, _)| *voted == slot) {
+                Some(&(_, confirmations)) if confirmations < count => {
                     return Err(Violation::NoTower { node, voted, slots: vote.slots.clone() });
                 }
                 Some(_) => {}
                 None if slot <= root && self.is_on_line(block, Slot::new(slot)) => {}
                 None => {
-                    let until = Slot::new(last_bound(slot, count));
+                    let until = Slot::new(last_locked_out(slot, count));
                     return Err(Violation::PromiseBroken { node, promise: Slot::new(slot), until, voted });
                 }
             }
@@ -82,7 +82,7 @@ impl Checker {
         if self.tree.descends(to, from) || self.lost(node, from, to) {
             return Ok(());
         }
-        let (stake, total) = self.bound_elsewhere(from, to, self.promises.iter().rev());
+        let (stake, total) = self.locked_out_elsewhere(from, to, self.sent_votes.iter().rev());
         if is_proof((stake, total)) {
             return Ok(());
         }
@@ -91,11 +91,11 @@ impl Checker {
 
     /// Returns the stake that was locked out on forks other than that of `from` and counts for leaving `from` for `to`,
     /// and the total stake. Both are for the epoch of `to`. Only the votes that are `seen` count.
-    pub(super) fn bound_elsewhere<'a>(
+    pub(super) fn locked_out_elsewhere<'a>(
         &self,
         from: BlockId,
         to: BlockId,
-        seen: impl Iterator<Item = &'a Promise>,
+        seen: impl Iterator<Item = &'a SentVote>,
     ) -> (u64, u64) {
         let last = self.slot(from).get();
         let counts =
@@ -103,21 +103,21 @@ impl Checker {
         let mut known = vec![None; self.tree.all().len()];
         let mut on_line = vec![false; known.len()];
         self.tree.line(from).for_each(|block| on_line[block] = true);
-        let mut bound = Voters::default();
-        for promise in seen {
-            if bound.contains(promise.voter) || on_line[promise.block] {
+        let mut locked_out = Voters::default();
+        for sent in seen {
+            if locked_out.contains(sent.voter) || on_line[sent.block] {
                 continue;
             }
-            let mut at = promise.block;
-            for &(slot, _) in promise.stack.iter().rev().filter(|(slot, count)| last_bound(*slot, *count) >= last) {
+            let mut at = sent.block;
+            for &(slot, _) in sent.stack.iter().rev().filter(|(slot, count)| last_locked_out(*slot, *count) >= last) {
                 at = self.tree.not_above(at, Slot::new(slot));
                 let counts = self.slot(at).get() == slot && *known[at].get_or_insert_with(|| counts(at));
                 if counts {
-                    bound.insert(promise.voter);
+                    locked_out.insert(sent.voter);
                 }
             }
         }
-        self.stake(bound, self.slot(to))
+        self.stake(locked_out, self.slot(to))
     }
 
     /// The other versions of a block.
@@ -158,6 +158,6 @@ fn share((stake, total): (u64, u64)) -> f64 {
 }
 
 /// Whether this much stake, locked out on other forks, allows a voter to leave its own.
-pub(super) fn is_proof(bound: (u64, u64)) -> bool {
-    share(bound) > 0.38
+pub(super) fn is_proof(locked_out: (u64, u64)) -> bool {
+    share(locked_out) > 0.38
 }

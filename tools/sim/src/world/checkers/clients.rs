@@ -12,7 +12,7 @@ use sundog_types::{Signature, Slot, alpenglow::Vote};
 #[derive(Default)]
 pub(crate) struct ClientChecker {
     /// The nodes that may cast their votes long after their time, so that their `processed` blocks are not checked.
-    pub(crate) liars: BTreeSet<usize>,
+    pub(crate) byzantine: BTreeSet<usize>,
     /// The block that each running node last voted for.
     last_votes: BTreeMap<usize, Slot>,
     /// The first view of each node that included that block: the root, and the fork above it.
@@ -60,7 +60,7 @@ impl ClientChecker {
             self.expired.extend(mark.lost().map(|signature| (host, *signature)));
         }
 
-        if self.liars.contains(&host) {
+        if self.byzantine.contains(&host) {
             return;
         }
         let Some(&voted) = self.last_votes.get(&host).filter(|voted| **voted > view.root) else { return };

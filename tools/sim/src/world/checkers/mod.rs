@@ -11,7 +11,7 @@ mod tower;
 use super::{config::Setup, config::WorldConfig, host::Host};
 use crate::votes::{
     self, Violation,
-    checker::{Blocker, Standstill, find_blocker},
+    checker::{Blocker, HaltCause, find_blocker},
     halt::HaltWatch,
 };
 use crate::votor;
@@ -30,7 +30,7 @@ pub(crate) struct Checkers {
     /// Set by the stress search.
     pub(crate) clients: Option<clients::ClientChecker>,
     /// Why the last recovery ended in a halt that the protocol permits, if it did.
-    pub(crate) permitted_halt: Option<Standstill>,
+    pub(crate) permitted_halt: Option<HaltCause>,
     /// The validator that each twin impersonates, by the twin's host.
     twins: BTreeMap<usize, usize>,
     /// The hosts that were made to break the voting rules.
@@ -69,8 +69,8 @@ impl Checkers {
         // Alpenglow confirms blocks with certificates, so the rule of optimistic confirmation does not apply.
         let has_certificate = self.votor.is_some() && matches!(event, Event::Confirmed { .. });
         // A liar's node may adopt the votes of its twin, and with them a root that it has never replayed.
-        let is_liars_root = self.distrusted.contains(&index) && matches!(event, Event::Rooted { .. });
-        if !has_certificate && !is_liars_root {
+        let is_byzantine_root = self.distrusted.contains(&index) && matches!(event, Event::Rooted { .. });
+        if !has_certificate && !is_byzantine_root {
             self.tower.hear(|checker| tower::check_event(checker, index, &hosts[index], event));
         }
 

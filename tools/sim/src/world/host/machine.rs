@@ -5,7 +5,7 @@
 
 use super::{Host, disk::WriteOutcome, hashing::Hashing};
 use crate::{
-    fake_signatures::RepairStamper,
+    fake_signatures::FakeRepairSigner,
     world::{config::Setup, event::Event},
 };
 use rand::Rng as _;
@@ -72,7 +72,7 @@ impl Host {
     pub(crate) fn start(&mut self, boot: Boot, scheme: Scheme, now: Now) -> Result<Effects<Effect>, BootError> {
         let recorder = Recorder::new(boot.recorder());
         self.process.hashing.set_pace(boot.recorder());
-        let signer = Arc::new(RepairStamper::new(&self.identity, scheme));
+        let signer = Arc::new(FakeRepairSigner::new(&self.identity, scheme));
         let (mut node, mut effects) = boot.start_with(signer, self.faults.clock.read(now))?;
 
         let mut timing = Timing::default();

@@ -39,7 +39,7 @@ impl Cluster {
         let config =
             WorldConfig { seed: SEED, stakes: stakes.to_vec(), fanout: Some(FANOUT), ..WorldConfig::default() };
         let mut cluster = Self(World::with_setup(config, setup));
-        cluster.0.start_film();
+        cluster.0.start_journal();
         cluster.run(3_000);
         cluster
     }

@@ -6,7 +6,7 @@ use sundog_faults::{FaultCommand, LinkFaults, LinkOrder};
 use sundog_scenario::{At, RECOVERS, Scenario, Step};
 use sundog_types::compact::CompactSort;
 
-/// Periods one after the other in which the network is whole, parted in two or three, or cut one way.
+/// Periods one after the other in which the network is whole, partitioned in two or three, or cut one way.
 pub fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, longest: u64) -> Vec<Step> {
     let (mut steps, mut slot) = (Vec::new(), slots.start + rng.gen_range(0..16));
     while slot < slots.end {

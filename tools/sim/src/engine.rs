@@ -1,8 +1,8 @@
 //! What every world has, whatever its hosts are: virtual time, one queue of events, one network, a history, and machines
 //! that these drive.
 //!
-//! A host is a whole node, or consensus, Turbine or gossip alone. A world holds its hosts, and says what an event does to
-//! them and what becomes of what their machines ask for ([`Play`]); everything else about a run is here.
+//! A host is a full validator, or consensus, Turbine or gossip alone. A world holds its hosts, and says what an event
+//! does to them and what becomes of what their machines ask for ([`Play`]); everything else about a run is here.
 
 use crate::{Network, cuts::Cuts, invariants::Delivery};
 use rand::SeedableRng as _;
@@ -116,12 +116,12 @@ pub struct Engine<E> {
     timers: Vec<Option<u64>>,
     /// Everything happens at multiples of this time, in microseconds: fewer buckets make large worlds faster.
     grain_us: u64,
-    /// Whether what happens at the same time happens host by host: a host's data is then more often in the processor's
+    /// Whether what happens at the same time happens host by host: a host's data is then more often in the CPU's
     /// cache when it is needed.
     pub(crate) by_host: bool,
     /// How datagrams are treated.
     pub(crate) network: Network,
-    /// Who reaches whom.
+    /// Which hosts reach each other.
     pub(crate) cuts: Cuts,
     /// The random numbers for delays and losses.
     rng: ChaCha8Rng,
@@ -222,7 +222,7 @@ impl<E> Engine<E> {
             while let Some((host, event)) = self.current.next() {
                 self.delivered += 1;
                 let passed = self.passed_us();
-                // The timer may have been set anew since.
+                // The timer may have been set again since.
                 if event.is_some() || self.timer(host).take_if(|at| *at == passed).is_some() {
                     return Some((host, event));
                 }
@@ -265,7 +265,7 @@ impl<E> Engine<E> {
         self.history.update(bytes);
     }
 
-    /// The running hash of everything witnessed so far.
+    /// The running hash of everything that was added to the history so far.
     #[must_use]
     pub fn history(&self) -> Hash {
         Hash::new_from_array(self.history.clone().finalize().into())

@@ -22,7 +22,7 @@ fn fake_signature(identity: &Pubkey, message: &[u8]) -> Signature {
 // Released signatures fix the name of the definition.
 pub use self::StampingSigner as FakeSigner;
 
-/// Signs blocks and gossip values with real signatures, but pings, pongs, prunes and repair requests with stamps.
+/// Signs blocks and gossip values with real signatures, but pings, pongs, prunes and repair requests with fake ones.
 pub struct StampingSigner(Identity);
 
 impl FakeSigner {
@@ -52,7 +52,7 @@ impl Sign for FakeSigner {
     }
 }
 
-/// The signer of a whole node. It stamps only its repair requests, and takes really signed ones too.
+/// The signer of a full validator. It fakes only the signatures of repair requests, and accepts real ones too.
 pub(crate) struct FakeRepairSigner(Identity, Scheme);
 
 impl FakeRepairSigner {

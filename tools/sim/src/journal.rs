@@ -1,4 +1,4 @@
-//! What the simulations share to record a *film*: a journal of notes that the dashboard can play back.
+//! What the simulations share to write a run's journal: the notes that the dashboard plays back.
 
 use crate::cuts::Cuts;
 use sundog_watch::{About, Batch, Journal, Link, Member, Network, NodeId, Note, NoteKind};

@@ -4,7 +4,7 @@
 //!
 //! ```text
 //!   queue (time, order) --> Node::handle --> effects --> network (delay, loss) / work (drawn duration) / disk --> queue
-//!                 every delivered event --> running hash: the witness that a seed gives one history
+//!                 every delivered event --> running hash: the proof that a seed gives one history
 //! ```
 //!
 //! Five simulations share that engine, each in its own folder. `world/` runs full validators, for which [`chaos`] draws

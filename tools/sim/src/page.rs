@@ -1,9 +1,9 @@
-//! Figures for readers: tables, and where they go in the documentation.
+//! Measurements for the manual: tables, and where they go in the documentation.
 
 // Released signatures fix the name of the definition.
 pub use self::Place as TableMarkers;
 
-/// The place of a table in a page, marked by the lines around it.
+/// The two lines that mark where a table is in a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Place {
     /// The line before the table.
@@ -13,7 +13,7 @@ pub struct Place {
 }
 
 impl TableMarkers {
-    /// Returns the page with the table in this place replaced, or `None` if the page has no such place.
+    /// Returns the page with the table between these markers replaced, or `None` if the page lacks them.
     #[must_use]
     pub fn insert(&self, page: &str, table: &str) -> Option<String> {
         let Self { begin, end } = self;
@@ -55,7 +55,7 @@ mod tests {
     fn a_table_finds_its_place() {
         let markers = TableMarkers { begin: "<!-- begin -->", end: "<!-- end -->" };
         let page = "# A\n\n<!-- begin -->\nold\n<!-- end -->\n\nmore\n";
-        let written = markers.insert(page, "new\n").expect("it has the place");
+        let written = markers.insert(page, "new\n").expect("it has the markers");
         assert_eq!(written, "# A\n\n<!-- begin -->\nnew\n<!-- end -->\n\nmore\n");
         assert_eq!(markers.insert(&written, "new\n").as_deref(), Some(written.as_str()));
         assert_eq!(markers.insert("# A\n", "new\n"), None);

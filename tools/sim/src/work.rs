@@ -19,7 +19,7 @@ const SETS_MAX: usize = 256;
 ///
 /// A signature is valid or not, whoever asks. If a set decodes from some of its shreds, it decodes to the same from any
 /// others, because one signed root covers them all (except for the retransmitter's signature, which every node
-/// overwrites). So the shreds are kept and handed out again. A set that does not decode is tried anew each time.
+/// overwrites). So the shreds are kept and handed out again. A set that does not decode is tried again each time.
 #[derive(Debug, Default)]
 pub(super) struct Work {
     pub(crate) verified: BTreeMap<(Hash, Signature, Pubkey), bool>,

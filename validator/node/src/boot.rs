@@ -420,7 +420,7 @@ fn earlier_versions(forks: &HardForks, genesis: &Hash) -> Vec<(Slot, u16)> {
     versions
 }
 
-/// The shreds above the root that the ledger holds, by slot: what a restarted node executes again.
+/// The shreds above the root that the ledger holds, by slot: what a restarted node replays.
 ///
 /// # Errors
 /// If the storage fails.

@@ -40,7 +40,7 @@ pub enum Event {
     Dead { slot: Slot, why: String },
     /// A vote for a slot left this node; `root` is the tower's.
     Voted { slot: Slot, root: Slot, vote: Arc<VoteOnWire> },
-    /// A validator with stake cast a newer vote than was known of it, in the transaction with this signature.
+    /// A staked validator cast a newer vote than was known of it, in the transaction with this signature.
     VoteSeen { vote: Arc<VoteOnWire>, signature: Signature },
     /// The tower's root moved.
     Rooted { slot: Slot },
@@ -70,7 +70,7 @@ pub enum Event {
     Leaderless(Leaderless),
     /// Gossip found a problem that keeps this node apart from others.
     Gossip(sundog_gossip::Trouble),
-    /// The leader of a slot signed two versions of it, as this contradiction shows.
+    /// The leader of a slot equivocated, as this contradiction shows.
     Duplicate { slot: Slot, why: String },
     /// Under Alpenglow, this node cast a vote, which makes it `mine`, or verified a peer's.
     Ballot { voter: Pubkey, vote: Vote, mine: bool },

@@ -169,7 +169,7 @@ impl Observer {
             transactions: others().count() as u64,
             last: others().next_back().map(|executed| executed.signature().to_string()),
         });
-        // An own block that is executed again after a restart was made of shreds.
+        // A block of ours that is replayed after a restart was made of shreds.
         if meta.last_index.is_none()
             && self
                 .view

@@ -81,7 +81,7 @@ pub(crate) struct LivenessPolicy {
     pub(crate) stops_waiting_for_stalled_forks: bool,
     /// Until its first vote, a node must pass the checks for a first block in every leader slot.
     pub(crate) must_vote_to_keep_leading: bool,
-    /// Gulf Stream is told when the block to build on changes, so that it can pass on what it held for our slot.
+    /// Gulf Stream is told when the block to build on changes, so that it can forward what it held for our slot.
     pub(crate) forwards_when_overtaken: bool,
     /// The slot clock can stand still for stalls and slow blocks. [`crate::Timing`] decides for which.
     pub(crate) waits_for_slow_blocks: bool,

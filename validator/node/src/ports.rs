@@ -40,7 +40,7 @@ pub enum Input {
     Sync(sundog_turbine::sync::Input),
     /// This node serves a snapshot with this hash in its name, and tells others in gossip.
     Snapshot { slot: Slot, hash: Hash },
-    /// The oldest root that this node serves. Whoever starts from it needs the blocks after it.
+    /// The oldest root that this node serves. A node that starts from it needs the blocks after it.
     Serves { oldest: Slot },
     /// Payloads of shreds from the ledger directory, in order, after a restart.
     Stored { shreds: Vec<Bytes> },
@@ -63,14 +63,14 @@ pub enum Effect {
     Run(Job),
     /// Tell the Proof of History recorder.
     Poh(RecorderInput),
-    /// Change the ledger, all at once or not at all. If `durable` is set, make the changes durable, then answer
+    /// Change the ledger, all at once or not at all. If `durable` is set, make the changes durable, then respond with
     /// [`Input::Durable`] with this id.
     Write { batch: Batch, durable: Option<u64> },
     /// Write the transactions and details of a block into the ledger, in order with the other writes: [`transactions_batch`].
     WriteTransactions(Arc<FrozenBlock>),
-    /// Replace the tower file durably, then answer [`Input::Durable`] with this id.
+    /// Replace the tower file durably, then respond with [`Input::Durable`] with this id.
     SaveTower { id: u64, bytes: Vec<u8> },
-    /// Give readers a new view of the node.
+    /// Give RPC clients a new view of the node.
     Publish(Arc<View>),
     /// Tell subscribers and the log what happened.
     Event(Event),

@@ -3,7 +3,7 @@
 //! ```text
 //!   ledger: root R --- blocks --- S --- blocks above          --hard-fork S
 //!                                 |          +--> purged, with the votes for them
-//!                                 +--> executed again, hashed with the hard fork, and made the root
+//!                                 +--> replayed, hashed with the hard fork, and made the root
 //! ```
 //!
 //! Everything above the slot is forgotten: blocks, and the votes in the tower file. Both matter only on the old chain,
@@ -115,7 +115,7 @@ pub(super) fn is_here(ledger: &Ledger, root: &Bank, slot: Slot) -> Result<bool, 
     Ok(slot == root.slot() || blocks_above(ledger, root.slot())?.contains_key(&slot))
 }
 
-/// Works out the state of a ledger that goes back to `slot`: the blocks up to there are executed again on its rooted
+/// Works out the state of a ledger that goes back to `slot`: the blocks up to there are replayed on its rooted
 /// bank.
 ///
 /// # Errors

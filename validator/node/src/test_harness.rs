@@ -1,5 +1,5 @@
-//! One node on a bench, for tests that look inside it: its jobs, its disk and its recorder answer at once, and nobody
-//! else is there. Blocks of other leaders are made here, and so are votes.
+//! One node in a harness, for tests that look inside it: its jobs, its disk and its recorder respond at once, and
+//! nobody else is there. Blocks of other leaders are made here, and so are votes.
 
 use crate::{
     Effect, Event, Input, Node,
@@ -63,7 +63,7 @@ impl TestHarness {
         harness
     }
 
-    /// Gives the node an input, and answers to all that comes of it.
+    /// Gives the node an input, and carries out all effects that follow.
     pub(super) fn give(&mut self, input: Input) {
         let mut out = Vec::new();
         self.handle(input, &mut out);

@@ -1,4 +1,4 @@
-//! What readers see of a node: an immutable view, replaced whole.
+//! What RPC clients see of a node: an immutable view, replaced whole.
 
 use crate::{
     activity::Activity,
@@ -42,7 +42,7 @@ const SAMPLE_SECONDS: u16 = 60;
 /// microseconds per thousand nodes.
 const GOSSIP_EVERY: Duration = Duration::from_secs(1);
 
-/// How busy the chain was during a stretch of time.
+/// How busy the chain was during a period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sample {
     /// The slot at its end.
@@ -79,13 +79,13 @@ pub struct View {
     pub clock_slot: Slot,
     /// The registry, this node included.
     pub peers: Arc<Vec<Peer>>,
-    /// Who leads when.
+    /// The leader schedule.
     pub leaders: Arc<Leaders>,
     /// How many slots a node may be behind and still say that it keeps up.
     pub health_distance_slots: u64,
     /// Newest first.
     pub samples: Arc<Vec<Sample>>,
-    /// Who is online, while the node waits for enough of the stake after a restart of the cluster.
+    /// The online stake, while the node waits for enough of the stake after a restart of the cluster.
     pub waiting: Option<OnlineStake>,
     /// Set while the cluster has no leaders left.
     pub leaderless: Option<Leaderless>,

@@ -23,14 +23,14 @@ const NAMED_MAX: usize = 8;
 #[derive(Clone, Debug)]
 pub(super) struct Wait {
     reported: Option<Now>,
-    /// Who was online at the last look.
+    /// The online stake at the last check.
     pub(super) online_stake: OnlineStake,
 }
 
 // Released signatures fix the name of the definition.
 pub use self::Attendance as OnlineStake;
 
-/// Who is online.
+/// How much of the stake is online, and which nodes are missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Attendance {
     /// The slot waited at.
@@ -39,9 +39,9 @@ pub struct Attendance {
     pub present: u128,
     /// Stake of all, in lamports.
     pub total: u128,
-    /// Nodes with stake that are not in gossip, with their stake, the largest first.
+    /// Staked nodes that are not in gossip, with their stake, the largest first.
     pub missing: Vec<(Pubkey, u64)>,
-    /// Addresses of nodes with stake that are on another shred version, and on which.
+    /// Addresses of staked nodes that are on another shred version, and on which.
     pub elsewhere: BTreeMap<SocketAddr, u16>,
 }
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use sundog_faults::{FaultCommand, Order};
 use sundog_scenario::{Action, Protocol, Scenario};
 
-/// Tower BFT's scenario for the seed, without the lies that would make a fifth of the stake Byzantine. Beyond that bound
-/// Alpenglow promises nothing: a leader with 40 % gets its own invalid block certified.
+/// Tower BFT's scenario for the seed, without the faults that would make a fifth of the stake Byzantine. Beyond that
+/// bound Alpenglow guarantees nothing: a leader with 40 % gets its own invalid block certified.
 #[must_use]
 pub fn alpenglow_scenario(config: &ChaosConfig) -> Scenario {
     let mut scenario = super::scenario(config);

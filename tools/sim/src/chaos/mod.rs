@@ -1,6 +1,6 @@
-//! Whole nodes under chaos drawn from a seed, watched by the judge: partitions, power cuts, bad packets, slow and full
-//! disks, jumping clocks, older clients and lying leaders.
-//! Then everything heals, and all nodes must agree.
+//! Full validators under chaos drawn from a seed, watched by the checkers: partitions, power cuts, bad packets, slow
+//! and full disks, jumping clocks, older clients and Byzantine leaders. Then everything heals, and all nodes must
+//! agree.
 //!
 //! ```text
 //!   seed --> Scenario: stakes, what happens at which slot --> World, slot by slot --> healed --> Recovery
@@ -48,7 +48,7 @@ pub struct ChaosOutcome {
     pub seed: u64,
     /// Stakes of the nodes, in SOL.
     pub stakes: Vec<u64>,
-    /// How a leader lied, if one did.
+    /// How a leader misbehaved, if one did.
     pub lie: Option<&'static str>,
     /// Slots that passed in all.
     pub slots: u64,

@@ -23,7 +23,7 @@ const STEP_MS: usize = 50;
 const STEPS: usize = 81;
 /// Time for the nodes to find each other before the first vote.
 const MEET: Duration = Duration::from_secs(16);
-/// The period of the voters' first votes: short enough for fewer than the twenty after which relayers are judged.
+/// The period of the voters' first votes: short enough for fewer than the twenty after which relayers are scored.
 const FRESH: Duration = Duration::from_secs(4);
 /// Votes from the last part of the window are not counted, since they are still spreading.
 const TAIL: Duration = Duration::from_secs(5);
@@ -85,7 +85,7 @@ pub struct Spread {
     pub votes: usize,
     /// Rounds of 100 ms until votes had reached 50, 99 and 100 percent of the nodes. `None` if they had not by the end.
     pub rounds: [Option<f64>; 3],
-    /// Share of the nodes that had a vote by the end. A vote lives for 12 slots before another takes its place.
+    /// Share of the nodes that had a vote by the end. A vote lives for 12 slots before another evicts it.
     pub reached: f64,
     /// Share of the nodes that had a vote after each half round.
     pub curve: Vec<f64>,

@@ -7,9 +7,9 @@
 //!   votes, epoch slots, churn -> Input ----------------------------+
 //! ```
 //!
-//! Signatures of values are real, and each is verified once for all nodes; pings, pongs and prunes carry stamps, which
-//! are cheaper. With [`GossipWorldConfig::tracked`] membership is given and the tables hold the values of only a few
-//! nodes, since ten thousand tables of ten thousand nodes do not fit in memory.
+//! Signatures of values are real, and each is verified once for all nodes; pings, pongs and prunes carry fake ones,
+//! which are cheaper. With [`GossipWorldConfig::tracked`] membership is given and the tables hold the values of only a
+//! few nodes, since ten thousand tables of ten thousand nodes do not fit in memory.
 //!
 //! [`measure`] sends votes through a world and makes a row of the table in `docs/essays/gossip.md`.
 

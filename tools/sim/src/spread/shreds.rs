@@ -35,7 +35,7 @@ impl StoredShreds {
         Self { shared, sets: Mutex::default() }
     }
 
-    /// Stores data shreds. Code shreds are left out, since no node asks for them. A second version of a set replaces
+    /// Stores data shreds. Coding shreds are left out, since no node asks for them. A second version of a set replaces
     /// the first.
     pub(crate) fn store(&self, shreds: &[Shred<Signed>]) {
         let (mut sets, mut books) = (locked(&self.sets), locked(&self.shared));

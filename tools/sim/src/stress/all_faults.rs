@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   slot length 0 ........ 60 .................... 160 .......
-//!   the minority: slow, dawdling, down or lying -------->
+//!   the minority: slow, dawdling, down or Byzantine ---->
 //!                          everybody: network, crashes, load ------>
 //! ```
 //!
@@ -20,7 +20,7 @@ use sundog_faults::{Fault, Flaw, Withheld};
 use sundog_runtime::genesis::leaders_ahead;
 use sundog_types::{compact::CompactSort, cost::UNITS_MAX};
 
-/// When the minority's troubles begin, and when all others do.
+/// When the minority's disruptions begin, and when all others do.
 const EARLY: Range<u32> = 0..20;
 const LATE: Range<u32> = 60..160;
 /// The stake of all validators at the start, in SOL.
@@ -81,7 +81,7 @@ struct Draw {
     rng: ChaCha8Rng,
     /// How many hosts have stake. Twins and joining nodes come after them.
     validators: usize,
-    /// The validator of the minority that may lie. It has less stake than the protocol tolerates of liars.
+    /// The validator of the minority that may be Byzantine. Its stake is below what the protocol tolerates.
     suspect: usize,
 }
 
@@ -94,7 +94,7 @@ impl Draw {
         // From a localnet's share of a core to several times what the host can do.
         self.plan.hashing_ms = self.plan.slot_ms * pick(rng, &[2, 2, 2, 2, 2, 2, 2, 60, 150, 800]) / 100;
 
-        // Optimistic confirmation tolerates 4% of liars, Alpenglow under a fifth, and a root under a third.
+        // Optimistic confirmation tolerates 4% of Byzantine stake, Alpenglow under a fifth, and a root under a third.
         let most = if self.plan.alpenglow { 19 } else { 32 };
         let suspect = TOTAL_SOL * pick(rng, &[3, most / 2, most - 2, most]) / 100;
         let shares = match rng.gen_range(0..3) {
@@ -275,14 +275,15 @@ impl Draw {
         self.plan
     }
 
-    /// The liar falls silent once its other troubles are over, so the honest validators must recover by themselves.
+    /// The Byzantine validator falls silent once its other disruptions are over, so the honest validators must recover
+    /// by themselves.
     fn departure(&mut self) {
         let own = self.plan.episodes.iter().filter(|episode| episode.trouble.hosts().contains(&self.suspect));
         let start = own.map(|episode| episode.start + episode.length).max().unwrap_or_default();
         self.plan.add(start, 0, Disruption::Departure { host: self.suspect });
     }
 
-    /// Adds what the plain stress search would draw for these validators, among the late troubles.
+    /// Adds what the plain stress search would draw for these validators, among the late disruptions.
     fn borrow(&mut self, draw: fn(&mut Plan, &mut ChaCha8Rng)) {
         let mut plain = Plan::calm(self.plan.seed);
         plain.stakes = self.plan.stakes[..self.validators].to_vec();

@@ -113,7 +113,7 @@ impl Client {
 
         for mut sent in std::mem::take(&mut self.pending) {
             let Sent { host, signature, .. } = sent;
-            // Its blockhash may be that of a confirmed block which liars have got abandoned.
+            // Its blockhash may be that of a confirmed block that Byzantine validators caused to be abandoned.
             sent.was_cut_off |= world.checkers.tower.abandoned > 0;
             sent.was_cut_off |= is_obstructed(host) || confirmed_bank(world, host).is_none();
             if let Some((_, result)) = newest.signature_status(&signature) {

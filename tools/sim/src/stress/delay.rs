@@ -15,7 +15,7 @@ const VOTING_TIME: Duration = Duration::from_millis(500);
 /// A dead node passes no shreds on, and the time for their repair can cost any leader its window. So can a late block.
 const LOST_WINDOW_SLOTS: u32 = 4;
 
-/// Watches the confirmations of one healthy node, for as long as only the minority is in trouble.
+/// Watches the confirmations of one healthy node, for as long as only the minority has faults.
 pub(super) struct DelayWatch {
     observer: usize,
     until: Now,

@@ -210,7 +210,7 @@ impl<'a> EpisodeRunner<'a> {
     }
 }
 
-/// The command of `sundog localnet` that is part of a trouble, if one is.
+/// The command of `sundog localnet` that is part of a disruption, if one is.
 fn command(disruption: &Disruption, hosts: usize) -> Option<FaultCommand> {
     let partition = |side: Vec<usize>| {
         let others = (0..hosts).filter(|host| !side.contains(host)).collect();

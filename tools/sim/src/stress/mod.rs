@@ -2,7 +2,7 @@
 //! is honest, so the chain may slow down but must never stop. [`draw_all_faults`] adds every other fault.
 //!
 //! ```text
-//!   seed --> Plan --> Troubles --> World, with a real node's timers --> rules --> StressOutcome
+//!   seed --> Plan --> episodes --> World, with a real node's timers --> rules --> StressOutcome
 //!                        +-------> Client --^
 //! ```
 

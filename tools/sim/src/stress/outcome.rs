@@ -73,7 +73,7 @@ impl fmt::Display for Finding {
 #[non_exhaustive]
 pub struct StressOutcome {
     pub seed: u64,
-    /// The slots that were rooted since the troubles began, and how many of them have no block.
+    /// The slots that were rooted since the disruptions began, and how many of them have no block.
     pub slots: u64,
     pub skipped: u64,
     /// The transactions that RPC accepted, and how many of them were confirmed.

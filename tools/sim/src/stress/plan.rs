@@ -1,4 +1,4 @@
-//! The cluster and the troubles of a run, drawn from its seed.
+//! The cluster and the disruptions of a run, drawn from its seed.
 
 use super::disruption::Disruption;
 use crate::world::heavy_call::HeavyCall;
@@ -41,12 +41,12 @@ pub struct Plan {
     pub separate_hosts: bool,
     /// How long a host at full speed takes for the hashes of one slot.
     pub hashing_ms: u64,
-    /// Hosts with less than a third of the stake. On separate hosts, and while nothing else is wrong, their troubles must
-    /// not delay confirmation more than their death would.
+    /// Hosts with less than a third of the stake. On separate hosts, and while nothing else is wrong, their disruptions
+    /// must not delay confirmation more than their death would.
     pub minority: Vec<usize>,
 }
 
-/// A trouble and its time. Both numbers count slot lengths, which a slow chain takes more of than it makes slots.
+/// A disruption and its time. Both numbers count slot lengths, which a slow chain takes more of than it makes slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Episode {
@@ -98,7 +98,7 @@ impl Plan {
         plan
     }
 
-    /// Adds a trouble that begins after `start` slot lengths, and lasts for `length` of them.
+    /// Adds a disruption that begins after `start` slot lengths, and lasts for `length` of them.
     pub fn add(&mut self, start: u32, length: u32, disruption: Disruption) {
         self.episodes.push(Episode { start, length, trouble: disruption });
     }
@@ -107,7 +107,7 @@ impl Plan {
         self.episodes.iter().map(|episode| &episode.trouble)
     }
 
-    /// The names of its troubles, each once.
+    /// The names of its disruptions, each once.
     #[must_use]
     pub fn disruption_names(&self) -> BTreeSet<&'static str> {
         self.disruptions().map(Disruption::name).collect_set()
@@ -161,7 +161,7 @@ impl Plan {
         (!self.starts_later(host) || has(Disruption::Join { host })) && !has(Disruption::Departure { host })
     }
 
-    /// For how many slot lengths nothing but the minority is in trouble. Zero if it may hold the others up by design.
+    /// For how many slot lengths only the minority has faults. Zero if it may hold the others up by design.
     pub(super) fn minority_alone_until(&self) -> u32 {
         let harms_others = |disruption: &Disruption| match disruption {
             // A healthy host runs these within a fraction of a slot.

@@ -1,4 +1,4 @@
-//! Plays a plan in a world of full validators, waits for the cluster to recover, and judges the run.
+//! Plays a plan in a world of full validators, waits for the cluster to recover, and checks the run.
 
 use super::{
     client::Client,
@@ -22,13 +22,13 @@ use std::{panic, time::Duration};
 use sundog_runtime::genesis::leaders_ahead;
 use sundog_types::{Slot, alpenglow::Scheme};
 
-/// The troubles begin once every node has confirmed this slot.
+/// The disruptions begin once every node has confirmed this slot.
 const CALM_SLOTS: u64 = 8;
 /// How long the cluster gets to recover: the longest lockout that a partition can cause, the lifetime of a blockhash and
 /// a few roots, plus the timeouts of gossip and bulk sync, which do not scale with the slot.
 const RECOVERY_SLOTS: u32 = 640;
 const RECOVERY_TIME: Duration = Duration::from_secs(60);
-/// How long an answer of the DNS is cached, as in Kubernetes.
+/// How long a DNS response is cached, as in Kubernetes.
 const DNS_CACHE_TIME: Duration = Duration::from_secs(30);
 /// The slots between two transfers of a client that has nothing else to send.
 const TRANSFER_SLOTS: u32 = 8;
@@ -86,14 +86,14 @@ struct Run<'a> {
     rejoins: Rejoins,
     delay: DelayWatch,
     reached: Reached,
-    /// The newest block before the troubles.
+    /// The newest block before the disruptions.
     first: Slot,
     /// Set if the first new root came later than the lockouts explain.
     late_recovery: Option<String>,
 }
 
 impl<'a> Run<'a> {
-    /// Runs the cluster up to the start of its troubles.
+    /// Runs the cluster up to the start of its disruptions.
     fn start(plan: &'a Plan) -> Self {
         let mut world = new_world(plan);
         world
@@ -186,7 +186,7 @@ impl<'a> Run<'a> {
         }
     }
 
-    /// With all faults, transfers go on for as long as the troubles do. A dawdling leader needs one for each block.
+    /// With all faults, transfers go on for as long as the disruptions do. A dawdling leader needs one for each block.
     fn is_transfer_due(&self) -> bool {
         let pause = if self.episodes.has_dawdler() { Duration::ZERO } else { self.plan.slot_time() * TRANSFER_SLOTS };
         let is_idle = self.client.is_done() && self.world.engine.now().since(self.client.last_sent) >= pause;

@@ -5,7 +5,7 @@ use sundog_scenario::Without;
 // Released signatures fix the name of the definition.
 pub use self::Liars as ByzantineStake;
 
-/// How much of the stake lies in its votes.
+/// How much of the stake votes against the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Liars {
     /// Nobody.
@@ -25,9 +25,9 @@ pub struct VotesConfig {
     pub nodes: Option<usize>,
     /// Slots in which things go wrong; then everything heals.
     pub slots: u64,
-    /// How much stake lies. `None`: drawn from the seed.
+    /// How much stake is Byzantine. `None`: drawn from the seed.
     pub liars: Option<ByzantineStake>,
-    /// Whether a crash also loses the newest blocks of a ledger. The reference's rule for a last vote whose block is
+    /// Whether a crash also loses the newest blocks of a ledger. Agave's rule for a last vote whose block is
     /// unknown then lets nodes leave forks without proof (tools/sim/README.md), so this is off by default.
     pub torn_ledgers: bool,
     /// A check that honest nodes leave out before they vote.

@@ -12,7 +12,7 @@ use sundog_scenario::{Cluster, Consensus, Scenario, Sim, Step};
 
 /// The total stake, in lamports.
 const TOTAL_STAKE: u64 = 1_000_000;
-/// The most stake that liars may have for optimistic confirmation to hold: 4 %.
+/// The most Byzantine stake under which optimistic confirmation holds: 4 %.
 const FEW: u64 = TOTAL_STAKE / 25;
 /// Slots without faults at the start.
 const CALM_START: u64 = 8;
@@ -92,7 +92,7 @@ fn by_stake(rng: &mut ChaCha8Rng, validators: &[ValidatorSpec]) -> usize {
     led
 }
 
-/// Draws random stakes. The liar, if there is one, has the last seat.
+/// Draws random stakes. The Byzantine validator, if there is one, comes last.
 fn validators(rng: &mut ChaCha8Rng, nodes: usize, amount: ByzantineStake) -> Vec<ValidatorSpec> {
     let byzantine_stake = match amount {
         ByzantineStake::None => 0,
@@ -107,7 +107,7 @@ fn validators(rng: &mut ChaCha8Rng, nodes: usize, amount: ByzantineStake) -> Vec
         .into_iter()
         .map(|share| ValidatorSpec { stake: left * share / all, behavior: None, forks: forking && rng.gen_bool(0.4) })
         .collect();
-    // Gives the remainder of the division to the first seat, so that the stakes add up to exactly the total.
+    // Gives the remainder of the division to the first validator, so that the stakes add up to exactly the total.
     validators[0].stake += left - validators.iter().map(|validator| validator.stake).sum::<u64>();
     if byzantine_stake > 0 {
         let behavior = if rng.gen_bool(0.5) { ByzantineBehavior::Twin } else { ByzantineBehavior::Free };

@@ -19,7 +19,7 @@ impl VotesWorld {
         self.chain[self.hosts[host].root].slot
     }
 
-    /// The last slot at which a lockout that keeps honest hosts apart still binds, as of `slot`. `None` if there is no
+    /// The last slot at which a lockout that keeps honest hosts apart still holds, as of `slot`. `None` if there is no
     /// such lockout.
     fn apart_until(&self, slot: u64) -> Option<u64> {
         let voted = self.honest().filter_map(|host| self.hosts[host].voted);
@@ -113,7 +113,7 @@ mod tests {
     };
     use super::*;
 
-    /// A world without liars and without leaders that make two versions of a block. Its faults end at slot 100, with
+    /// A world without Byzantine validators and without leaders that equivocate. Its faults end at slot 100, with
     /// root 0.
     fn healed() -> VotesWorld {
         let honest_world =

@@ -49,7 +49,7 @@ pub(super) struct Host {
     pub(super) versions: DuplicateRepair,
     /// What it fetches in place of versions that it threw away.
     pub(super) fetches: BTreeMap<Slot, Fetch>,
-    /// Slots that are proven to have two versions.
+    /// Slots that are proven duplicate.
     pub(super) proven: BTreeSet<Slot>,
     /// Slots whose stored block cannot be executed here.
     pub(super) dead: BTreeSet<Slot>,

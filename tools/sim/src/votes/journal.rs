@@ -28,7 +28,7 @@ impl JournalWriter {
         let mut members = Vec::new();
         let mut observers = Vec::new();
         for (host, &validator) in plan.hosts.iter().enumerate() {
-            // Two instances of a validator share its seat, and its stake must count only once.
+            // Two instances of a validator have one identity, and its stake must count only once.
             let stake = if host == validator { plan.validators[validator].stake } else { 0 };
             members.push(Member { id: node_id(host), ..Member::new(&keys[validator].pubkey(), stake).numbered(host) });
             observers.push(Observer {
@@ -115,7 +115,7 @@ impl JournalWriter {
         }
     }
 
-    /// Lets a host's witness write notes, and moves them to the journal.
+    /// Lets a host's vote observer write notes, and moves them to the journal.
     fn record(&mut self, now: Now, host: usize, write: impl FnOnce(&mut VoteObserver)) {
         let vote_observer = &mut self.observers[host].vote_observer;
         vote_observer.at = now.unix_ms;

@@ -1,8 +1,8 @@
 //! The search for violations: clusters of bare consensus machines in virtual time, under every kind of fault, and a
-//! judge that checks what they send.
+//! checker that watches what they send.
 //!
 //! ```text
-//!   seed --> Scenario: stakes, liars, partitions, crashes, delays
+//!   seed --> Scenario: stakes, Byzantine voters, partitions, crashes, delays
 //!                |
 //!   leaders' blocks, votes --> network --> Host: Consensus + disk --> votes, roots, confirmations --> Checker
 //!                ^                              |                                                       |
@@ -11,7 +11,7 @@
 //!
 //! There are no banks or signatures: a block is its parent and the votes that landed in it, and its bank hash
 //! is the hash of that. So one core runs hundreds of slots of five nodes in some hundredths of a second, and thousands
-//! of seeds in a minute. [`crate::World`] tests whole nodes under the same faults.
+//! of seeds in a minute. [`crate::World`] tests full validators under the same faults.
 
 mod cause;
 mod chain;

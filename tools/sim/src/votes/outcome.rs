@@ -12,9 +12,9 @@ pub struct VotesOutcome {
     pub seed: u64,
     /// Stakes of the voters, in lamports.
     pub stakes: Vec<u64>,
-    /// Stake that lies, in lamports.
+    /// Byzantine stake, in lamports.
     pub lying: u64,
-    /// How it lies.
+    /// How that stake misbehaves.
     pub lie: Option<ByzantineBehavior>,
     /// Slots that passed in all.
     pub slots: u64,
@@ -24,7 +24,7 @@ pub struct VotesOutcome {
     pub votes: u64,
     /// Votes that switched to another fork.
     pub switches: u64,
-    /// How many times a host learned of two versions of a block.
+    /// How many times a host learned of a duplicate block.
     pub duplicates: u64,
     /// How many times a host replaced its version of a block with the cluster's.
     pub replaced: u64,

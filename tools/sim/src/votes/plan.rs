@@ -13,7 +13,7 @@ pub(super) const WINDOW: u64 = 4;
 // Released signatures fix the name of the definition.
 pub use self::Lie as ByzantineBehavior;
 
-/// How a voter lies.
+/// How a Byzantine voter misbehaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Lie {
@@ -28,7 +28,7 @@ pub enum Lie {
 pub(super) struct ValidatorSpec {
     pub(super) stake: u64,
     pub(super) behavior: Option<ByzantineBehavior>,
-    /// Whether it sometimes makes two versions of a block.
+    /// Whether it sometimes equivocates.
     pub(super) forks: bool,
 }
 
@@ -58,14 +58,14 @@ pub(super) struct Plan {
     /// From this slot on, a leader's vote counts for the block that it signed. Tests delay that to let a node get stranded.
     pub(super) leader_ids_from: u64,
     pub(super) validators: Vec<ValidatorSpec>,
-    /// The seat of each host. A twin's second machine comes after all others.
+    /// The validator of each host. A twin's second machine comes after all others.
     pub(super) hosts: Vec<usize>,
     pub(super) steps: BTreeMap<u64, Vec<Step>>,
     /// How messages are treated. Only blocks and votes are lost; hosts fetch them later.
     pub(super) network: Network,
     /// The longest time until a tower is durable, in milliseconds.
     pub(super) save_ms: u64,
-    /// The seat that leads each window.
+    /// The validator that leads each window.
     leaders: Vec<usize>,
     has_equivocate_step: bool,
 }
@@ -120,19 +120,19 @@ impl Plan {
         }
     }
 
-    /// Whether nobody lies, in votes or in blocks.
+    /// Whether nobody misbehaves, in votes or in blocks.
     pub(super) fn is_honest(&self) -> bool {
         !self.has_equivocate_step
             && self.validators.iter().all(|validator| validator.behavior.is_none() && !validator.forks)
     }
 
-    /// Who leads a slot.
+    /// The leader of a slot.
     pub(super) fn leader(&self, slot: u64) -> usize {
         self.leaders[(slot / WINDOW) as usize % self.leaders.len()]
     }
 }
 
-/// What a verb does among so many hosts, when it begins or when it ends.
+/// What a command does among so many hosts, when it begins or when it ends.
 fn steps_of(command: &FaultCommand, hosts: usize, begins: bool) -> Vec<Step> {
     match command {
         FaultCommand::Partition(groups) => {

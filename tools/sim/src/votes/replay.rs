@@ -40,7 +40,7 @@ impl VotesWorld {
         }
     }
 
-    /// If a block has two versions, Turbine's trees forward both, each from the nodes that it was sent to.
+    /// Turbine's trees forward both versions of a duplicate block, each from the nodes that it was sent to.
     fn pass_on(&mut self, host: usize, block: BlockId) {
         let several = self.chain.versions(self.chain[block].slot).count() > 1;
         if several && self.hosts[host].passed_on.insert(block) {
@@ -51,7 +51,7 @@ impl VotesWorld {
         }
     }
 
-    /// A host learns that a slot has two versions, and tells the others.
+    /// A host learns that a slot is duplicate, and tells the others.
     pub(super) fn prove(&mut self, host: usize, slot: Slot) {
         if slot <= self.chain[self.hosts[host].root].slot || !self.hosts[host].proven.insert(slot) {
             return;
@@ -325,7 +325,7 @@ impl VotesWorld {
     }
 
     /// What hosts with over half of the stake that a host reaches say of the chain from a slot downwards: the bank hashes
-    /// that the cluster settled on.
+    /// that is duplicate-confirmed.
     fn settled_below(&self, host: usize, slot: Slot) -> Vec<(Slot, Hash)> {
         let connects = |peer: &usize| *peer != host && self.reaches(host, *peer) && self.reaches(*peer, host);
         let asked: Vec<usize> = (0..self.hosts.len()).filter(connects).collect();

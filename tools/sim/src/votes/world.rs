@@ -62,7 +62,7 @@ pub(super) enum Message {
     Vote(Arc<CastVote>),
     /// Everything that the sender has heard.
     Heard,
-    /// A proof that a slot has two versions.
+    /// A duplicate proof for a slot.
     Proof(Slot),
     /// The sender has a slot.
     Has(Slot),
@@ -76,10 +76,10 @@ pub(super) struct VotesWorld {
     pub(super) checker: Checker,
     pub(super) rng: ChaCha8Rng,
     pub(super) outcome: VotesOutcome,
-    /// Set once the faults are over, with the slot in which they were. Liars stop voting then.
+    /// Set once the faults are over, with the slot in which they were. Byzantine validators stop voting then.
     pub(super) recovery: Option<(u64, Recovery)>,
     pub(super) watch: HaltWatch,
-    /// The seats that an `equivocate` step applies to. Their duplicate blocks spread as shreds.
+    /// The validators that an `equivocate` step applies to. Their duplicate blocks spread as shreds.
     equivocating: BTreeSet<usize>,
     pub(super) stakes: Arc<EpochStakes>,
     pub(super) keys: Vec<Keypair>,
@@ -448,7 +448,7 @@ impl Play for VotesWorld {
         }
     }
 
-    /// Nobody judges what a liar reports.
+    /// A Byzantine validator's reports are not checked.
     fn carry_out(&mut self, host: usize, effects: Vec<Effect>) {
         #[cfg(test)]
         self.transcribe_vote(host, &effects);

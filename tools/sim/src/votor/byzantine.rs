@@ -9,7 +9,8 @@ use sundog_types::{
 };
 
 impl World {
-    /// Votes on a slot towards every node, itself included, so that it can assemble certificates from its lies.
+    /// Votes on a slot towards every node, itself included, so that it can assemble certificates from its conflicting
+    /// votes.
     pub(super) fn cast_conflicting_votes(&mut self, byzantine: usize, slot: Slot) {
         if !self.hosts[byzantine].equivocated_slots.insert(slot) {
             return;

@@ -1,7 +1,7 @@
 //! Checks Alpenglow's invariants from the votes that were sent. It shares no logic with Votor.
 //!
 //! It sees every vote, so it knows every certificate that anybody could make, whether or not somebody has. Safety is
-//! judged on those, and a vote must be justified by them.
+//! checked on those, and a vote must be justified by them.
 
 use crate::votes::Violation;
 use std::collections::{BTreeMap, BTreeSet};
@@ -73,7 +73,7 @@ impl Checker {
         self.parents.insert(block, parent);
     }
 
-    /// Judges a vote that a node has made public.
+    /// Checks a vote that a node has made public.
     ///
     /// # Errors
     /// If a correct node may not cast it, or if it makes two forks final.
@@ -126,7 +126,7 @@ impl Checker {
         })
     }
 
-    /// Judges a certificate that a node has sent.
+    /// Checks a certificate that a node has sent.
     ///
     /// # Errors
     /// If the votes that were sent do not suffice for it.
@@ -143,7 +143,7 @@ impl Checker {
         })
     }
 
-    /// Judges a node's decision that a block is final.
+    /// Checks a node's decision that a block is final.
     ///
     /// # Errors
     /// If the votes that were sent do not finalize it.

@@ -1,4 +1,4 @@
-//! Votor alone under chaos, and the checker that also judges whole Alpenglow nodes.
+//! Votor alone under chaos, and the checker that also watches full Alpenglow validators.
 //!
 //! ```text
 //!   seed --> Scenario --> Votors, a model of blocks, Byzantine voters --> faults end --> every node finalizes again

@@ -38,7 +38,7 @@ impl Locations {
 pub(crate) struct Dns {
     /// The hosts that each name stands for while they are up.
     records: BTreeMap<String, Vec<usize>>,
-    /// Each name's last answer, even an empty one, and when it expires.
+    /// Each name's last response, even an empty one, and when it expires.
     cache: BTreeMap<String, (Vec<SocketAddr>, Now)>,
     cache_lifetime: Duration,
     /// What each node has resolved since it started.

@@ -67,7 +67,7 @@ impl World {
     }
 
     /// Has every node that starts from now on find its entrypoints by name. Each of the `names` stands for those of its
-    /// hosts that are up, and DNS caches every answer for `cache_lifetime`, even an empty one.
+    /// hosts that are up, and DNS caches every response for `cache_lifetime`, even an empty one.
     pub fn use_entrypoint_names(&mut self, names: &[&[usize]], cache_lifetime: Duration) {
         self.dns = Dns::new(names, cache_lifetime);
     }

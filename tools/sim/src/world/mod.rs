@@ -5,7 +5,7 @@
 //!                                     +-- bulk sync -> SyncLinks -----+
 //!                                     +-- jobs ------> Work ----------+
 //!                                     +-- writes ----> its Disk ------+
-//!                                     +-- reports ---> Checkers, Film
+//!                                     +-- reports ---> Checkers, JournalWriter
 //! ```
 //!
 //! Each part owns its state, and none knows the [`World`]. This file starts and stops nodes, and is what a client sees

@@ -28,7 +28,7 @@ pub struct SimStage {
     pub recovery: Option<Recovery>,
     /// The host that the next `add` starts.
     next_host: usize,
-    /// The first note of the film that the runner has not seen yet.
+    /// The first note of the journal that the runner has not seen yet.
     next_note: u64,
 }
 

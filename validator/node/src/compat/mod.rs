@@ -70,7 +70,7 @@ impl Replay {
 }
 
 impl crate::BlockTampering {
-    /// A lie in the block whose first batch this is.
+    /// Begins tampering with the block whose first batch this is.
     #[must_use]
     pub fn new(node: &Node, batch: &crate::ShredJob, flaw: Option<sundog_faults::Flaw>) -> Self {
         Self::begin(node.slots(), batch, flaw)

@@ -26,7 +26,8 @@ const BLOCKS_ALLOWED: u32 = 2 * LEADER_WINDOW_SLOTS as u32;
 const MARGIN_SLOTS: u32 = 2;
 /// Any node in the Turbine tree can hold shreds back for this long before repair begins.
 const RELAY_TIME: Duration = Duration::from_millis(150);
-/// Repair takes up to this long for shreds that an offline node should have passed on, which is not their leader's fault.
+/// Repair takes up to this long for shreds that an offline node should have retransmitted, which is not their leader's
+/// fault.
 const REPAIR_TIME: Duration = Duration::from_millis(500);
 /// A leader that makes no more blocks stops counting after this long, plus [`MEMORY_WINDOWS`] windows as late as its own.
 const MEMORY: Duration = Duration::from_secs(300);

@@ -74,10 +74,10 @@ pub(crate) enum Input<'a> {
     VerifiedMessages(Vec<(Pubkey, Message, bool)>),
     /// The peers have changed, and these have a vote port.
     Peers(BTreeMap<Pubkey, SocketAddr>),
-    /// The answer to [`Effect::Vote`]: sign and send it.
+    /// The response to [`Effect::Vote`]: sign and send it.
     Cast(OurVote),
     Signed(Vote, Box<Signature>),
-    /// The answer to [`Effect::Save`].
+    /// The response to [`Effect::Save`].
     Saved(u64),
 
     /// Mix a batch into our block's hash chain.

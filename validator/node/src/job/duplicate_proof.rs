@@ -8,11 +8,11 @@ use sundog_types::{
     shred::{Parsed, Shred, signature_holds},
 };
 
-/// Two shreds that, as a node claims in gossip, prove that a leader made two versions of a slot. Nothing of that is
+/// Two shreds that, as a node claims in gossip, prove that a leader equivocated in a slot. Nothing of that is
 /// checked yet.
 pub struct ProofCheck {
     pub slot: Slot,
-    /// Who leads it.
+    /// The slot's leader.
     pub leader: Pubkey,
     /// The shred version of the chain.
     pub shred_version: u16,

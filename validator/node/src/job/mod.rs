@@ -44,11 +44,11 @@ pub enum Job {
     Recover(RecoverJob),
     /// Verify the signatures of a vote from gossip.
     CheckVote(Box<VersionedTransaction>),
-    /// Check a proof from gossip that a leader made two versions of a slot.
+    /// Check a duplicate proof from gossip.
     CheckProof(ProofCheck),
     /// Sanitise and verify transactions, one in each packet. The id is Gulf Stream's.
     CheckTransactions { id: u64, packets: Vec<Bytes> },
-    /// Verify and execute a stretch of another leader's block.
+    /// Verify and execute a segment of another leader's block.
     Replay(Box<Replay>),
     /// Execute transactions, in order, on the bank of the block that this node leads.
     Execute { bank: Box<Bank>, transactions: Vec<VerifiedTransaction> },
@@ -62,7 +62,7 @@ pub enum Job {
     CheckRange(Box<RangeCheck>),
     /// Work out what a new root changes on disk, if it is to be written: a root that stays in memory costs nothing here.
     Root { bank: Arc<Bank>, write: bool },
-    /// A job whose answer carries this number, so that a recording can name it.
+    /// A job whose response carries this number, so that a recording can name it.
     Numbered(u64, Box<Job>),
     /// Verify Alpenglow votes and certificates.
     CheckBallots(VoteCheck),
@@ -85,21 +85,21 @@ pub struct ShredJob {
     pub signer: Arc<dyn Sign>,
 }
 
-/// The answer to a [`Job`].
+/// The response to a [`Job`].
 pub enum Done {
     /// What a datagram from gossip is, or why it is dropped.
     Gossip { from: SocketAddr, packet: Result<Checked, sundog_gossip::DropReason> },
-    /// What Turbine waits for: the answer to [`Job::VerifyShreds`] or [`Job::Recover`].
+    /// What Turbine waits for: the response to [`Job::VerifyShreds`] or [`Job::Recover`].
     Turbine(sundog_turbine::Input),
-    /// What bulk sync waits for: the answer to [`Job::Load`] or [`Job::CheckRange`].
+    /// What bulk sync waits for: the response to [`Job::Load`] or [`Job::CheckRange`].
     Sync(sync::Input),
     /// A vote from gossip, if its signatures hold.
     Vote(Option<Box<VersionedTransaction>>),
-    /// The bytes of a proof of two versions, if it holds.
+    /// The bytes of a duplicate proof, if it holds.
     Proof { slot: Slot, proof: Option<Bytes> },
     /// By packet, the transactions that Gulf Stream had checked.
     Transactions { id: u64, results: Vec<Result<VerifiedTransaction, sundog_gulfstream::DropReason>> },
-    /// An executed stretch of another leader's block.
+    /// An executed segment of another leader's block.
     Replayed(Box<Replayed>),
     /// To [`Job::Execute`].
     Executed {
@@ -111,7 +111,7 @@ pub enum Done {
         /// What the block has no room for.
         left: Vec<VerifiedTransaction>,
     },
-    /// The bank of the own block, with its hash.
+    /// The bank of our block, with its hash.
     Frozen(Box<Bank>),
     /// The sets of a batch, in order, and the shredder, given back.
     Shredded { shredder: Box<Shredder>, sets: Vec<FecSet>, last_in_slot: bool },
@@ -226,7 +226,7 @@ impl Job {
         others.chain(once_with(votes).flatten()).chain(once_with(gossip).flatten())
     }
 
-    /// Does the work. Pure: the same job gives the same answer, whatever the verifier remembers.
+    /// Does the work. Pure: the same job gives the same result, whatever the verifier remembers.
     #[must_use]
     pub fn run(self, verifier: &Verifier) -> Done {
         match self {

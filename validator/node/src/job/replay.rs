@@ -1,4 +1,4 @@
-//! A stretch of another leader's block, verified and executed: a job for the pool.
+//! A segment of another leader's block, verified and executed: a job for the pool.
 
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
@@ -45,15 +45,15 @@ pub fn meta_of(bank: &Bank, tally: Tally) -> SlotMeta {
     }
 }
 
-/// Where the bank of a stretch comes from.
+/// Where the bank of a segment comes from.
 pub enum Start {
-    /// The block's first stretch: a child of its parent.
+    /// The block's first segment: a child of its parent.
     Child {
         parent: Arc<Bank>,
-        /// Who leads the slot.
+        /// The slot's leader.
         leader: sundog_types::Pubkey,
     },
-    /// A later stretch.
+    /// A later segment.
     Bank {
         /// The bank so far.
         bank: Box<Bank>,
@@ -69,7 +69,7 @@ pub struct ChainSoFar {
     pub ticks: TickPosition,
 }
 
-/// A stretch of a block to verify and execute.
+/// A segment of a block to verify and execute.
 pub struct Replay {
     /// The block's slot.
     pub slot: Slot,
@@ -83,13 +83,13 @@ pub struct Replay {
     pub last: bool,
 }
 
-/// An executed stretch.
+/// An executed segment.
 pub struct Replayed {
     pub slot: Slot,
     pub attempt: u64,
     /// The bank and its chain so far, or why the block can never become valid.
     pub outcome: Result<(Box<Bank>, ChainSoFar), String>,
-    /// The transactions of the stretch, executed.
+    /// The transactions of the segment, executed.
     pub committed: Vec<ExecutedTransaction>,
     pub entries: Vec<EntryOutline>,
     /// Whether the bank is frozen now.
@@ -107,8 +107,8 @@ impl Start {
 }
 
 impl Replay {
-    /// Verifies and executes the stretch. A panic, which only a bug can cause, makes this block dead and does not end the
-    /// process. Otherwise a block that provokes one would end every node, and again after each restart.
+    /// Verifies and executes the segment. A panic, which only a bug can cause, makes this block dead and does not end
+    /// the process. Otherwise a block that provokes one would end every node, and again after each restart.
     #[must_use]
     pub fn run(self, verifier: &Verifier) -> Replayed {
         let (slot, attempt, last) = (self.slot, self.attempt, self.last);
@@ -145,7 +145,7 @@ impl Replay {
     }
 }
 
-/// A stretch while it is executed.
+/// A segment while it is executed.
 struct Segment<'a> {
     bank: Box<Bank>,
     chain: ChainSoFar,
@@ -171,7 +171,7 @@ impl Segment<'_> {
         self.chain.hash = entries.last().map_or(self.chain.hash, |entry| entry.hash);
         self.entries.extend(entries.iter().map(EntryOutline::from));
         // Only the block's last tick changes what transactions see. So those between the other ticks are verified and
-        // executed together, which fills the lanes and the threads.
+        // executed together, which fills the SIMD lanes and the threads.
         let (mut pending, mut wire) = (Vec::with_capacity(wire.len()), wire.as_slice());
         for entry in entries {
             if !entry.is_tick() {

@@ -234,13 +234,13 @@ impl Broadcast {
         self.again.or_else(|| self.open.as_ref().and_then(|open| open.close_at))
     }
 
-    /// The Merkle root of the last FEC set of an own block, if it is the last one that was shredded whole.
+    /// The Merkle root of the last FEC set of a block of ours, if it is the last one that was shredded whole.
     pub(crate) fn last_root(&self, slot: Slot) -> Option<Hash> {
         self.last_root.filter(|(last, _)| *last == slot).map(|(_, root)| root)
     }
 
     /// The next batch to shred, with its slot's shredder, unless a job has one already. Blocks are shredded in the
-    /// order they were made, so the parent's last root is known by now if it is an own block.
+    /// order they were made, so the parent's last root is known by now if it is our block.
     fn next_work(&mut self, shred_version: u16) -> Option<(Box<Shredder>, Batch)> {
         if self.working.is_some() {
             return None;

@@ -64,15 +64,16 @@ pub(crate) enum Input {
     VirtualTick(u64),
     /// Take a batch, if the block is ready for one.
     Fill,
-    /// The slot is over. Take a batch only if the scheduler still owes one, and otherwise answer [`Progress::Filled`].
+    /// The slot is over. Take a batch only if the scheduler still owes one, and otherwise respond with
+    /// [`Progress::Filled`].
     TimeUp,
     Executed(Box<ExecutedBatch>),
-    /// The answer to [`Effect::Record`], with the new entry's hashes.
+    /// The response to [`Effect::Record`], with the new entry's hashes.
     Recorded {
         num_hashes: u64,
         hash: Hash,
     },
-    /// The other answer: the slot was over.
+    /// The other response: the slot was over.
     Refused,
     /// End the block with a footer and a single tick.
     Seal {
@@ -101,7 +102,7 @@ pub(crate) enum Input {
 }
 
 pub(crate) enum Effect {
-    /// Write the mark durably, then answer [`Input::Marked`].
+    /// Write the mark durably, then respond with [`Input::Marked`].
     MarkLed(Slot),
     /// Mix a batch into the block's hash chain.
     Record {
@@ -111,13 +112,13 @@ pub(crate) enum Effect {
     Progress(Progress),
     /// A batch took this long to execute.
     Timed(Duration),
-    /// Add our block to the forks, then answer [`Input::Release`].
+    /// Add our block to the forks, then respond with [`Input::Release`].
     Completed(Box<NewBlock>),
     Invalid {
         slot: Slot,
         why: String,
     },
-    /// Tell consensus that the block is gone, then answer [`Input::Flush`].
+    /// Tell consensus that the block is gone, then respond with [`Input::Flush`].
     Abandoned,
 }
 

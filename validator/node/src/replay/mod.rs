@@ -78,7 +78,7 @@ pub(crate) enum Input {
 }
 
 pub(crate) enum Effect {
-    /// Let consensus check this block, then answer [`Input::Insert`] or [`Input::Invalid`].
+    /// Let consensus check this block, then respond with [`Input::Insert`] or [`Input::Invalid`].
     Verify(Box<NewBlock>),
     /// A block has joined the forks.
     Inserted {

@@ -55,7 +55,7 @@ pub(crate) enum Effect {
     Rooted(Arc<Bank>),
     /// Store the bank of a new root durably.
     Write { slot: Slot, batch: Batch },
-    /// Prune the forks to this root, then answer [`Input::Advance`].
+    /// Prune the forks to this root, then respond with [`Input::Advance`].
     Moved(Slot),
 }
 

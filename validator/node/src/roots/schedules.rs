@@ -68,7 +68,7 @@ impl Schedules {
     pub(crate) fn update_gates(&mut self, bank: &Bank) -> Vec<EpochInfo> {
         let Some(known) = self.shred_gates else { return Vec::new() };
         let gates = bank.shred_gates(Epoch::new(self.next.get() - 1));
-        // The root of the forks trails the tower's root, and must not take a gate back.
+        // The root of the forks trails the tower's root, and must not take a feature gate back.
         if !Gate::ALL.into_iter().any(|gate| gates.has(gate) && !known.has(gate)) {
             return Vec::new();
         }

@@ -41,7 +41,8 @@ const DECEIVED_MAX: usize = 8;
 pub struct Saboteur {
     node_faults: NodeFaults,
     targets: Targets,
-    /// The own block whose batch was shredded last, and the lie in it. A lie begins with a block and lasts to its end.
+    /// Our block whose batch was shredded last, and the tampering with it, which lasts from the block's start to its
+    /// end.
     block: (Slot, Option<BlockTampering>),
     deceived: BoundedMap<Slot, Vec<Pubkey>>,
     pub(crate) diversions: Diversions,
@@ -66,7 +67,7 @@ impl Saboteur {
         &self.node_faults
     }
 
-    /// The slot of the newest own block, if there is a lie in it.
+    /// The slot of our newest block, if it was tampered with.
     #[must_use]
     pub fn lied_in(&self) -> Option<Slot> {
         self.block.1.as_ref().map(|tampering| tampering.slot)

@@ -1,4 +1,4 @@
-//! A leader's lie in one block: a flaw in it, or further versions of it.
+//! A Byzantine leader's tampering with one block: it makes the block invalid, or equivocates.
 
 use crate::{Done, ShredJob, Slots, payments::transfer};
 use bytes::BytesMut;
@@ -17,7 +17,7 @@ use sundog_types::{
 // Released signatures fix the name of the definition.
 pub use self::Lie as BlockTampering;
 
-/// A lie in one block, as far as the block is made.
+/// The tampering with one block, as far as the block is produced.
 pub struct Lie {
     pub slot: Slot,
     flaw: Option<Flaw>,
@@ -40,7 +40,7 @@ struct Version {
 }
 
 impl BlockTampering {
-    /// A lie in the block whose first batch this is.
+    /// Begins tampering with the block whose first batch this is.
     pub(crate) fn begin(forks: &Slots, batch: &ShredJob, flaw: Option<Flaw>) -> Self {
         let hash = forks.get(batch.shredder.parent()).map(|parent| parent.bank.last_blockhash()).unwrap_or_default();
         Self {
@@ -130,7 +130,7 @@ fn chain(start: Hash, entries: &mut [Entry]) -> Hash {
     })
 }
 
-/// Overwrites the code shreds of a set with noise, under a valid signature.
+/// Overwrites the coding shreds of a set with noise, under a valid signature.
 fn spoil(set: &mut FecSet, signer: &dyn Sign) {
     let shreds = set.data.iter().chain(&set.code).enumerate().map(|(index, shred)| {
         let mut bytes = BytesMut::from(&shred.payload()[..]);

@@ -40,7 +40,7 @@ impl Default for ShredBuffer {
 }
 
 impl ShredBuffer {
-    /// Takes shreds, and returns those to be written now, each set in order. Code shreds are ignored.
+    /// Takes shreds, and returns those to be written now, each set in order. Coding shreds are ignored.
     pub(super) fn add(&mut self, now: Now, shreds: &[Shred<Signed>]) -> Vec<Shred<Signed>> {
         let mut ready = Vec::new();
         for shred in shreds.iter().filter(|shred| shred.kind() == Kind::Data) {

@@ -44,7 +44,7 @@ impl Play for SpreadWorld {
         }
     }
 
-    /// Also carries out what follows from answers that come at once.
+    /// Also carries out what follows from responses that come at once.
     fn carry_out(&mut self, node: usize, mut effects: Vec<Effect>) {
         let mut answers = VecDeque::new();
         loop {
@@ -61,7 +61,7 @@ impl Play for SpreadWorld {
 }
 
 impl SpreadWorld {
-    /// Carries out an effect. Returns the answer if it comes at once.
+    /// Carries out an effect. Returns the response if it comes at once.
     fn perform(&mut self, node: usize, effect: Effect) -> Option<Input> {
         let host = &mut self.hosts[node];
         match effect {

@@ -22,7 +22,7 @@ pub enum Standstill {
     Divided,
     /// The votes are divided among versions of a block, none of which has 52 %, or a voter cannot replace the one that lost.
     Versions,
-    /// Voters off the heaviest fork are bound by lockouts of more than 512 slots, which liars helped to deepen.
+    /// Voters off the heaviest fork have lockouts of more than 512 slots, which Byzantine validators helped to deepen.
     Bound,
     /// Under Alpenglow, a leader's two blocks split the votes while stake was offline, and no fallback rule applies.
     Deadlock,
@@ -124,7 +124,7 @@ impl Checker {
             && (0..self.voters.len()).filter(|voter| executed.contains(*voter)).count() <= 1
     }
 
-    /// The last slot at which the longest lockout that keeps voters apart still binds. Only votes above the newest
+    /// The last slot at which the longest lockout that keeps voters apart still holds. Only votes above the newest
     /// common block count: the newest that all have voted for, directly or through a descendant. 0 if there is no such
     /// lockout.
     pub(crate) fn locked_out_until(&self) -> u64 {

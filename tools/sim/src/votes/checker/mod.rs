@@ -1,5 +1,5 @@
-//! The judge: checks that what nodes send keeps the rules of Tower BFT. It sees only facts and shares no code with the
-//! machines that it watches.
+//! The invariant checker: verifies that what nodes send follows the rules of Tower BFT. It sees only facts and shares
+//! no code with the machines that it watches.
 //!
 //! ```text
 //!   blocks, votes as they leave, roots, confirmations ---> Checker ---> nothing, or the first Violation with its facts
@@ -42,18 +42,18 @@ pub struct Voter {
     pub account: Pubkey,
     /// Its stake, in lamports.
     pub stake: u64,
-    /// Whether it follows the rules. The votes of one that does not are counted but not judged.
+    /// Whether it follows the rules. The votes of one that does not are counted but not checked.
     pub honest: bool,
 }
 
-/// Who voted for a block.
+/// The voters of a block.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Votes {
     /// For exactly this block.
     exact: Voters,
     /// For this block or a descendant.
     behind: Voters,
-    /// Who has executed it.
+    /// The nodes that have executed it.
     executed: Voters,
     /// Whether its leader misbehaved in this slot, and a node noticed.
     is_disputed: bool,
@@ -73,12 +73,12 @@ struct SentVote {
 pub struct Checker {
     /// The first rule that was broken in what it was told by [`Self::hear`].
     pub broken: Option<Violation>,
-    /// Confirmed blocks that were left behind. These are no violation once more than 4 % of the stake lies.
+    /// Confirmed blocks that were left behind. These are no violation once more than 4 % of the stake is Byzantine.
     pub abandoned: u64,
     voters: Vec<Voter>,
     /// The voters' stakes from each epoch on, by the epoch's first slot.
     stakes: BTreeMap<Slot, Vec<u64>>,
-    /// Who lies in votes. Optimistic confirmation must hold only while they have at most 4 % of the stake.
+    /// The Byzantine voters. Optimistic confirmation must hold only while they have at most 4 % of the stake.
     byzantine: Voters,
     pub(crate) tree: Tree<Votes>,
     executed: BTreeMap<Hash, Hash>,
@@ -99,7 +99,7 @@ pub struct Checker {
 }
 
 impl Checker {
-    /// A judge that knows only the block all nodes start from.
+    /// A checker that knows only the block all nodes start from.
     ///
     /// # Panics
     /// If there are more than 256 voters.
@@ -125,7 +125,7 @@ impl Checker {
         }
     }
 
-    /// Tells the judge something, and remembers the first rule that is broken.
+    /// Tells the checker something, and remembers the first rule that is broken.
     pub fn hear(&mut self, said: impl FnOnce(&mut Self) -> Result<(), Violation>) {
         let result = said(self);
         self.broken = self.broken.take().or(result.err());
@@ -196,7 +196,7 @@ impl Checker {
         }
         let sent = SentVote { voter, block, stack: vote.slots.clone(), root: vote.root.unwrap_or(0) };
         self.sent_votes.push(sent.clone());
-        // If two machines vote for one liar, the newer vote counts.
+        // If two machines vote for one Byzantine validator, the newer vote counts.
         let newest = self.newest[voter].as_ref().is_none_or(|sent| self.slot(sent.block) <= slot);
         if newest || honest {
             self.newest[voter] = Some(sent);
@@ -213,19 +213,20 @@ impl Checker {
         self.tree.find((slot, hash)).ok_or(Violation::UnknownBlock { node, slot, hash })
     }
 
-    /// A node computes other bank hashes from now on. Its votes are for blocks that nobody else has, and are not judged.
+    /// A node computes other bank hashes from now on. Its votes are for blocks that nobody else has, and are not
+    /// checked.
     pub(crate) fn diverges(&mut self, node: usize) {
         (self.has_diverged, self.voters[node].honest) = (true, false);
     }
 
-    /// A node lies from now on. Its votes are counted, but not judged.
+    /// A node is Byzantine from now on. Its votes are counted, but not checked.
     pub(crate) fn distrust(&mut self, node: usize) {
         self.voters[node].honest = false;
         self.byzantine.insert(node);
     }
 
     /// A node was allowed to leave its fork without proof. Confirmations rest on such proofs, so its stake counts as
-    /// lying from now on. Its votes are still judged.
+    /// Byzantine from now on. Its votes are still checked.
     pub(crate) const fn left_without_proof(&mut self, node: usize) {
         self.byzantine.insert(node);
     }
@@ -243,8 +244,8 @@ impl Checker {
         self.roots[node] = 0;
     }
 
-    /// The operators restarted the cluster from one block. No earlier lockout, root or confirmation binds anybody after
-    /// that.
+    /// The operators restarted the cluster from one block. No earlier lockout, root or confirmation constrains anybody
+    /// after that.
     pub fn restarted(&mut self) {
         self.newest.fill(None);
         self.sent_votes.clear();
@@ -345,8 +346,8 @@ mod tests {
         Pubkey::new_from_array([voter as u8 + 1; 32])
     }
 
-    /// Honest voters with 40, 30, 20 and 7 % of the stake, and a liar with 3 %. Version 0 is a chain of blocks for
-    /// slots 1 to 40; version 1 is a chain for slots 2 to 40 on top of block 1.
+    /// Honest voters with 40, 30, 20 and 7 % of the stake, and a Byzantine validator with 3 %. Version 0 is a chain of
+    /// blocks for slots 1 to 40; version 1 is a chain for slots 2 to 40 on top of block 1.
     fn checker_of(stakes: [u64; 5]) -> Checker {
         let voter = |(n, stake)| Voter { account: account(n), stake, honest: n < 4 };
         let mut checker = Checker::new(stakes.into_iter().enumerate().map(voter).collect(), START);
@@ -485,7 +486,7 @@ mod tests {
         found("UnknownBlock", last(&mut checker(), &[(0, 7, &[(2, 1)])]));
         found("UnknownBlock", checker().root(0, Slot::new(2), hash(2, 7)));
         found("UnknownBlock", checker().confirmed(0, Slot::new(2), hash(2, 7)));
-        assert_eq!(last(&mut checker(), &[(4, 7, &[(2, 1)])]), Ok(()), "a liar may");
+        assert_eq!(last(&mut checker(), &[(4, 7, &[(2, 1)])]), Ok(()), "a Byzantine voter may");
     }
 
     #[test]
@@ -515,11 +516,11 @@ mod tests {
         last(&mut checker, &[(1, 0, &[(2, 1)])]).expect("fine");
         assert_eq!(checker.confirmed(0, Slot::new(2), hash(2, 0)), Ok(()));
         found("Abandoned", checker.clone().root(3, Slot::new(4), hash(4, 1)));
-        // Liars have 3 %, so no other version can be confirmed. If it did happen, it would be reported.
+        // Byzantine voters have 3 %, so no other version can be confirmed. If it did happen, it would be reported.
         for voter in &mut checker.voters {
             voter.honest = false;
         }
-        last(&mut checker, &[(0, 1, &[(5, 1)]), (1, 1, &[(5, 1)])]).expect("liars are not judged");
+        last(&mut checker, &[(0, 1, &[(5, 1)]), (1, 1, &[(5, 1)])]).expect("Byzantine votes are not checked");
         found("ConfirmedConflict", checker.confirmed(0, Slot::new(5), hash(5, 1)));
     }
 
@@ -558,7 +559,7 @@ mod tests {
             last(&mut checker, &[(0, 0, &[(8, 1)]), (0, 1, &[(slot, 1)])])
         };
         found("PromiseBroken", leaves(10));
-        assert_eq!(leaves(11), Ok(()), "the vote for 8 binds through 10");
+        assert_eq!(leaves(11), Ok(()), "the vote for 8 locks out through 10");
     }
 
     #[test]
@@ -580,7 +581,7 @@ mod tests {
         let votes: &[Told<'_>] = &[(0, 0, &[(1, 2), (2, 1)]), (0, 0, &[(1, 4), (2, 3), (4, 1)])];
         assert_eq!(last(&mut checker(), votes), Ok(()));
         let votes: &[Told<'_>] = &[(0, 0, &[(1, 3), (2, 2)]), (0, 0, &[(1, 3), (2, 2), (3, 1)])];
-        assert_eq!(last(&mut checker(), votes), Ok(()), "as deep as promise");
+        assert_eq!(last(&mut checker(), votes), Ok(()), "as deep as before");
         let votes: &[Told<'_>] = &[(0, 0, &[(1, 4), (2, 3)]), (0, 0, &[(1, 4), (2, 2), (3, 1)])];
         found("NoTower", last(&mut checker(), votes));
     }

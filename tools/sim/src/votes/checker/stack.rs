@@ -6,7 +6,7 @@ pub type Stack = Vec<(u64, u32)>;
 /// The most votes in a tower.
 const DEPTH: usize = 31;
 
-/// The last slot at which a vote with this confirmation count binds.
+/// The last slot for which a vote with this confirmation count locks its voter out.
 pub fn last_locked_out(slot: u64, count: u32) -> u64 {
     slot.saturating_add(1 << count.min(31))
 }
@@ -25,7 +25,7 @@ pub fn push(stack: &mut Stack, slot: u64) -> Option<u64> {
     root
 }
 
-/// Whether this is a valid tower: slots rise, counts fall, every vote still binds at the next one, and there are not
+/// Whether this is a valid tower: slots rise, counts fall, no vote has expired by the next one, and there are not
 /// too many.
 pub fn is_tower(slots: &[(u64, u32)]) -> bool {
     let in_order = |pair: &[(u64, u32)]| {

@@ -34,14 +34,15 @@ pub enum Violation {
     /// Two votes for different versions of the same slot's block.
     #[error("node-{node} voted for two different blocks in slot {slot}")]
     VotedTwice { node: usize, slot: Slot },
-    /// A vote whose lockout still binds, through slot `until`, is missing from the tower of a later vote, or is not on
+    /// A vote whose lockout still holds, through slot `until`, is missing from the tower of a later vote, or is not on
     /// that vote's fork.
     #[error(
         "node-{node} voted for slot {voted} while its vote for slot {promise} on another fork locked it out until \
          {until}"
     )]
     PromiseBroken { node: usize, promise: Slot, until: Slot, voted: Slot },
-    /// A tower, as slots and confirmation counts, shows a weaker lockout for a vote than was promised, or is not valid.
+    /// A tower, as slots and confirmation counts, shows a weaker lockout for a vote than an earlier tower did, or is
+    /// not valid.
     #[error(
         "node-{node} voted for slot {voted} with the tower {slots:?}, which does not follow from its earlier votes"
     )]

@@ -12,7 +12,7 @@ use sundog_types::{Slot, vote::VoteOnWire};
 const SHALLOW: usize = 8;
 
 impl Checker {
-    /// Judges an honest voter's vote against everything that was sent before it.
+    /// Checks an honest voter's vote against everything that was sent before it.
     pub(super) fn check_vote(&self, node: usize, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
         let voted = self.slot(block);
         if !is_tower(&vote.slots) || vote.slots.iter().any(|(slot, _)| Some(*slot) <= vote.root) {
@@ -131,14 +131,15 @@ impl Checker {
     }
 
     /// Whether more than 52 % of the stake is behind another version of `from`, or of one of its ancestors since the
-    /// forks parted or since the node's root. Liars can bring two versions that far, and a node may hear of either first.
+    /// forks diverged or since the node's root. Byzantine validators can bring two versions that far, and a node may
+    /// hear of either first.
     fn lost(&self, node: usize, from: BlockId, to: BlockId) -> bool {
         let since = self.slot(self.tree.fork_point(from, to)).min(self.slot(self.roots[node]));
         let mut left = self.tree.line(from).take_while(|block| self.slot(*block) > since);
         left.any(|block| self.others(block).any(|other| self.has_won(other, |votes| votes.behind)))
     }
 
-    /// A vote that lies no deeper than before promises nothing new, even if it now stands for another version of its block.
+    /// A vote that is no deeper than before adds no lockout, even if it now stands for another version of its block.
     fn buries(&self, node: usize, block: BlockId, vote: &VoteOnWire) -> Result<(), Violation> {
         let is_deeper =
             |deep: &&(u64, u32)| self.newest[node].as_ref().is_none_or(|before| !before.stack.contains(deep));

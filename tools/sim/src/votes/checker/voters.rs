@@ -1,6 +1,6 @@
 //! A set of voters, by their numbers.
 
-/// The most voters that the judge can count.
+/// The most voters that the checker can count.
 pub const MAX_VOTERS: usize = 256;
 
 /// One bit for each voter.

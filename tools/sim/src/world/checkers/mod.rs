@@ -68,7 +68,8 @@ impl Checkers {
 
         // Alpenglow confirms blocks with certificates, so the rule of optimistic confirmation does not apply.
         let has_certificate = self.votor.is_some() && matches!(event, Event::Confirmed { .. });
-        // A liar's node may adopt the votes of its twin, and with them a root that it has never replayed.
+        // A Byzantine validator's node may adopt the votes of its twin, and with them a root that it has never
+        // replayed.
         let is_byzantine_root = self.distrusted.contains(&index) && matches!(event, Event::Rooted { .. });
         if !has_certificate && !is_byzantine_root {
             self.tower.hear(|checker| tower::check_event(checker, index, &hosts[index], event));
@@ -96,7 +97,7 @@ impl Checkers {
         }
     }
 
-    /// Counts the votes of the host `twin` as those of the validator at `index`, who thereby lies.
+    /// Counts the votes of the host `twin` as those of the validator at `index`, which thereby becomes Byzantine.
     pub(crate) fn add_twin(&mut self, index: usize, twin: usize) {
         self.twins.insert(twin, index);
         self.distrust(index);

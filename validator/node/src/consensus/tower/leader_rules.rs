@@ -75,8 +75,8 @@ impl FirstVote {
         self.cast.filter(|_| !self.landed && slot > self.stored)
     }
 
-    /// Whether an own slot is skipped: the others voted beyond all that was on disk here, they still vote on, and no
-    /// vote of this run has landed.
+    /// Whether our leader slot is skipped: the others voted beyond all that was on disk here, they still vote on, and
+    /// no vote of this run has landed.
     pub(super) fn waits(&self, now: Now, slot: Duration) -> bool {
         !self.landed && self.others_advance(now, slot)
     }
@@ -127,7 +127,7 @@ mod tests {
         let on = |below: u64, mine| grace_halves(&leaders, &me, (first.saturating_sub(below), mine), first);
         assert_eq!(on(1, false), 0, "it has finished");
         assert_eq!([2, 3, 4].map(|below| on(below, false)), [4, 4, 4], "its last blocks may be on their way");
-        assert_eq!([2, 3, 4].map(|below| on(below, true)), [0, 0, 0], "nobody is waited for on an own block");
+        assert_eq!([2, 3, 4].map(|below| on(below, true)), [0, 0, 0], "nobody is waited for on our block");
         assert_eq!([5, 6, 400].map(|below| on(below, false)), [0, 0, 0], "it made nothing at all");
     }
 

@@ -226,7 +226,7 @@ mod tests {
 
     const PAGE: &str = include_str!("../../../../../docs/reference/diagnosis.md");
 
-    /// The place of a reason in [`every_reason`].
+    /// The index of a reason in [`every_reason`].
     fn index(why: &Abstain) -> usize {
         match why {
             Abstain::NotNewer { .. } => 0,

@@ -79,11 +79,11 @@ pub(super) fn has_listened(votes: &ClusterVotes, tip: Slot, chain: &ChainView<'_
     }
 }
 
-/// The root and its ancestors, by which the tower tells its fulfilled votes from those that still bind.
+/// The root and its ancestors, by which the tower tells its rooted votes from those that still lock it out.
 fn root_fork(root: &Bank, tower: Option<&SavedTower>, forks: &HardForks) -> RootFork {
     let key = (root.slot(), root.hash());
     // A node that missed a restart and joins by a snapshot may bring a void tower. Its deep votes above the hard fork
-    // are on no fork any more, and would bind for years.
+    // are on no fork any more, and would lock the node out for years.
     let may_be_void = tower.is_some_and(|tower| forks.last().is_some_and(|fork| tower.lockouts.root() <= Some(fork)));
     if may_be_void { key.into() } else { RootFork::new(key, root.slot_history()) }
 }

@@ -10,7 +10,7 @@ use sundog_types::{Hash, Slot, vote::VoteOnWire};
 // Released signatures fix the name of the definition.
 pub use self::Witness as VoteObserver;
 
-/// Notes what a voter does. A whole node has one, and so has consensus when it is simulated alone.
+/// Notes what a voter does. A full validator has one, and so has consensus when it is simulated alone.
 #[derive(Default)]
 pub struct Witness {
     pub me: NodeId,
@@ -28,7 +28,7 @@ pub struct Witness {
 }
 
 impl VoteObserver {
-    /// A witness of this node.
+    /// An observer of this node's votes.
     #[must_use]
     pub fn new(me: NodeId) -> Self {
         Self { me, ..Self::default() }

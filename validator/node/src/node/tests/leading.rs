@@ -126,7 +126,7 @@ fn our_block_is_abandoned_when_another_fork_is_rooted_and_the_node_leads_on_that
 }
 
 /// With several forks the tower may choose another block for a moment. When it returns, the recorder has already
-/// started afresh on that one.
+/// started again on that one.
 #[test]
 fn the_recorder_restarts_when_the_tower_leaves_our_block_and_when_it_returns() {
     let (mut harness, slot) = in_the_middle();

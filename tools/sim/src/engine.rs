@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn with_a_grain_events_share_their_time_and_may_be_sorted() {
+    fn events_in_one_time_grain_share_their_time_and_can_be_sorted_by_host() {
         let mut engine = engine(10, 0);
         engine.by_host = true;
         for (ms, host) in [(1, 9), (10, 3), (11, 1)] {
@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_forgotten_does_not_happen() {
+    fn events_of_a_forgotten_host_are_not_delivered() {
         let mut engine = engine(0, 0);
         for host in [0, 1, 0, 1] {
             engine.push(Duration::ZERO, host, host as u32);
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_or_lost_does_not_arrive() {
+    fn cut_or_lost_packets_do_not_arrive() {
         let mut engine = engine(0, 500_000);
         engine.cuts.groups = [(0, 1), (1, 1), (2, 2)].into();
         assert!((0..100).all(|_| !engine.send(0, 2, 7)));

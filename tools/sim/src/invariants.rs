@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_corruption_is_caught_at_the_input_that_caused_it_even_if_the_next_would_hide_it() {
+    fn a_corruption_is_caught_at_its_input_even_if_the_next_would_hide_it() {
         assert_eq!(
             violation(&[1, 2, 4], None),
             "invariant violated with seed 7 on node-1 after an input (event 2, at 2ms): the sum is corrupt"

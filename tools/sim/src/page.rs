@@ -52,7 +52,7 @@ mod tests {
     use sundog_watch::trace::grouped;
 
     #[test]
-    fn a_table_finds_its_place() {
+    fn a_table_replaces_the_text_between_its_markers() {
         let markers = TableMarkers { begin: "<!-- begin -->", end: "<!-- end -->" };
         let page = "# A\n\n<!-- begin -->\nold\n<!-- end -->\n\nmore\n";
         let written = markers.insert(page, "new\n").expect("it has the markers");
@@ -69,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_readable_and_honest() {
+    fn numbers_are_grouped_and_percentages_never_round_up_to_100() {
         assert_eq!([0, 999, 1_000, 1_234_567].map(grouped), ["0", "999", "1,000", "1,234,567"]);
         assert_eq!([1.0, 0.99999, 0.5].map(percent), ["100 %", "99.99 %", "50.00 %"]);
     }

@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn when_too_many_are_promising_the_oldest_go() {
+    fn the_oldest_promising_scenario_is_evicted_when_the_queue_is_full() {
         let mut search = Search::default();
         (0..=PROMISING_MAX as u64).for_each(|seed| search.prefer(seed, Scenario::default()));
         assert_eq!(std::iter::from_fn(|| search.variation()).map(|(seed, _)| seed).min(), Some(1));

@@ -35,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_few_dozen_hold_half_and_the_tail_is_long() {
+    fn a_few_dozen_validators_hold_half_of_the_stake_and_the_tail_is_long() {
         let stakes = of_most(2_000);
         assert!(stakes.is_sorted_by(|a, b| a >= b));
         let total: u64 = stakes.iter().sum();
@@ -47,7 +47,7 @@ mod tests {
     }
 
     #[test]
-    fn a_quarter_has_stake_from_millions_down_to_next_to_nothing() {
+    fn a_quarter_of_the_nodes_is_staked_from_millions_of_sol_down_to_a_few() {
         for nodes in [10, 100, 1_001] {
             let stakes = of_few(nodes);
             assert_eq!(stakes.len(), nodes);

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn one_host_gets_a_quarter_all_together_leave_room_for_votes_and_answers_make_room_again() {
+    fn pending_checks_are_limited_per_host_and_leave_room_for_votes() {
         let mut checks = Checks::default();
         for host in 0..5 {
             let begun = (0..CHECKS_MAX).filter(|_| checks.begin(&datagram(host))).count();

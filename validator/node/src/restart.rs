@@ -262,13 +262,13 @@ mod tests {
     }
 
     #[test]
-    fn a_flag_that_was_followed_already_does_nothing_more() {
+    fn a_hard_fork_that_is_already_applied_changes_nothing() {
         check(&[100], 140, &[100], "100; stay");
         check(&[100, 200], 240, &[200], "100, 200; stay");
     }
 
     #[test]
-    fn a_new_one_is_gone_back_to_at_the_root_or_above() {
+    fn a_new_hard_fork_at_or_above_the_root_rolls_the_ledger_back() {
         check(&[], 140, &[140], "140; back to 140");
         check(&[100], 140, &[100, 150], "100, 150; back to 150");
         check(&[100], 140, &[150, 170], "100, 150, 170; back to 150");
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_the_ledger_went_past_contradicts_it() {
+    fn a_hard_fork_that_the_ledger_has_passed_is_a_conflict() {
         check(&[], 140, &[139], "139 contradicts");
         check(&[100], 140, &[100, 100], "100 contradicts");
         check(&[100, 200], 240, &[150], "150 contradicts");

@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn over_a_third_of_a_whole_window_is_reported_until_it_has_passed() {
+    fn skips_in_over_a_third_of_the_window_are_reported_until_they_age_out() {
         assert_eq!(report((0..200).step_by(2)).as_deref(), Some("sees no block in 24 of the last 48 slots"));
         assert_eq!(report((0..200).filter(|slot| slot % 3 > 0)), None);
         assert_eq!(report((0..40).step_by(4)), None, "the node has just started");

@@ -150,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn four_of_five_are_enough_and_three_are_not() {
+    fn the_wait_ends_with_four_fifths_of_the_stake_online_but_not_three() {
         let mut wait = Wait::at(Slot::new(40));
         assert_eq!(look(&mut wait, START, &[2, 3]), (false, true));
         assert_eq!(wait.online_stake.percent(), 60);
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn it_says_every_ten_seconds_who_is_missing() {
+    fn the_wait_reports_the_missing_nodes_every_ten_seconds() {
         let mut wait = Wait::at(Slot::new(40));
         wait.note_elsewhere(([127, 0, 0, 1], 8_010).into(), 99);
         assert_eq!(look(&mut wait, START, &[2]), (false, true));
@@ -172,20 +172,20 @@ mod tests {
     }
 
     #[test]
-    fn who_fell_silent_is_not_there() {
+    fn a_silent_peer_counts_as_offline() {
         let mut wait = Wait::at(Slot::new(40));
         assert_eq!(look(&mut wait, START.after(Duration::from_secs(16)), &[2, 3, 4, 5]), (false, true));
         assert_eq!(wait.online_stake.percent(), 20, "only itself");
     }
 
     #[test]
-    fn without_stake_nothing_is_enough() {
+    fn a_cluster_without_stake_has_no_supermajority() {
         let mut wait = Wait::at(Slot::new(40));
         assert!(wait.look(START, node(1), &BTreeMap::new(), &[]) && !wait.online_stake.suffices());
     }
 
     #[test]
-    fn those_on_another_version_are_remembered_up_to_a_bound() {
+    fn nodes_on_another_shred_version_are_remembered_up_to_a_limit() {
         let mut wait = Wait::at(Slot::new(40));
         for port in 0..1_000 {
             wait.note_elsewhere(([127, 0, 0, 1], port).into(), 99);

@@ -330,7 +330,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     #[test]
-    fn the_minority_and_the_liar_stay_within_what_the_protocol_tolerates() {
+    fn slow_and_byzantine_stake_stay_within_what_the_protocol_tolerates() {
         for (alpenglow, divisor) in [(false, 3), (true, 5)] {
             for plan in (0..2_000).map(|seed| draw_all_faults(seed, alpenglow)) {
                 let total: u64 = plan.stakes.iter().sum();
@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn three_hundred_seeds_draw_every_kind_of_trouble() {
+    fn three_hundred_seeds_draw_every_kind_of_disruption() {
         let plans = Vec::from_iter((0..300).map(|seed| draw_all_faults(seed, false)));
         let drawn = BTreeSet::from_iter(plans.iter().flat_map(Plan::disruptions).map(Disruption::name));
         assert_eq!(drawn, Disruption::NAMES.into());

@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn who_has_no_new_root_in_time_is_stuck_and_not_a_slot_earlier() {
+    fn a_cluster_without_a_new_root_is_stuck_only_after_the_deadline() {
         let mut world = healed();
         // Nobody is locked out, so the limit is 64 slots.
         assert!((100..=164).all(|slot| !world.is_over(slot)));
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_left_behind_is_enough_and_none_is_none() {
+    fn recovery_needs_a_new_root_on_every_honest_node() {
         let mut world = healed();
         (1..world.hosts.len()).for_each(|host| root(&mut world, host));
         assert!(world.is_over(165));

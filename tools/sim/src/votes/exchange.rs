@@ -132,7 +132,7 @@ mod tests {
     use sundog_tower::{Divergence, Effect};
 
     #[test]
-    fn an_honest_machine_that_takes_itself_for_diverged_gives_a_false_alarm_and_a_liar_may() {
+    fn a_divergence_report_is_a_false_alarm_only_from_an_honest_node() {
         let mut world = VotesWorld::new(VotesConfig { liars: Some(ByzantineStake::Many), ..VotesConfig::default() });
         let (honest, byzantine): (Vec<usize>, Vec<usize>) =
             (0..world.hosts.len()).partition(|host| world.is_honest(*host));

@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_for_another_version_of_its_parent_is_dead_once_this_one_is_executed() {
+    fn a_block_is_dead_once_another_version_of_its_parent_is_replayed() {
         for version in [0, 1] {
             let (mut world, versions) = world();
             world.receive(0, versions[1][1]);
@@ -412,7 +412,7 @@ mod tests {
     }
 
     #[test]
-    fn once_a_version_is_thrown_away_what_is_left_on_the_other_one_needs_its_parents() {
+    fn dumping_a_duplicate_fetches_the_parents_of_blocks_on_the_other_version() {
         let (mut world, versions) = world();
         for block in [versions[0][0], versions[0][1], versions[1][2]] {
             world.receive(0, block);

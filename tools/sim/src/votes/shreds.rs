@@ -57,7 +57,7 @@ mod tests {
     use sundog_types::Slot;
 
     #[test]
-    fn shreds_prove_a_duplicate_before_the_block_arrives_except_behind_a_partition_or_a_slow_link() {
+    fn shreds_prove_a_duplicate_first_except_behind_a_partition_or_a_slow_link() {
         let proven = |fault: fn(&mut VotesWorld)| {
             let mut world = VotesWorld::new(VotesConfig::default());
             world.engine.network = crate::Network::default();

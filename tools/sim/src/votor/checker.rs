@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn votes_for_a_child_of_the_losing_block_are_a_deadlock_and_for_a_child_of_the_winner_are_not() {
+    fn votes_for_a_child_are_a_deadlock_only_if_its_parent_has_lost() {
         let loser = BlockRef { id: Hash::from([1; 32]), ..block(4) };
         let is_deadlocked = |parent: BlockRef| {
             let mut checker = Checker::new(&[40, 38, 22], Slot::ZERO);
@@ -411,7 +411,7 @@ mod tests {
     }
 
     #[test]
-    fn votes_for_a_child_of_a_duplicate_block_that_is_too_weak_for_fallback_votes_are_a_deadlock() {
+    fn votes_for_a_child_of_a_duplicate_too_weak_for_fallback_are_a_deadlock() {
         let is_deadlocked = |stakes: [u64; 3], other: Vote| {
             let mut checker = Checker::new(&stakes, Slot::ZERO);
             checker.block(block(5), block(4));

@@ -52,7 +52,7 @@ mod tests {
     use sundog_gulfstream::{Step, Trail};
 
     #[test]
-    fn the_oldest_steps_are_evicted_when_it_is_full() {
+    fn the_oldest_transaction_steps_are_evicted_at_capacity() {
         let signature = Signature::from([7; 64]);
         let mut trail = Trail::default();
         trail.mark(signature, Step::Submitted);

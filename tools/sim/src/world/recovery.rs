@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_begun_slot_has_passed() {
+    fn a_partial_slot_counts_as_a_whole_one() {
         let slot = Duration::from_millis(400);
         assert_eq!([0, 1, 400, 401].map(|ms| slots_in(Duration::from_millis(ms), slot)), [0, 1, 1, 2]);
     }

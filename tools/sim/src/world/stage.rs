@@ -262,7 +262,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_root_after_the_deadline_always_fails_and_no_root_fails_unless_the_halt_is_permitted() {
+    fn a_late_root_always_fails_and_a_missing_one_unless_the_halt_is_permitted() {
         let recovery = |slots| Recovery { root: Slot::new(3), slots, promised: 2, promised_since: 6 };
         let stuck = |slots, may_halt| is_stuck(&recovery(slots), may_halt);
         assert!(!stuck(Some(70), false), "6 slots of lockout, and 64 more");

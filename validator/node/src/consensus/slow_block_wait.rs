@@ -234,7 +234,7 @@ mod tests {
     const SLOT: Duration = Duration::from_millis(50);
 
     #[test]
-    fn the_slots_of_a_window_share_one_budget_and_a_silent_leader_gets_its_grace_once_for_each() {
+    fn a_window_shares_one_wait_budget_and_each_slot_gets_its_grace_once() {
         let fixture = Fixture::new(&[1_000, 1_000]);
         let mut waits = SlowBlockWait::default();
         let mut wait = |slot, seconds| {

@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn half_of_the_window_is_reported_with_its_main_reason_until_it_has_passed() {
+    fn waits_for_half_of_the_window_are_reported_with_their_main_reason() {
         let at = |ms| Now::default().after(Duration::from_millis(ms));
         let text = |slow: &SlowSlots, ms| slow.hold(at(ms), &Timeline::default()).map(|hold| hold.text);
         let mut slow = SlowSlots::default();

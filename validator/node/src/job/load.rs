@@ -93,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_rooted_and_not_written_yet_is_shown_like_any_finalised_block() {
+    fn a_rooted_block_is_served_before_its_root_is_written() {
         let (ledger, ids) = ledger();
         let unwritten = [Slot::new(8)];
         let shown = |what| {
@@ -109,7 +109,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_is_shown_by_its_id_unless_the_rooted_chain_left_it() {
+    fn a_block_is_served_by_its_id_unless_the_rooted_chain_left_it() {
         let (ledger, ids) = ledger();
         let held: Vec<usize> = ids.iter().map(|(slot, id)| loaded(&ledger, *slot, *id)).collect();
         assert_eq!(held, [0, 1, 1, 1], "5 was left, 8 is beyond the root");
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_of_which_a_shred_is_missing_is_not_shown() {
+    fn a_block_with_a_missing_shred_is_not_served() {
         let store = Arc::new(MemoryStore::default());
         let leader = Identity::new(Keypair::new_from_array([1; 32]));
         let mut shredder = Shredder::new(Slot::new(5), Slot::new(4), 7, Hash::default()).expect("near");
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn slots_at_the_end_of_time_may_be_asked_for() {
+    fn a_request_for_the_highest_slot_returns_nothing() {
         let (ledger, ids) = ledger();
         assert_eq!(loaded(&ledger, u64::MAX, ids[&6]), 0);
         let what = LoadWhat::Range { from: Slot::new(u64::MAX), count: u64::MAX, bytes_max: usize::MAX };

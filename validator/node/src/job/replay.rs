@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_that_no_packet_holds_is_no_part_of_a_block() {
+    fn a_transaction_larger_than_a_packet_invalidates_its_block() {
         let fixture = Fixture::with_genesis(&[1_000], |_| {});
         let parent = fixture.forks.root_bank();
         let faucet = Keypair::new_from_array([201; 32]);
@@ -288,7 +288,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_with_an_impersonation_is_valid_only_if_the_genesis_names_its_signer_and_it_is_no_vote() {
+    fn impersonation_is_valid_only_by_the_genesis_signer_and_never_for_a_vote() {
         let [authority, other] = [7, 8].map(|byte| Keypair::new_from_array([byte; 32]));
         let (system, vote) = (Pubkey::default(), Pubkey::from_str_const("Vote111111111111111111111111111111111111111"));
         assert_eq!(replay_impersonation(Some(&authority), &authority, system), Ok(()));
@@ -301,7 +301,7 @@ mod tests {
     }
 
     #[test]
-    fn writes_to_a_large_account_are_replayed_in_short_batches_that_name_the_right_culprit() {
+    fn large_account_writes_replay_in_short_batches_that_name_the_failed_one() {
         let large = Pubkey::new_from_array([9; 32]);
         let fixture = Fixture::with_genesis(&[1_000], |genesis| {
             let account = genesis.brought.entry(large).or_default();

@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_of_which_nothing_was_closed_leaves_no_trace() {
+    fn a_block_interrupted_before_its_first_batch_sends_no_shreds() {
         let mut broadcast = Broadcast::default();
         broadcast.open(position(5, 4), 64);
         broadcast.push(T0, tick(), 1, false);
@@ -461,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn own_slots_in_a_row_chain_though_the_next_begins_before_the_last_is_shredded() {
+    fn consecutive_leader_slots_chain_even_if_shredding_lags() {
         let mut broadcast = Broadcast::default();
         let known = Hash::new_from_array([9; 32]);
         broadcast.open(Position { chained: Some(known), ..position(5, 4) }, 64);
@@ -557,7 +557,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(24))]
         #[test]
-        fn whatever_is_recorded_when_a_block_never_needs_more_sets_than_its_slot_has(
+        fn a_block_never_needs_more_fec_sets_than_its_slot_allows(
             sizes in proptest::collection::vec(600_usize..28_000, 1..6),
             step_us in prop_oneof![Just(60_000_u64), 0..20_000_u64],
             missing in prop_oneof![Just(0), Just(MISSING_SLOTS_MAX), 0..MISSING_SLOTS_MAX],

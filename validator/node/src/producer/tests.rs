@@ -85,7 +85,7 @@ fn ticks() -> Input {
 }
 
 #[test]
-fn a_block_is_frozen_after_its_last_tick_and_no_shred_leaves_before_its_slot_is_marked() {
+fn a_block_freezes_after_its_last_tick_and_its_shreds_wait_for_the_mark() {
     let mut bench = Bench::new();
     bench.give(ticks());
     assert!(matches!(bench.effects[..], [Effect::MarkLed(_), .., Effect::Progress(Progress::Frozen)]));
@@ -115,7 +115,7 @@ fn the_next_batch_is_shredded_as_soon_as_the_one_before_it_is_done() {
 }
 
 #[test]
-fn a_block_whose_parent_is_pruned_is_abandoned_and_its_late_batch_stays_out_of_the_next() {
+fn a_block_on_a_pruned_parent_is_abandoned_and_its_late_batch_is_left_out() {
     let mut bench = Bench::new();
     let bank = bench.producer.block.as_mut().and_then(|block| block.bank.take()).expect("it is idle");
     let forks = &mut bench.fixture.forks;

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn when_it_is_full_the_oldest_shreds_are_let_in_early_and_none_is_lost() {
+    fn a_full_queue_releases_its_oldest_shreds_early_and_loses_none() {
         let (mut lag, now) = (lagging(10), Now::default());
         assert_eq!((0..HELD_MAX + 3).filter_map(|_| lag.admit(now, shred())).count(), 3);
         assert!(lag.release(now).is_none());

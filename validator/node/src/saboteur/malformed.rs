@@ -68,7 +68,7 @@ mod tests {
     use solana_transaction_error::TransactionError::InstructionError;
 
     #[test]
-    fn the_sound_file_is_deployed_and_the_loader_survives_thousands_of_others() {
+    fn the_loader_deploys_the_valid_program_and_survives_malformed_ones() {
         let node = TestHarness::new(&[1]).node;
         let bank = node.slots().root_bank();
         let fails_at = |number| {

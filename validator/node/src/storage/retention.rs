@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_blocks_go_for_the_limit_and_those_of_the_last_slots_stay() {
+    fn the_shred_limit_purges_the_oldest_blocks_but_keeps_the_last_slots() {
         let ledger = ledger();
         let from = |slots, shreds, root| {
             let kept = Kept::new(Retention { slots, shreds, bytes: None }, &ledger, Slot::new(root)).expect("memory");
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn the_blocks_after_a_root_that_is_served_stay() {
+    fn blocks_after_a_served_snapshot_are_not_purged() {
         let ledger = ledger();
         let mut kept =
             Kept::new(Retention { slots: 800, shreds: Some(0), bytes: None }, &ledger, Slot::new(520)).expect("memory");
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_runs_keeps_what_it_would_keep_after_a_start() {
+    fn a_running_node_retains_the_same_blocks_as_a_restarted_one() {
         let ledger = ledger();
         for shreds in [None, Some(0), Some(17_000), Some(20_000), Some(u64::MAX)] {
             let bounds = Retention { slots: 650, shreds, bytes: None };
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_blocks_go_for_the_limit_in_bytes() {
+    fn the_byte_limit_purges_the_oldest_blocks() {
         let ledger = ledger();
         let bytes = Some(625 * ledger.block_bytes(Slot::new(1)).expect("memory"));
         let mut kept = Kept::new(Retention { bytes, ..Retention::default() }, &ledger, Slot::new(699)).expect("memory");

@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_set_leaves_when_it_is_whole_in_its_order() {
+    fn a_complete_fec_set_is_released_in_index_order() {
         let set = sets(5, 9).swap_remove(0);
         let mut shred_buffer = ShredBuffer::default();
         assert!(shred_buffer.add(T0, &set[20..]).is_empty());
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn what_lacks_something_leaves_after_a_while_or_when_its_block_is_whole() {
+    fn a_partial_fec_set_is_released_after_a_wait_or_when_its_block_completes() {
         let (one, other) = (sets(5, 9).swap_remove(0), sets(6, 9).swap_remove(0));
         let mut shred_buffer = ShredBuffer::default();
         assert!(shred_buffer.add(T0, &one[3..5]).is_empty());
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_shelf_is_emptied() {
+    fn a_full_buffer_is_flushed_without_losing_shreds() {
         let mut shred_buffer = ShredBuffer::default();
         let sets = sets(5, 9_000_000);
         let mut ready = 0;

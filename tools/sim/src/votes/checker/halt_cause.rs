@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn fresh_votes_give_a_leader_the_proof_to_leave_its_invalid_fork_unless_that_stays_heavier() {
+    fn fresh_votes_let_a_leader_leave_its_invalid_fork_unless_it_stays_heavier() {
         let halt = |stakes| {
             let mut checker = cluster(stakes, &[(1, 0), (2, 1), (60, 2)], &[(0, 60), (1, 1), (2, 1)]);
             checker.invalid_slots.insert(Slot::new(2));
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn expired_votes_on_the_heaviest_fork_are_no_halt_because_their_voters_can_vote_again() {
+    fn expired_votes_on_the_heaviest_fork_are_no_halt() {
         assert_eq!(cluster([40, 30, 30, 0], &[(1, 0), (50, 0)], &[(0, 50), (1, 1), (2, 1)]).halt_cause(), None);
     }
 
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_duplicate_block_halts_the_cluster_unless_52_percent_confirm_it_or_38_percent_are_free() {
+    fn a_duplicate_halts_the_cluster_unless_52_percent_confirm_or_38_are_free() {
         let halt = |stakes| cluster(stakes, &[(1, 0), (2, 1), (102, 1)], &[(0, 2), (1, 102), (2, 1)]).halt_cause();
         assert_eq!(halt([52, 48, 0, 0]), Some(HaltCause::Versions));
         assert_eq!(halt([53, 47, 0, 0]), None);
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_duplicate_block_on_a_dead_or_lost_fork_strands_a_node_unless_a_third_names_a_block_id() {
+    fn a_duplicate_on_a_dead_fork_strands_a_node_unless_a_third_names_a_block_id() {
         for stored in [&[(2, 4, 2), (2, 2, 1)][..], &[(2, 4, 2)]] {
             assert_eq!(halt_with_ledgers([24, 33, 16, 27], stored), Some(HaltCause::Versions));
             assert_eq!(halt_with_ledgers([23, 34, 16, 27], stored), None, "a node that fails to trace is to blame");
@@ -265,7 +265,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stuck_cluster_is_told_by_what_keeps_a_validator_off_the_main_fork() {
+    fn the_blocker_is_what_keeps_a_validator_off_the_main_fork() {
         // Voters 0 and 1 are on the fork 1, 4, 5. Slot 4 has another version on slot 2, and slot 40 is the newest.
         let blocker = |votes: &[(usize, u8)], stored_parent_of_4: Option<u64>| {
             let blocks = [(1, 0), (2, 1), (4, 1), (104, 2), (5, 4), (40, 5)];
@@ -299,7 +299,7 @@ mod tests {
 
     /// Voter 0 is locked to slots 1 and 2. The others have confirmed another version of slot 2.
     #[test]
-    fn another_version_of_a_locked_slot_frees_a_voter_only_if_it_has_the_older_locked_slots_too() {
+    fn a_duplicate_satisfies_a_lockout_only_if_it_has_the_older_locked_slots() {
         let halt = |parent| {
             let blocks = [(1, 0), (2, 1), (102, parent), (3, 102)];
             let mut checker = cluster([20, 30, 25, 25], &blocks, &[(1, 3), (2, 3)]);
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_all_dump_the_fork_they_voted_on_are_to_blame() {
+    fn a_common_fork_counts_as_dumped_only_once_every_voter_has_dumped_it() {
         let checker = cluster([40, 30, 30, 0], &[(1, 0), (101, 0), (2, 1)], &[(0, 2), (1, 2), (2, 1)]);
         let mut views = [0, 1, 2].map(|voter| checker.inferred_view(voter));
         for voter in 0..3 {

@@ -393,7 +393,7 @@ mod tests {
     }
 
     #[test]
-    fn votes_weigh_what_the_epoch_of_their_slot_says() {
+    fn votes_are_weighed_by_the_stakes_of_their_slots_epoch() {
         let mut checker = checker();
         checker.epoch(Slot::new(21), vec![3, 30, 20, 40, 7]);
         for voter in [0, 1] {
@@ -415,14 +415,14 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_that_still_binds_is_not_left_behind() {
+    fn a_vote_on_another_fork_during_a_lockout_is_a_violation() {
         found("PromiseBroken", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(3, 1)])]));
         // Towers contain only slots: a tower can keep the slot although the voter left the block.
         found("NoSwitchProof", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 2), (3, 1)])]));
     }
 
     #[test]
-    fn a_fork_is_left_only_with_more_than_38_percent_bound_elsewhere() {
+    fn a_switch_needs_more_than_38_percent_locked_out_on_other_forks() {
         let votes: &[Told<'_>] = &[(0, 0, &[(2, 1)]), (1, 1, &[(5, 1)]), (0, 1, &[(9, 1)])];
         found("NoSwitchProof", last(&mut checker(), votes));
         let more: &[Told<'_>] = &[(0, 0, &[(2, 1)]), (1, 1, &[(5, 1)]), (2, 1, &[(5, 1)]), (0, 1, &[(9, 1)])];
@@ -432,13 +432,13 @@ mod tests {
     }
 
     #[test]
-    fn a_version_that_lost_is_left_without_proof() {
+    fn leaving_a_losing_duplicate_needs_no_switch_proof() {
         let votes: &[Told<'_>] = &[(3, 0, &[(2, 1)]), (0, 1, &[(2, 1)]), (1, 1, &[(2, 1)]), (3, 1, &[(9, 1)])];
         assert_eq!(last(&mut checker(), votes), Ok(()), "70 % have the other");
     }
 
     #[test]
-    fn one_votes_once_for_a_slot_and_never_back() {
+    fn voting_twice_in_a_slot_or_going_back_is_a_violation() {
         found("VotedTwice", last(&mut checker(), &[(0, 0, &[(2, 1)]), (0, 1, &[(2, 1)])]));
         found("WentBack", last(&mut checker(), &[(0, 0, &[(3, 1)]), (0, 0, &[(2, 1)])]));
         let mut checker = checker();
@@ -447,7 +447,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tower_is_what_its_votes_add_up_to() {
+    fn a_tower_must_follow_from_its_earlier_votes() {
         found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 1), (3, 1)])]));
         found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 0)])]));
         found("NoTower", last(&mut checker(), &[(0, 0, &[(2, 2), (9, 1)])]));
@@ -459,7 +459,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_buried_that_two_thirds_do_not_stand_behind() {
+    fn a_vote_at_the_threshold_depth_needs_two_thirds_of_the_stake() {
         let nine: Vec<(u64, u32)> = (1..=9).map(|slot| (slot, 10 - slot as u32)).collect();
         found("Buried", last(&mut checker(), &[(0, 0, &nine)]));
         let behind: &[Told<'_>] = &[(0, 0, &[(1, 1)]), (1, 0, &[(2, 1)]), (0, 0, &nine)];
@@ -468,7 +468,7 @@ mod tests {
     }
 
     #[test]
-    fn deep_votes_may_go_over_to_the_version_that_won_but_get_no_deeper_there() {
+    fn deep_votes_may_move_to_the_winning_duplicate_but_not_deepen_there() {
         let twelve: Vec<(u64, u32)> = (2..=13).map(|slot| (slot, 14 - slot as u32)).collect();
         let goes_over = |deeper: u32| {
             let kept = twelve[..9].iter().map(|(slot, count)| (*slot, count + deeper));
@@ -482,7 +482,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_speaks_of_blocks_that_nobody_executed() {
+    fn votes_roots_and_confirmations_of_unknown_blocks_are_violations() {
         found("UnknownBlock", last(&mut checker(), &[(0, 7, &[(2, 1)])]));
         found("UnknownBlock", checker().root(0, Slot::new(2), hash(2, 7)));
         found("UnknownBlock", checker().confirmed(0, Slot::new(2), hash(2, 7)));
@@ -490,13 +490,13 @@ mod tests {
     }
 
     #[test]
-    fn liars_are_counted_and_not_judged() {
+    fn byzantine_votes_are_counted_but_not_checked() {
         let votes: &[Told<'_>] = &[(4, 0, &[(2, 1)]), (4, 1, &[(2, 1)]), (4, 0, &[(3, 1), (4, 1)])];
         assert_eq!(last(&mut checker(), votes), Ok(()));
     }
 
     #[test]
-    fn roots_are_on_one_line_and_only_grow() {
+    fn roots_are_on_one_fork_and_only_advance() {
         let mut checker = checker();
         let root = |checker: &mut Checker, node, (slot, hash)| checker.root(node, slot, hash);
         assert_eq!(root(&mut checker, 0, key(5, 0)), Ok(()));
@@ -509,7 +509,7 @@ mod tests {
     }
 
     #[test]
-    fn two_thirds_confirm_and_what_is_confirmed_stays() {
+    fn confirmation_needs_two_thirds_and_is_never_rolled_back() {
         let mut checker = checker();
         last(&mut checker, &[(0, 0, &[(2, 1)]), (2, 0, &[(2, 1)]), (3, 0, &[(3, 1)])]).expect("fine");
         found("Unconfirmed", checker.confirmed(0, Slot::new(2), hash(2, 0)));
@@ -525,7 +525,7 @@ mod tests {
     }
 
     #[test]
-    fn with_more_than_4_percent_lying_confirmations_may_be_left_behind_and_are_counted() {
+    fn rollbacks_are_only_counted_above_4_percent_of_byzantine_stake() {
         let mut checker = checker_of([40, 30, 18, 7, 5]);
         last(&mut checker, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)])]).expect("fine");
         assert_eq!(checker.confirmed(0, Slot::new(2), hash(2, 0)), Ok(()));
@@ -534,7 +534,7 @@ mod tests {
     }
 
     #[test]
-    fn who_left_without_proof_counts_towards_the_4_percent_and_is_still_judged() {
+    fn a_voter_that_switched_without_proof_counts_as_byzantine_but_is_checked() {
         let left = |stakes| {
             let mut checker = checker_of(stakes);
             last(&mut checker, &[(0, 0, &[(2, 1)]), (1, 0, &[(2, 1)]), (3, 0, &[(2, 1)])]).expect("fine");
@@ -550,7 +550,7 @@ mod tests {
     }
 
     #[test]
-    fn a_promise_holds_through_its_last_slot_and_not_beyond() {
+    fn a_lockout_holds_through_its_last_slot_and_not_beyond() {
         // 60 % are locked out on the other fork, so a voter that is not locked out may switch to it.
         let elsewhere: [Told<'_>; 2] = [(1, 1, &[(9, 1)]), (2, 1, &[(9, 1)])];
         let leaves = |slot: u64| {
@@ -563,7 +563,7 @@ mod tests {
     }
 
     #[test]
-    fn the_root_that_a_vote_names_is_on_its_line() {
+    fn a_votes_root_must_be_an_ancestor_of_its_block() {
         let rooted = |version, slot| {
             let vote = VoteOnWire { root: Some(3), ..vote(0, version, &[(slot, 1)]) };
             let mut checker = checker();
@@ -576,7 +576,7 @@ mod tests {
     }
 
     #[test]
-    fn a_promise_may_be_deeper_than_the_votes_that_were_heard_and_never_less_deep() {
+    fn a_lockout_may_be_deeper_than_the_sent_votes_imply_but_never_shallower() {
         // A vote that was decided before a crash and never sent has deepened the lockouts of the others.
         let votes: &[Told<'_>] = &[(0, 0, &[(1, 2), (2, 1)]), (0, 0, &[(1, 4), (2, 3), (4, 1)])];
         assert_eq!(last(&mut checker(), votes), Ok(()));
@@ -587,7 +587,7 @@ mod tests {
     }
 
     #[test]
-    fn exactly_38_percent_are_no_proof_and_exactly_two_thirds_neither_confirm_nor_bury() {
+    fn exactly_38_percent_and_exactly_two_thirds_miss_their_thresholds() {
         let leaves = |locked_out| {
             let votes: &[Told<'_>] = &[(0, 0, &[(2, 1)]), (1, 1, &[(5, 1)]), (0, 1, &[(9, 1)])];
             last(&mut checker_of([30, locked_out, 70 - locked_out, 0, 0]), votes)
@@ -605,7 +605,7 @@ mod tests {
     }
 
     #[test]
-    fn confirmations_on_one_line_are_fine_in_any_order_and_what_is_rooted_needs_no_votes() {
+    fn confirmations_on_one_fork_come_in_any_order_and_need_no_votes_once_rooted() {
         let mut checker = checker();
         last(
             &mut checker,
@@ -620,7 +620,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restart_of_all_frees_everybody() {
+    fn a_cluster_restart_clears_lockouts_and_roots() {
         let mut checker = checker();
         last(&mut checker, &[(0, 0, &[(2, 1)])]).expect("fine");
         checker.root(0, Slot::new(2), hash(2, 0)).expect("fine");

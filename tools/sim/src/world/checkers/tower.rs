@@ -91,7 +91,7 @@ mod tests {
     use sundog_types::Hash;
 
     #[test]
-    fn a_node_that_takes_itself_for_diverged_gives_a_false_alarm_and_one_that_accuses_a_leader_does_not() {
+    fn a_divergence_report_is_a_false_alarm_but_a_duplicate_report_is_not() {
         let mut world = World::new(WorldConfig { on_violation: OnViolation::Stop, ..WorldConfig::default() });
         let slot = Slot::new(7);
         let mut hear = |event: &Event| {

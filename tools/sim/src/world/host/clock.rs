@@ -81,7 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fast_recorder_is_a_tenth_further_and_due_earlier() {
+    fn a_fast_poh_clock_runs_ahead_and_wakes_the_recorder_earlier() {
         let mut clock = Clock { poh_since: at(1_000), ..Clock::default() };
         assert_eq!(clock.poh_time(at(1_100)).mono_us, 1_100, "nothing is wrong yet");
         clock.poh_percent = 110;

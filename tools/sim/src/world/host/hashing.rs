@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn late_ticks_take_their_hashes_and_punctual_ones_their_time() {
+    fn a_tick_is_done_when_it_is_both_due_and_hashed() {
         let at = |ms| Now::default().after(Duration::from_millis(ms));
         let mut hashing = Hashing::default();
         hashing.set_pace(RecorderConfig {

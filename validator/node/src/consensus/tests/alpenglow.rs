@@ -85,7 +85,7 @@ fn a_certified_block_is_fetched_at_once_if_its_slot_is_dead() {
 }
 
 #[test]
-fn only_a_few_versions_of_a_slot_are_fetched_and_they_do_not_crowd_out_the_final_one() {
+fn fetched_versions_of_a_slot_are_limited_and_never_crowd_out_the_final_one() {
     let mut bench = follower();
     bench.certify([Claim::FastFinalize(block(1, 1))]);
     for version in 0..50 {

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_leader_that_may_still_be_at_it_is_given_time() {
+    fn grace_ticks_go_only_to_a_leader_whose_blocks_may_still_arrive() {
         let (leaders, me) = (leaders(), key(1));
         let first = takes_over(&leaders, &me);
         let on = |below: u64, mine| grace_halves(&leaders, &me, (first.saturating_sub(below), mine), first);
@@ -132,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_left_of_a_window_gives_half_of_itself_and_no_more() {
+    fn the_grace_period_is_at_most_half_of_the_remaining_leader_window() {
         let (leaders, me) = (leaders(), key(1));
         let own = |slot: u64| leaders.leader(Slot::new(slot)) == Some(me);
         let mut windows = (8..8_000).step_by(4);

@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reason_is_said_with_its_facts_and_documented() {
+    fn every_abstention_reason_shows_its_facts_and_is_documented() {
         for (number, why) in every_reason().iter().enumerate() {
             assert_eq!(index(why), number, "each kind once");
             assert!(PAGE.contains(&format!("`{}`", why.name())), "docs/reference/diagnosis.md lacks {}", why.name());
@@ -290,14 +290,14 @@ mod tests {
     }
 
     #[test]
-    fn every_place_to_build_on_is_documented() {
+    fn every_reset_reason_is_documented() {
         for name in Reset::ALL.iter().map(|reset| reset.name()) {
             assert!(PAGE.contains(&format!("`{name}`")), "docs/reference/diagnosis.md lacks {name}");
         }
     }
 
     #[test]
-    fn a_tree_is_told_from_its_newest_blocks_with_voters_at_the_version_they_voted_for() {
+    fn the_fork_report_lists_the_newest_blocks_with_their_voters() {
         let key = |slot: u64| (Slot::new(slot), Hash::new_from_array([slot as u8; 32]));
         let last = BLOCKS_MAX as u64 + 2;
         let mut choice = ForkChoice::new(key(0));

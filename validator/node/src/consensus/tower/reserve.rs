@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_table_takes_no_more_nodes_and_keeps_following_its_own() {
+    fn a_full_table_refuses_new_nodes_and_still_updates_known_ones() {
         let node = |number: usize| Pubkey::try_from([number.to_be_bytes(); 4].concat()).expect("32 bytes");
         let mut reserve = Reserve::new();
         for number in 0..=NODES_MAX {

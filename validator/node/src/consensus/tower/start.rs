@@ -95,7 +95,7 @@ mod tests {
     use sundog_tower::{Lockouts, Tower};
 
     #[test]
-    fn the_tower_is_told_the_roots_ancestors_unless_a_hard_fork_may_have_voided_it() {
+    fn the_tower_gets_the_roots_ancestors_unless_a_hard_fork_may_have_voided_it() {
         let mut harness = TestHarness::new(&[1_000_000, 1]);
         harness.execute(0, [1, 2, 5, 9]);
         let root = &harness.node.slots().get(Slot::new(9)).expect("it is executed").bank;

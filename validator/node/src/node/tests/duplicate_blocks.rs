@@ -63,7 +63,7 @@ fn a_duplicate_confirmed_version_replaces_a_block_and_its_descendants() {
 }
 
 #[test]
-fn a_block_without_its_parent_is_replaced_even_if_no_latest_vote_names_the_other_version() {
+fn an_orphan_is_replaced_even_if_no_latest_vote_names_the_other_version() {
     let (mut harness, slot) = (harness(), Slot::new(9));
     let shreds = harness.version(9, 8, &[1; 900]);
     harness.node.turbine(Input::Synced { from: Pubkey::default(), shreds });

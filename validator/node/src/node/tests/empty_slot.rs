@@ -4,7 +4,7 @@ use crate::test_harness::TestHarness;
 use std::collections::BTreeMap;
 
 #[test]
-fn sixteen_empty_slots_cost_a_leader_what_is_pinned() {
+fn sixteen_empty_slots_cost_a_leader_the_pinned_amount_of_work() {
     let mut harness = TestHarness::new(&[1_000]);
     harness.run_until(|node| node.slots().highest().get() == 48);
     harness.work.clear();

@@ -55,7 +55,7 @@ fn send(harness: &mut TestHarness, transactions: &[VersionedTransaction]) {
 }
 
 #[test]
-fn transactions_that_trickle_in_share_one_entry_for_each_tick_and_are_timed_in_every_stage() {
+fn trickling_transactions_share_one_entry_per_tick_and_are_timed_by_stage() {
     let (mut harness, slot) = in_the_middle();
     let (payer, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
     for lamports in 1..=10 {
@@ -92,7 +92,7 @@ fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_bloc
 }
 
 #[test]
-fn our_block_is_abandoned_when_another_fork_is_rooted_and_the_node_leads_on_that_fork() {
+fn a_leader_abandons_its_block_when_another_fork_is_rooted_and_leads_there() {
     let (mut harness, slot) = in_the_middle();
     let node = &mut harness.node;
     let parent = node.producer.block().expect("it is made").parent;

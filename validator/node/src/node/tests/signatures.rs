@@ -26,7 +26,7 @@ impl Sign for StandInSigner {
 }
 
 #[test]
-fn a_real_node_refuses_the_stand_in_from_its_signer_and_from_its_verifier() {
+fn a_real_node_refuses_fake_bls_in_its_signer_and_its_verifier() {
     let boot = || fixture::boot(GenesisRules::new(Rules::default()).with_alpenglow(), &[1_000], |_| ()).0;
 
     let (real, _) = boot().start(START).expect("it boots");

@@ -5,6 +5,7 @@ use crate::{
     checks::Checks,
     cluster::Cluster,
     compat::inactive::INACTIVE,
+    compat::switches::CompatSwitches,
     config::{Config, Voter, is_hot_spare},
     consensus::{Consensus, alpenglow::Alpenglow, chain_view::Origin, tower::TowerBft},
     job::{
@@ -285,6 +286,7 @@ impl Boot {
             genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
             started,
             policies: Policies::of(root),
+            compat: CompatSwitches::CURRENT,
             timing: Timing::default(),
             health_distance_slots: self.health_distance_slots,
         }

@@ -3,6 +3,7 @@
 pub(crate) mod batches;
 pub(crate) mod inactive;
 pub(crate) mod recordings;
+pub(crate) mod switches;
 pub(crate) mod wait;
 
 use crate::{

@@ -1,7 +1,7 @@
 //! Boots a node that decides like an earlier release, bugs included, so that the release's recordings replay.
 //!
-//! This is the only place in the node that knows which release introduced a rule. The node's rules read policies,
-//! and each protocol crate sets its own in a `replay_vN_recording` method.
+//! This is the only place in the node that knows which release introduced a rule. The node's rules read switches
+//! and policies, and each protocol crate sets its own in a `replay_vN_recording` method.
 
 use crate::{Boot, BootError, Effect, Node, consensus::Consensus};
 use std::{sync::Arc, time::Duration};
@@ -23,19 +23,19 @@ impl Boot {
 
 /// Turns off every rule that is newer than the recordings of this version.
 pub(crate) const fn use_rules_of(node: &mut Node, version: u8) {
-    let policies = &mut node.config.policies;
+    let (compat, policies) = (&mut node.config.compat, &mut node.config.policies);
 
     if version <= 7 {
-        policies.liveness.budgets_whole_windows = false;
-        policies.liveness.waits_for_hashing = false;
-        policies.liveness.ignores_stale_votes_in_ties = false;
-        policies.liveness.repairs_parents_of_partial_blocks = false;
-        policies.votes.keeps_newest_tip = false;
-        policies.votes.announces_blocks = false;
-        policies.votes.offers_only_near_leader_slots = false;
-        policies.production.gathers_votes = false;
-        policies.production.limits_batch_memory = false;
-        policies.roots.skips_unchanged_stakes = false;
+        compat.budgets_whole_windows = false;
+        compat.waits_for_hashing = false;
+        compat.ignores_stale_votes_in_ties = false;
+        compat.repairs_parents_of_partial_blocks = false;
+        compat.keeps_newest_tip = false;
+        compat.announces_blocks = false;
+        compat.offers_only_near_leader_slots = false;
+        compat.gathers_votes = false;
+        compat.limits_batch_memory = false;
+        compat.skips_unchanged_stakes = false;
         node.storage.shred_buffer.wait = Duration::from_millis(20);
         node.gossip.replay_v7_recording();
         if let Consensus::Tower(running) = &mut node.consensus {
@@ -44,10 +44,10 @@ pub(crate) const fn use_rules_of(node: &mut Node, version: u8) {
     }
 
     if version <= 6 {
-        policies.production.schedules_by_time = false;
-        policies.production.allows_overtime = false;
-        policies.liveness.waits_for_slow_blocks = false;
-        policies.liveness.reserves_schedule = false;
+        compat.schedules_by_time = false;
+        compat.allows_overtime = false;
+        compat.waits_for_slow_blocks = false;
+        compat.reserves_schedule = false;
     }
 
     if version <= 5
@@ -58,12 +58,12 @@ pub(crate) const fn use_rules_of(node: &mut Node, version: u8) {
     }
 
     if version <= 4 {
-        policies.roots.writes_early_when_busy = false;
+        compat.writes_early_when_busy = false;
     }
 
     if version <= 3 {
         node.gulfstream.replay_v3_recording();
-        policies.production.requeues_displaced = false;
+        compat.requeues_displaced = false;
         policies.production.adapts_pause = false;
         policies.votes.throttles_gossip = false;
         policies.votes.verifies_fast_path_first = false;
@@ -76,9 +76,9 @@ pub(crate) const fn use_rules_of(node: &mut Node, version: u8) {
         && let Consensus::Tower(running) = &mut node.consensus
     {
         running.tower.replay_v2_recording();
-        policies.liveness.stops_waiting_for_stalled_forks = false;
-        policies.liveness.must_vote_to_keep_leading = false;
-        policies.liveness.forwards_when_overtaken = false;
+        compat.stops_waiting_for_stalled_forks = false;
+        compat.must_vote_to_keep_leading = false;
+        compat.forwards_when_overtaken = false;
     }
 
     node.apply_policies();

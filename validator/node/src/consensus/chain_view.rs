@@ -63,7 +63,7 @@ pub(super) struct Orphan {
 impl ChainView<'_> {
     /// Whether our next block must wait for the ones before it.
     pub(super) fn is_producing(&self) -> bool {
-        let waits = self.config.policies.liveness.waits_for_slow_blocks;
+        let waits = self.config.compat.waits_for_slow_blocks;
         self.producer.is_busy() || waits && self.producer.broadcast().is_behind()
     }
 
@@ -71,7 +71,7 @@ impl ChainView<'_> {
     pub(super) fn depth_in_reserve(&self, slot: Slot) -> Option<u64> {
         let end = self.leaders.known_end().min(self.root.saturating_add(UNROOTED_SLOTS_MAX));
         let left = end.get().saturating_sub(slot.get());
-        RESERVE_SLOTS.checked_sub(left).filter(|_| self.config.policies.liveness.reserves_schedule)
+        RESERVE_SLOTS.checked_sub(left).filter(|_| self.config.compat.reserves_schedule)
     }
 
     pub(super) fn is_leader(&self, slot: Slot) -> bool {

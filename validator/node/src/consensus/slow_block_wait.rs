@@ -118,7 +118,7 @@ impl SlowBlockWait {
         let awaited = self.awaited(clock, chain)?;
         if std::mem::replace(&mut self.last_awaited, awaited.slot()) != awaited.slot() {
             self.unapplied = Duration::ZERO;
-            if !chain.config.policies.liveness.budgets_whole_windows {
+            if !chain.config.compat.budgets_whole_windows {
                 self.spent.clear();
             }
         }

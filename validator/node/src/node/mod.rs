@@ -291,10 +291,10 @@ impl Node {
         self.consensus.tip(chain_view!(self))
     }
 
-    /// Passes their policies to the parts that cannot read the node's configuration.
+    /// Passes their policies and switches to the parts that cannot read the node's configuration.
     pub(crate) const fn apply_policies(&mut self) {
         let policies = self.config.policies;
-        self.roots.policy = policies.roots;
+        self.roots.writes_early_when_busy = self.config.compat.writes_early_when_busy;
         self.gossip.set_fast_start(policies.startup.gossips_eagerly);
         self.gossip.set_message_log(true);
         self.turbine.set_direct_broadcast(policies.network.broadcasts_shreds_directly);

@@ -235,7 +235,7 @@ impl Node {
         }
 
         let stakes = bank.current_epoch_stakes();
-        if self.schedules.announce_stakes(&stakes) || !self.config.policies.roots.skips_unchanged_stakes {
+        if self.schedules.announce_stakes(&stakes) || !self.config.compat.skips_unchanged_stakes {
             self.gossip(sundog_gossip::Input::Stakes(Arc::new(stakes.by_node())));
         }
     }
@@ -251,7 +251,7 @@ impl Node {
         let schedule = self.slots().root_bank().epoch_schedule();
         let mut window = schedule.get_slots_in_epoch(schedule.get_epoch(slot.get()));
         // The reserve depends on what peers announce, and the tip may be several short epochs above the root.
-        if self.config.policies.liveness.reserves_schedule {
+        if self.config.compat.reserves_schedule {
             window = window.max(sundog_gossip::peer_slots::SPAN);
         }
         self.gossip(sundog_gossip::Input::Root { slot, window });

@@ -156,7 +156,7 @@ impl Node {
     /// Counts a verified vote, and offers it for our blocks. Gulf Stream would check it again, even to drop it.
     fn route_gossip_vote(&mut self, vote: &VersionedTransaction) {
         self.consensus(Consensus::VerifiedVote(vote));
-        if !self.config.policies.votes.offers_only_near_leader_slots || self.gulfstream.is_leading_soon() {
+        if !self.config.compat.offers_only_near_leader_slots || self.gulfstream.is_leading_soon() {
             let packets = vec![encode_transaction(vote).into()];
             self.gulfstream(sundog_gulfstream::Input::Packets { source: Source::Vote, packets });
         }

@@ -37,7 +37,7 @@ impl Batcher {
     /// Takes the next batch for the bank of our block.
     pub(super) fn next(&mut self, bank: &Bank, view: &ProducerView<'_>, pool: &mut Gulfstream) -> Option<Batch> {
         let slot = bank.slot();
-        if !view.config.policies.production.schedules_by_time {
+        if !view.config.compat.schedules_by_time {
             return self.counted.next(slot, view, pool);
         }
 
@@ -91,7 +91,7 @@ impl Batcher {
         pool: &mut Gulfstream,
     ) -> Result<Batch, QueueReason> {
         let (slot, mut count_max) = (bank.slot(), BATCH_TRANSACTIONS);
-        if view.config.policies.production.limits_batch_memory {
+        if view.config.compat.limits_batch_memory {
             count_max = count_max.min(memory::batch_transactions_max(bank));
         }
 

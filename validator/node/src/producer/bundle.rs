@@ -30,7 +30,7 @@ pub(super) fn settle(
         return None;
     }
 
-    let may_be_behind = candidate.is_early_in(slot) && view.config.policies.production.schedules_by_time;
+    let may_be_behind = candidate.is_early_in(slot) && view.config.compat.schedules_by_time;
     let success = match bundle::outcome(&batch.executed) {
         Ok(success) => success,
         Err(failure) if may_be_behind && failure.error == TransactionError::BlockhashNotFound => {

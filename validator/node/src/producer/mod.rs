@@ -218,7 +218,7 @@ impl BlockProducer {
         self.begun = Some(slot);
         let block = self.block.insert(WorkingBlock::new(view.now, Box::new(Bank::child(&frozen.bank, slot, leader))));
         block.contents = Contents::after(frozen);
-        self.broadcast.hurries_votes = !view.config.policies.production.gathers_votes;
+        self.broadcast.hurries_votes = !view.config.compat.gathers_votes;
         self.broadcast.open(Position { slot, parent, chained: frozen.block_id }, view.config.ticks_per_slot);
         out.event(Event::BankCreated { slot, parent, root: view.root });
         out.event(Event::SlotStarted { slot, leader, mine: true });
@@ -274,7 +274,7 @@ impl BlockProducer {
 
         // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
         // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
-        if batch.executed.first_rejected().is_some() && view.config.policies.production.requeues_displaced {
+        if batch.executed.first_rejected().is_some() && view.config.compat.requeues_displaced {
             pool.give_back(std::mem::take(&mut batch.left));
         }
         match &mut self.block {

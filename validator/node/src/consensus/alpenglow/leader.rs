@@ -137,7 +137,7 @@ impl Leader {
         let Some(block) = &self.block else { return };
         let Some(working) = chain.producer.block().filter(|block| block.is_idle()) else { return };
         let is_time_up = chain.now.reached(block.ends);
-        if votor.current() > block.slot || is_time_up && !chain.config.policies.production.allows_overtime {
+        if votor.current() > block.slot || is_time_up && !chain.config.compat.allows_overtime {
             return self.seal(votor, chain, out);
         }
         if is_time_up {

@@ -315,7 +315,7 @@ impl Alpenglow {
     /// A node that catches up can vote for, or replay, a block of a window that the cluster skipped long ago. That must
     /// not take `processed` back.
     fn move_tip(&mut self, slot: Slot, chain: &ChainView<'_>) {
-        if slot > self.tip(chain) || !chain.config.policies.votes.keeps_newest_tip {
+        if slot > self.tip(chain) || !chain.config.compat.keeps_newest_tip {
             self.tip = slot;
         }
     }
@@ -328,7 +328,7 @@ impl Alpenglow {
 
     /// Postpones Votor's timeouts by the time that should not count against any leader.
     fn hold_clock(&mut self, passed @ Passed { stalled, .. }: Passed, chain: &ChainView<'_>, out: &mut Out) {
-        if !chain.config.policies.liveness.waits_for_slow_blocks {
+        if !chain.config.compat.waits_for_slow_blocks {
             return;
         }
         let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));

@@ -233,7 +233,7 @@ fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: 
         }
     }
     let mut needed = orphans.iter().map(|orphan| orphan.parent).collect_set();
-    if chain.config.policies.liveness.repairs_parents_of_partial_blocks {
+    if chain.config.compat.repairs_parents_of_partial_blocks {
         // Turbine asks for a block's parent only once, at its first shred, which may be long before replay sees the block.
         let later = (1..=SLOTS_MAX as u64).map(|ahead| slot.saturating_add(ahead));
         needed.extend(later.filter(|child| !subtree.contains(child)).filter_map(|child| chain.turbine.parent(child)));

@@ -65,7 +65,7 @@ impl Entries {
 
     /// Gives our block its ticks, and tells it if its time is up.
     pub(super) fn pass(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        if !chain.config.policies.production.allows_overtime {
+        if !chain.config.compat.allows_overtime {
             return out.produce(self.take_ticks(self.end));
         }
         out.produce(self.take_ticks(self.end.saturating_sub(1)));
@@ -102,7 +102,7 @@ impl Entries {
 
     pub(super) fn refused(&mut self, why: Refusal, chain: &ChainView<'_>, out: &mut Out) {
         let is_untimely = matches!(why, Refusal::SlotOver | Refusal::SlotNotBegun);
-        if is_untimely && chain.config.policies.production.allows_overtime {
+        if is_untimely && chain.config.compat.allows_overtime {
             self.refusal = Some(why);
             self.pass(chain, out);
         } else {

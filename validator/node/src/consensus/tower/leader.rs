@@ -32,7 +32,7 @@ impl TowerBft {
         self.timeline.reset(frozen, chain, out);
         self.saved_time = Duration::ZERO;
         out.push(Effect::ClockMoved(self.clock_slot(chain.now, chain)));
-        if chain.config.policies.liveness.forwards_when_overtaken {
+        if chain.config.compat.forwards_when_overtaken {
             out.gulfstream(sundog_gulfstream::Input::Overtaken);
         }
         self.try_lead(chain, out);
@@ -106,7 +106,7 @@ impl TowerBft {
         } else if let Some(late) = self.timeline.hashing_delay(chain) {
             delay = late;
             self.slow_block_wait.slow_slots.add(chain.now, Reason::Hashing, late);
-        } else if chain.config.policies.liveness.waits_for_slow_blocks {
+        } else if chain.config.compat.waits_for_slow_blocks {
             let last_due = self.clock_slot(before(chain.now, stalled), chain).saturating_sub(1);
             let clock = Reading { passed, tip, open: tip.next(), last_due, slot_time: self.slot_time(), slot_end };
             delay = stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default();

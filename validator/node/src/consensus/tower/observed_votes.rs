@@ -53,7 +53,7 @@ impl ObservedVotes {
             out.event(Event::VoteSeen { vote: Arc::new(voted.clone()), signature });
         }
         self.cluster.highest_seen = self.cluster.highest_seen.max(slot);
-        if chain.config.policies.votes.announces_blocks {
+        if chain.config.compat.announces_blocks {
             announce_missing_blocks(&voted, chain, out);
         }
         let seen = Input::VoteSeen { vote_account, slot, hash: voted.hash, block_id: voted.block_id };

@@ -245,7 +245,7 @@ impl Timeline {
 
     /// Gives our block its ticks. They also go out during a long batch, and show the others that the block has begun.
     pub(super) fn pass_ticks(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        let needs_bank = !chain.config.policies.production.allows_overtime;
+        let needs_bank = !chain.config.compat.allows_overtime;
         if chain.producer.block().is_some_and(|block| block.bank.is_some() || !needs_bank) {
             self.entries.pass(chain, out);
         }
@@ -300,7 +300,7 @@ impl Timeline {
     fn is_hashing_late(&self, plan: Plan, chain: &ChainView<'_>) -> bool {
         let needed = TickHeight::end_of(plan.slot.saturating_sub(2), self.recorder.ticks_per_slot);
         let is_late = self.ticking_to.is_some() && self.hashed < needed;
-        is_late && self.resumed_from.is_none() && chain.config.policies.liveness.waits_for_hashing
+        is_late && self.resumed_from.is_none() && chain.config.compat.waits_for_hashing
     }
 
     fn start_recorder(&mut self, plan: Plan, chain: &ChainView<'_>, out: &mut Out) {

@@ -10,7 +10,7 @@ use sundog_types::{Now, Slot};
 use sundog_watch::{Journal, LEADERS_AT_ONCE, Member, Network, NodeId, NoteKind, State, Totals, Vote};
 
 pub(super) struct JournalWriter {
-    pub(super) journal: Journal,
+    journal: Journal,
     observers: Vec<Observer>,
     total_stake: u64,
 }
@@ -113,6 +113,11 @@ impl JournalWriter {
             Effect::Finalized { slot } => observer.finalized = *slot,
             _ => {}
         }
+    }
+
+    /// All notes of the run, ending with the `broken` rule if there is one.
+    pub(super) fn end(self, now: Now, broken: Option<String>) -> sundog_watch::Batch {
+        crate::journal::end(self.journal, now.unix_ms, broken)
     }
 
     /// Lets a host's vote observer write notes, and moves them to the journal.

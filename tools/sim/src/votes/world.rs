@@ -119,9 +119,8 @@ pub fn play_with_journal(scenario: &Scenario) -> (VotesOutcome, sundog_watch::Ba
         Some(JournalWriter::new(scenario.sim.seed, START, &world.plan, &world.keys, world.stakes.total()));
     let slot = world.play();
 
-    let journal = world.journal_writer.take().expect("it was set above").journal;
     let violation = world.checker.broken.as_ref().map(ToString::to_string);
-    let notes = crate::journal::end(journal, world.engine.now().unix_ms, violation);
+    let notes = world.journal_writer.take().expect("it was set above").end(world.engine.now(), violation);
     (world.into_outcome(slot), notes)
 }
 
@@ -327,9 +326,7 @@ impl VotesWorld {
             Step::Cut(from, to, true) => self.engine.cuts.one_way.extend([(from, to)]),
             Step::Cut(from, to, false) => self.engine.cuts.one_way.retain(|cut| *cut != (from, to)),
             Step::Equivocate(host, true) => self.equivocating.extend([self.hosts[host].validator]),
-            Step::Equivocate(host, false) => {
-                self.equivocating.retain(|validator| *validator != self.hosts[host].validator)
-            }
+            Step::Equivocate(host, false) => self.equivocating.retain(|other| *other != self.hosts[host].validator),
             Step::Crash(host) => self.crash(host),
             Step::Start(host) => self.start(host),
             Step::Slow(host, ms) => self.hosts[host].slow = Duration::from_millis(ms),

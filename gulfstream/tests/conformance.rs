@@ -8,8 +8,10 @@ use sundog_gulfstream::check;
 use sundog_types::{Pubkey, Signature, transaction::decode_whole_transaction};
 
 fn load() -> Value {
-    let directory = std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors")), PathBuf::from);
+    let directory = std::env::var_os("SUNDOG_VECTORS").map_or_else(
+        || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/vectors")),
+        PathBuf::from,
+    );
     let bytes = std::fs::read(directory.join("misc.json")).expect("the vectors are there");
     serde_json::from_slice(&bytes).expect("JSON")
 }

@@ -9,8 +9,10 @@ use sundog_types::entry::{Entry, decode_batch};
 use sundog_types::{Hash, transaction::decode_whole_transaction};
 
 fn load(file: &str) -> Value {
-    let directory = std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors")), PathBuf::from);
+    let directory = std::env::var_os("SUNDOG_VECTORS").map_or_else(
+        || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/vectors")),
+        PathBuf::from,
+    );
     let bytes = std::fs::read(directory.join(file)).expect("the vectors are there");
     serde_json::from_slice(&bytes).expect("JSON")
 }

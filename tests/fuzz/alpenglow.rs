@@ -23,7 +23,7 @@ fn messages() -> Vec<Vec<u8>> {
 }
 
 fn markers() -> Vec<Vec<u8>> {
-    let file = std::fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/runs/agave-4.4.0-alpenglow.zst"));
+    let file = std::fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/runs/agave-4.4.0-alpenglow.zst"));
     let run = Run::decode(&file.expect("it is there")).expect("a run");
     run.blocks.into_iter().step_by(20).flat_map(|block| block.markers).collect()
 }

@@ -33,7 +33,7 @@ use sundog_types::{
 };
 
 fn folder() -> PathBuf {
-    let own = || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/vectors"));
+    let own = || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors"));
     std::env::var_os("SUNDOG_VECTORS").map_or_else(own, PathBuf::from)
 }
 

@@ -14,7 +14,7 @@ use sundog_storage::files::write_keypair;
 use sundog_types::Pubkey;
 
 fn vectors() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("vectors")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/vectors")
 }
 
 /// The genesis with a pace for tests: slots of 100 ms, and epochs long enough to root blocks in.

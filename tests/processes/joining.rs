@@ -57,7 +57,7 @@ fn a_node_that_has_the_genesis_starts_from_it_if_nobody_serves_a_snapshot() {
     write_keypair(&directory.path().join("identity.json"), &Keypair::new(), false).expect("a file");
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").expect("a port");
     let mut flags = flags(directory.path(), &silent.local_addr().expect("it is bound").to_string());
-    let genesis = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/bank/genesis-rewards.bin");
+    let genesis = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/bank/genesis-rewards.bin");
     flags.extend(["--genesis", genesis, "--fetch-snapshot", "true"].map(str::to_owned));
     let node = Validator::new(directory.path(), flags);
     let client = Client::new(&format!("http://{}", node.bound().rpc));
@@ -69,7 +69,7 @@ fn a_node_runs_although_it_cannot_write_beside_its_ledger() {
     let directory = tempfile::tempdir().expect("a directory");
     write_keypair(&directory.path().join("identity.json"), &Keypair::new(), false).expect("a file");
     std::fs::create_dir(directory.path().join("addresses.json")).expect("a directory");
-    let genesis = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/bank/genesis-rewards.bin");
+    let genesis = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/bank/genesis-rewards.bin");
     let command = ["validator", "--stop-with-stdin", "--genesis", genesis].map(str::to_owned);
     let ended = run(&[&command[..], &flags(directory.path(), "")[..4], &any_ports()].concat());
     assert!(ended.status.success() && ended.stderr.contains("only available in this log"), "{}", ended.stderr);

@@ -1,5 +1,5 @@
-//! Compatibility with releases: `tests/released/COMMIT/` holds a localnet that a release wrote, its commands and its
-//! answers. From 6fc0530b on, a folder holds only what that release added or changed.
+//! Compatibility with releases: `tests/fixtures/released/COMMIT/` holds a localnet that a release wrote, its commands
+//! and its answers. From 6fc0530b on, a folder holds only what that release added or changed.
 
 use crate::{
     cheats::address,
@@ -32,7 +32,7 @@ use tempfile::TempDir;
 const RELEASES: [&str; 5] = ["66ceb08", "d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"];
 
 fn released(release: &str, file: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("released").join(release).join(file)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/released").join(release).join(file)
 }
 
 fn facts(release: &str, file: &str) -> Value {

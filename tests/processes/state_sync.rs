@@ -160,7 +160,7 @@ fn a_light_wallet_proves_a_payment_and_its_effect_and_refuses_another_chain() {
     );
     assert_eq!(light(&localnet, &["follow", "--count", "1"])["stake_percent"], 100);
 
-    let foreign = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/bank/genesis-rewards.bin");
+    let foreign = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/bank/genesis-rewards.bin");
     for trust in [["--genesis", foreign], ["--checkpoint", &format!("0:{payee}")]] {
         let ended = run(&localnet.beside(&[&["light", "prove", signature], &trust[..]].concat()));
         assert!(

@@ -78,8 +78,10 @@ fn full_meta() -> StatusMeta {
 
 /// The shreds of the vectors, with their slot.
 fn shreds() -> Vec<Shred<Signed>> {
-    let vectors = std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors")), PathBuf::from);
+    let vectors = std::env::var_os("SUNDOG_VECTORS").map_or_else(
+        || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/vectors")),
+        PathBuf::from,
+    );
     let text = std::fs::read_to_string(vectors.join("shreds.json")).expect("shreds.json");
     let json: serde_json::Value = serde_json::from_str(&text).expect("json");
     let mut shreds = Vec::new();

@@ -65,7 +65,7 @@ impl Store for Memory {
 
 fn vectors() -> PathBuf {
     std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors"), PathBuf::from)
+        .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/vectors"), PathBuf::from)
 }
 
 fn json(name: &str) -> Value {

@@ -10,8 +10,10 @@ use sundog_runtime::genesis::{
 use sundog_types::Pubkey;
 
 fn vectors() -> PathBuf {
-    std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors")), PathBuf::from)
+    std::env::var_os("SUNDOG_VECTORS").map_or_else(
+        || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/vectors")),
+        PathBuf::from,
+    )
 }
 
 fn genesis() -> Value {

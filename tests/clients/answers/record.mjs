@@ -4,7 +4,7 @@
 //       --rpc-pubsub-enable-block-subscription --rpc-pubsub-enable-vote-subscription &
 //     node record.mjs
 //
-// It writes answers-VERSION.json. `tests/agave/record` does all of this.
+// It writes answers-VERSION.json. `tests/fixtures/agave/record` does all of this.
 // On another port: node record.mjs http://127.0.0.1:PORT
 
 import { writeFileSync } from 'node:fs';

@@ -22,7 +22,7 @@ PATIENCE_S = 180
 KEYS = {"blocks": "slot, blockhash", "transactions": "slot, index, signature", "account_writes": "slot, address, lamports"}
 LIMITED_USERS = {"rows": ["sundog.>", "$JS.API.STREAM.INFO.SUNDOG", "$JS.API.STREAM.MSG.GET.SUNDOG"], "reader": ["$JS.API.>"]}
 # A localnet of one node, and what the release exported from it. Its last exported block funds a 600 KB account with 2^53 + 1 lamports.
-RELEASED = Path(__file__).resolve().parents[2] / "released/d02fcc5/exports.tar.xz"
+RELEASED = Path(__file__).resolve().parents[2] / "fixtures/released/d02fcc5/exports.tar.xz"
 RELEASED_SLOT = 36
 ending = contextlib.ExitStack()
 

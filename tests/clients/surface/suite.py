@@ -1,6 +1,6 @@
 """Compares what a start script sees of Sundog, under each of its other names, with recordings of the real programs.
 
-`tests/agave/record DIR surface` renews the recordings. Surfpool was built from source, without Studio's pages.
+`tests/fixtures/agave/record DIR surface` renews the recordings. Surfpool was built from source, without Studio's pages.
 """
 
 import json

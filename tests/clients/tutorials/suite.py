@@ -213,7 +213,7 @@ class Tutorial(unittest.TestCase):
 def main() -> None:
     # A suite that is told to end still stops its localnet.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    # That page needs a Kubernetes, so tests/kubernetes/run follows it.
+    # That page needs a Kubernetes, so tests/deployments/kubernetes/run follows it.
     local = [page for page in sorted((ROOT / "docs/tutorials").glob("*.md")) if page.name != "kubernetes.md"]
     pages = [Path(name) for name in sys.argv[1:]] or local
     assert pages, "docs/tutorials has no pages"

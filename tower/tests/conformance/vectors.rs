@@ -7,8 +7,10 @@ use sundog_types::{Hash, Pubkey, Slot};
 /// One family of vectors, whole.
 #[track_caller]
 pub fn load(file: &str) -> Value {
-    let directory = std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors")), PathBuf::from);
+    let directory = std::env::var_os("SUNDOG_VECTORS").map_or_else(
+        || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/vectors")),
+        PathBuf::from,
+    );
     let path = directory.join(file);
     let bytes = std::fs::read(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
     serde_json::from_slice(&bytes).unwrap_or_else(|e| panic!("{}: {e}", path.display()))

@@ -7,8 +7,10 @@ use sundog_types::sign::Identity;
 
 /// A file of the vectors.
 pub fn file(name: &str) -> Vec<u8> {
-    let folder = std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors")), PathBuf::from);
+    let folder = std::env::var_os("SUNDOG_VECTORS").map_or_else(
+        || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/vectors")),
+        PathBuf::from,
+    );
     let path = folder.join(name);
     std::fs::read(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()))
 }

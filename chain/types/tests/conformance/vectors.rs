@@ -6,8 +6,10 @@ use std::path::PathBuf;
 
 /// The directory of the vectors: `SUNDOG_VECTORS`, or the copy in this repository.
 pub fn directory() -> PathBuf {
-    std::env::var_os("SUNDOG_VECTORS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/vectors")), PathBuf::from)
+    std::env::var_os("SUNDOG_VECTORS").map_or_else(
+        || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixtures/vectors")),
+        PathBuf::from,
+    )
 }
 
 /// One family of vectors, whole.

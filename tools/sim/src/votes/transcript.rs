@@ -1,4 +1,5 @@
-//! Exports the inputs of each honest node as text, for the comparison with Agave (tests/vectors/README.md#tower-histories).
+//! Exports the inputs of each honest node as text, for the comparison with Agave
+//! (tests/fixtures/vectors/README.md#tower-histories).
 
 use super::{checker::HaltCause, config::VotesConfig, draw::split_scenario, world::VotesWorld};
 use solana_signer::Signer as _;

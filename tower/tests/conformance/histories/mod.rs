@@ -1,5 +1,5 @@
 //! Whole histories: a simulated node's inputs, and what Agave's replay stage decided after each of them
-//! (tests/vectors/README.md#tower-histories).
+//! (tests/fixtures/vectors/README.md#tower-histories).
 
 mod comparison;
 mod node;
@@ -8,7 +8,7 @@ mod recording;
 use comparison::{Counts, Difference, Kind, compare};
 use std::{fs::File, io::Write as _, path::PathBuf};
 
-const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/vectors/tower_histories.zst");
+const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/vectors/tower_histories.zst");
 
 /// What the sample must cover. A difference that no longer occurs must leave the comparison and the docs.
 const COVERED: [Kind; 14] = [

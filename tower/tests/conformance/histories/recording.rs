@@ -1,4 +1,4 @@
-//! Reads recorded histories. Their format is described in tests/vectors/README.md#tower-histories.
+//! Reads recorded histories. Their format is described in tests/fixtures/vectors/README.md#tower-histories.
 
 use std::time::Duration;
 use sundog_tower::{Lockouts, switch::Switch};

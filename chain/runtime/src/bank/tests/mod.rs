@@ -89,7 +89,7 @@ fn base58(value: &Value) -> [u8; 32] {
 
 fn vectors(name: &str) -> Value {
     let folder = std::env::var_os("SUNDOG_VECTORS").map_or_else(
-        || std::path::PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/vectors"),
+        || std::path::PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../tests/fixtures/vectors"),
         std::path::PathBuf::from,
     );
     serde_json::from_slice(&std::fs::read(folder.join(name)).unwrap()).unwrap()

@@ -484,7 +484,7 @@ pub(crate) mod tests {
         let pages = folders.into_iter().flat_map(|folder| folder.expect("a directory"));
         let pages = pages.map(|entry| entry.expect("it").path());
         let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
-        let others = ["deploy/alerts.yml", "deploy/grafana.json", "tests/released/66ceb08/answers.json"];
+        let others = ["deploy/alerts.yml", "deploy/grafana.json", "tests/fixtures/released/66ceb08/answers.json"];
         for path in pages.chain(others.map(|path| repository.join(path))) {
             let text = fs::read_to_string(&path).expect("a text");
             // The Python package, and the crates that follow `RUST_LOG=`, begin as metrics do.

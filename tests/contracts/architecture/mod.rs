@@ -297,7 +297,7 @@ fn loose_ends_are_found() {
 #[test]
 fn only_code_for_released_apis_may_use_deprecated_items() {
     let with = |path, text| rules::loose_ends(&planted(path, text));
-    for path in ["poh/src/compat.rs", "poh/src/compat/a.rs", "tests/released_api/a.rs"] {
+    for path in ["poh/src/compat.rs", "poh/src/compat/a.rs", "tests/contracts/released_api/a.rs"] {
         finds(&with(path, "#![allow(deprecated)]"), &[]);
         finds(&with(path, "#![allow(deprecated, dead_code)]"), &[":1: `#![allow(`"]);
         finds(&with(path, "#![allow(deprecated)]\n#![allow(dead_code)]"), &[":2: `#![allow(`"]);

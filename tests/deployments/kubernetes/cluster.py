@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, TypeVar
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 T = TypeVar("T")
 # A proxy in the environment must not get requests for loopback.
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))

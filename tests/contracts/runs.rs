@@ -76,16 +76,17 @@ fn every_block_of_a_recorded_run_has_the_hash_that_the_reference_had() {
 
 #[test]
 fn the_run_under_the_4_4_rules_has_version_1_transactions() {
-    let run =
-        Run::decode(&fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/runs/agave-4.4.0.zst")).expect("read"))
-            .expect("a run");
+    let run = Run::decode(
+        &fs::read(concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/runs/agave-4.4.0.zst")).expect("read"),
+    )
+    .expect("a run");
     let transactions = run.blocks.iter().flat_map(|block| &block.transactions);
     assert!(transactions.filter(|each| matches!(each.message, solana_message::VersionedMessage::V1(_))).count() > 100);
 }
 
 #[test]
 fn the_alpenglow_run_has_footers_of_both_clients_and_a_forged_certificate_in_one_is_noticed() {
-    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/vectors/runs/agave-4.4.0-alpenglow.zst");
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/runs/agave-4.4.0-alpenglow.zst");
     let mut run = Run::decode(&fs::read(file).expect("read")).expect("a run");
     let footer = |bytes: &[u8]| match Marker::decode(bytes) {
         Ok(Some(Marker::Footer(footer))) => footer,

@@ -300,7 +300,7 @@ pub fn loose_ends(files: &[File]) -> Vec<String> {
 /// Code that keeps or tests a released API has to name deprecated items. No other code may silence that lint.
 fn without_allowed_deprecations(file: &File) -> String {
     let is_compat = file.path.split('/').any(|name| matches!(name, "compat" | "compat.rs"));
-    if is_compat || file.path.starts_with("tests/released_api/") {
+    if is_compat || file.path.starts_with("tests/contracts/released_api/") {
         return file.code.replace("#![allow(deprecated)]", "");
     }
     file.code.clone()

@@ -261,7 +261,7 @@ PARTS = {part.__name__: part for part in (tutorial, lifecycle, values, manifest)
 def main() -> None:
     listing = "\n".join(f"  {name:<11}{part.__doc__}" for name, part in PARTS.items())
     parser = argparse.ArgumentParser(
-        "tests/kubernetes/run",
+        "tests/deployments/kubernetes/run",
         description=__doc__,
         epilog=f"parts:\n{listing}",
         formatter_class=argparse.RawDescriptionHelpFormatter,

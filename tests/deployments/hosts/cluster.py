@@ -13,7 +13,7 @@ from typing import Any
 
 from network import Network, address
 
-REPOSITORY = Path(__file__).resolve().parents[2]
+REPOSITORY = Path(__file__).resolve().parents[3]
 PROGRAM = Path(os.environ.get("SUNDOG_PROGRAM", REPOSITORY / "target/release/sundog")).resolve()
 
 

@@ -5,5 +5,5 @@ mod architecture;
 pub mod released_api;
 mod runs;
 mod snapshots;
-#[path = "released/66ceb08/program.rs"]
+#[path = "../fixtures/released/66ceb08/program.rs"]
 mod written_against_66ceb08;

@@ -1,6 +1,6 @@
 //! What a localnet says of an Agave node that does not start. A small script stands in for Agave.
 
-use super::program::Localnet;
+use crate::support::{Localnet, until};
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
 /// Writes what Agave logs where the system does not allow enough open files, and fails like it.
@@ -21,7 +21,7 @@ fn an_agave_node_that_the_system_refuses_is_reported_with_the_remedy_and_the_oth
     let mut localnet = Localnet::start(&directory.path().join("net"), &["--fast", "--agave", agave]);
     let said = localnet.wait_for_line("node-2 exited unexpectedly");
     assert!(said.contains("1,000,000 open files") && said.contains("prlimit"), "{said}");
-    super::until("the other two root blocks", || (0..2).all(|node| localnet.try_slot(node, "finalized") > Some(5)));
+    until("the other two root blocks", || (0..2).all(|node| localnet.try_slot(node, "finalized") > Some(5)));
     let status = localnet.ask_json(&["status", "--json"]);
     assert_eq!(status[2]["health"], "down", "{status}");
     localnet.down();

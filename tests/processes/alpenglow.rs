@@ -1,9 +1,11 @@
 //! A localnet under Alpenglow: its failures, and the features that rest on consensus.
 
-use super::{
-    cheats::{SOL, account, address, call, start},
-    program::{Localnet, Validator, run, until},
-    state_sync::{light, newcomer, roots},
+use crate::support::{
+    Localnet, Validator,
+    joining::{light, newcomer, roots},
+    metric_page, number,
+    rpc::{SOL, account, address, call},
+    run, start, until,
 };
 use serde_json::json;
 
@@ -74,7 +76,7 @@ fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
 
     let finalized = localnet.slot(0, "finalized");
     let said = localnet.ask(&["restart", "--hard-fork"]);
-    assert!(super::restart::number(&said, "restarted at slot") >= finalized, "{said}");
+    assert!(number(&said, "restarted at slot") >= finalized, "{said}");
     assert!(said.contains("all nodes are rooting blocks again"), "{said}");
     finalize(&localnet, &[0, 1], 12);
     assert_eq!(account(&localnet, 1, &target, "finalized")["lamports"], 2 * SOL);
@@ -107,7 +109,7 @@ fn thirty_kills_cause_no_conflicting_vote_and_lose_no_finalized_block() {
         finalize(&localnet, &[0, 1, 2], 2 + round as u64 % 4);
         until("every node has the block", || (0..3).all(|node| blockhash(node, slot) == before));
         for node in 0..3 {
-            let page = super::program::metric_page(&format!("http://{}/metrics", localnet.bound(node).metrics));
+            let page = metric_page(&format!("http://{}/metrics", localnet.bound(node).metrics));
             assert!(!page.contains("reason=\"conflict\""), "round {round}: node {node} got a conflicting vote");
         }
     }

@@ -1,6 +1,6 @@
 //! The benchmarks that start localnets. What they count is checked, and never how fast anything is.
 
-use super::program::run;
+use crate::support::run;
 use serde_json::Value;
 
 fn bench(line: &str) -> Value {

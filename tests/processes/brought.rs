@@ -1,6 +1,6 @@
 //! Accounts and programs that people bring along: there from the first block, on every node, and after a restart.
 
-use super::program::{Localnet, integer, run, until};
+use crate::support::{Localnet, integer, run, until};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_instruction::Instruction;

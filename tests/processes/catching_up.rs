@@ -1,6 +1,6 @@
 //! Nodes that were away, that are killed while they catch up, or that are new: all catch up by bulk sync.
 
-use super::program::{Localnet, until};
+use crate::support::{Localnet, until};
 use std::{collections::BTreeMap, sync::Arc};
 use sundog_ledger::Ledger;
 use sundog_platform::kernel::process::{self, Signal};

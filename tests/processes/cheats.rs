@@ -1,93 +1,21 @@
 //! Cheatcodes, saves and explanations on a localnet.
 
-use super::program::{Localnet, integer, run, until};
+use crate::support::{
+    integer,
+    joining::{light, roots},
+    rpc::{SOL, account, address, assert_agreement, call, faucet, post, program_error, signed, url},
+    run, start, until,
+};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{path::Path, time::Duration};
 use sundog_cheats::{ACCOUNT_BYTES_MAX, to_hex};
-use sundog_net::client::Client;
-use sundog_storage::files::read_keypair;
 use sundog_tests::programs::sbpf_v3;
-use sundog_types::{Pubkey, payments, transaction::encode_transaction};
 
-pub const SOL: u64 = 1_000_000_000;
 const CLOCK: &str = "SysvarC1ock11111111111111111111111111111111";
 const YEAR: u64 = 365 * 86_400;
-
-pub fn address(number: u8) -> String {
-    Pubkey::new_from_array([number; 32]).to_string()
-}
-
-pub fn start(directory: &Path, flags: &[&str]) -> Localnet {
-    let mut localnet = Localnet::start(directory, &[&["--fast"], flags].concat());
-    localnet.wait_until_ready();
-    localnet
-}
-
-pub fn url(localnet: &Localnet, node: usize) -> String {
-    format!("http://{}", localnet.bound(node).rpc)
-}
-
-/// The result of a call, or its error's message.
-pub fn call(localnet: &Localnet, node: usize, method: &str, params: Value) -> Result<Value, String> {
-    Client::patient(&url(localnet, node), Duration::from_secs(300)).call(method, &params).map_err(|why| why.to_string())
-}
-
-pub fn account(localnet: &Localnet, node: usize, address: &str, commitment: &str) -> Value {
-    let config = json!({"commitment": commitment, "encoding": "jsonParsed"});
-    call(localnet, node, "getAccountInfo", json!([address, config])).expect("a response")["value"].take()
-}
-
-pub fn faucet(localnet: &Localnet) -> Keypair {
-    read_keypair(&localnet.ledger(0).join("../../faucet.json")).expect("a faucet")
-}
-
-/// The parameters that send or simulate these instructions on a node, and the signature. The blockhash comes from that
-/// node, because it may not have confirmed another node's latest block yet.
-pub fn signed(
-    localnet: &Localnet,
-    node: usize,
-    payer: &Keypair,
-    instructions: &[Instruction],
-    skips: bool,
-) -> (Value, String) {
-    let latest = call(localnet, node, "getLatestBlockhash", json!([{"commitment": "confirmed"}])).expect("a blockhash");
-    let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");
-    let transaction = payments::signed(payer, instructions, blockhash);
-    let config = json!({"encoding": "base64", "commitment": "confirmed", "preflightCommitment": "confirmed", "skipPreflight": skips});
-    (json!([BASE64_STANDARD.encode(encode_transaction(&transaction)), config]), transaction.signatures[0].to_string())
-}
-
-/// The error of a call to a program.
-pub fn program_error(localnet: &Localnet, node: usize, program: &str) -> Value {
-    let instruction = Instruction::new_with_bytes(program.parse().expect("an address"), &[], Vec::new());
-    let (params, _) = signed(localnet, node, &faucet(localnet), &[instruction], false);
-    call(localnet, node, "simulateTransaction", params).expect("a simulation")["value"]["err"].take()
-}
-
-pub fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Value) -> Value {
-    let request = ureq::post(url(localnet, 0)).config().proxy(None).build();
-    let request = origin.into_iter().fold(request, |request, origin| request.header("origin", origin));
-    let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
-    request.send_json(body).expect("a response").body_mut().read_json().expect("JSON")
-}
-
-/// Waits until these nodes have all finalized a slot that is new now, and checks that they agree on its bank hash.
-pub fn assert_agreement(localnet: &Localnet, nodes: usize) {
-    let ancestors = |node, commitment| {
-        let mut hashes = account(localnet, node, "SysvarS1otHashes111111111111111111111111111", commitment);
-        serde_json::from_value::<Vec<Value>>(hashes["data"]["parsed"]["info"].take()).expect("a list")
-    };
-    let newest = ancestors(0, "confirmed").remove(0);
-    let slot = localnet.slot(0, "confirmed");
-    until("every node finalizes", || (0..nodes).all(|node| localnet.slot(node, "finalized") > slot));
-    for node in 0..nodes {
-        assert!(ancestors(node, "finalized").contains(&newest), "node {node} lacks {newest}");
-    }
-}
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
@@ -115,9 +43,7 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
     localnet.ask(&["write-program", &address(2), &to_hex(sbpf_v3(5))]);
 
     let after = localnet.slot(0, "finalized");
-    until("the state after the cheats is offered", || {
-        super::state_sync::roots(&localnet, 0).iter().any(|root| root.slot.get() > after)
-    });
+    until("the state after the cheats is offered", || roots(&localnet, 0).iter().any(|root| root.slot.get() > after));
     localnet.ask(&["add"]);
     assert_agreement(&localnet, 4);
     assert!(localnet.log(3).iter().any(|line| line.contains("starting from a proven state")));
@@ -126,7 +52,7 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
         assert_eq!(program_error(&localnet, node, &address(2)), json!({"InstructionError": [0, {"Custom": 5}]}));
         assert!(clock(node)["unixTimestamp"].as_u64() >= Some(later));
     }
-    let proven = super::state_sync::light(&localnet, &["balance", &address(1), "--by", "all-accounts"]);
+    let proven = light(&localnet, &["balance", &address(1), "--by", "all-accounts"]);
     assert!(proven["lamports"] == 7 * SOL && integer(&proven["slot"]) < YEAR, "{proven}");
 }
 

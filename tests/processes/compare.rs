@@ -1,9 +1,6 @@
 //! `sundog compare`, with the example vault on real clusters.
 
-use super::{
-    cheats::address,
-    program::{program, run},
-};
+use crate::support::{program, rpc::address, run};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};

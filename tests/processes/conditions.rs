@@ -1,9 +1,6 @@
 //! `sundog test` from end to end. The app is this test binary, so nothing else needs to be installed.
 
-use crate::{
-    own_validators::node_pids,
-    program::{program, run, until},
-};
+use crate::support::{program, run, runner::node_pids, until};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;

@@ -1,8 +1,9 @@
 //! `sundog console` and `sundog stake` on validators that no supervisor runs.
 
-use super::{
-    program::{Ended, integer, metric, program, until},
+use crate::support::{
+    Ended, integer, metric, program,
     standalone::{Hosts, Node, validator},
+    until,
 };
 use serde_json::Value;
 use solana_keypair::Keypair;

@@ -1,8 +1,9 @@
 //! `sundog coverage` and `SBF_TRACE_DIR`, with the example vault on real clusters.
 
-use super::{
-    cheats::{address, url},
-    program::{Localnet, program, until},
+use crate::support::{
+    Localnet, program,
+    rpc::{address, url},
+    until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};

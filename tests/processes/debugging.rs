@@ -1,8 +1,9 @@
 //! `sundog explain` traces transactions that ran on real nodes, and on both sides of a partition.
 
-use super::{
-    cheats::{call, faucet},
-    program::{Localnet, program, until},
+use crate::support::{
+    Localnet, program,
+    rpc::{call, faucet},
+    until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};

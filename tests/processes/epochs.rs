@@ -1,6 +1,6 @@
 //! A localnet across an epoch boundary, queried over RPC as wallets and explorers do.
 
-use super::program::{Localnet, run, until};
+use crate::support::{Localnet, run, until};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;

@@ -1,6 +1,6 @@
 //! The essays' tables match their commands. Any change to a protocol's messages or timing can move the figures.
 
-use super::program::run;
+use crate::support::run;
 
 /// Reruns the last row of the smallest cluster, which is cheap and has the most faults. `flags` are the columns that
 /// are also flags of the command.

@@ -1,8 +1,9 @@
 //! `sundog explain` names accounts and amounts, and keeps the real reason after a blockhash expires.
 
-use super::{
-    cheats::{call, faucet},
-    program::{Localnet, run, until},
+use crate::support::{
+    Localnet,
+    rpc::{call, faucet},
+    run, until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;

@@ -1,6 +1,6 @@
 //! Exports of a chain whose slot numbers are reused.
 
-use super::program::{Localnet, run, until};
+use crate::support::{Localnet, run, until};
 use serde_json::json;
 
 #[test]

@@ -1,6 +1,6 @@
 //! An operator's two routines: adding a staked validator, and moving its identity to a hot spare.
 
-use super::program::{Localnet, Validator, program, run, until};
+use crate::support::{Localnet, Validator, program, rpc::call, run, until};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use std::{fs, path::Path, process::Command};
@@ -185,7 +185,7 @@ fn standalone_validators_fail_over_and_the_primary_cannot_restart_with_the_stake
 fn an_added_validator_keeps_its_pending_delegation_when_the_network_is_reset() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(directory.path(), &["--validators", "1", "--cheatcodes"]);
-    let call = |method, params| super::cheats::call(&localnet, 0, method, params).expect(method);
+    let call = |method, params| call(&localnet, 0, method, params).expect(method);
     localnet.ask(&["add", "--stake", "50"]);
     until("node 0 knows the new node", || call("getClusterNodes", json!([]))[1].is_object());
 

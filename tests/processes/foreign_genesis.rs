@@ -1,6 +1,6 @@
 //! A genesis as the reference's own tools make it: inflation is on, and the identities vote.
 
-use super::program::{Validator, run, until};
+use crate::support::{Validator, run, until};
 use serde_json::{Value, json};
 use solana_epoch_schedule::EpochSchedule;
 use solana_keypair::Keypair;

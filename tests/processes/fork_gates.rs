@@ -1,8 +1,9 @@
 //! A fork executes under its source's feature gates.
 
-use super::{
-    cheats::{address, call, faucet, signed, start, url},
-    program::Localnet,
+use crate::support::{
+    Localnet,
+    rpc::{address, call, faucet, signed, url},
+    start,
 };
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};

@@ -1,8 +1,10 @@
 //! `--fork`, against a second localnet and against a mock on loopback, and the `surfpool` link that Anchor starts.
 
-use super::{
-    cheats::{SOL, account, address, call, faucet, post, program_error, signed, start},
-    program::{integer, program, until},
+use crate::support::{
+    fork_source::{mock_source, owned_by_program},
+    integer, program,
+    rpc::{SOL, account, address, call, faucet, post, program_error, signed},
+    start, until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
@@ -13,8 +15,6 @@ use solana_system_interface::instruction::transfer;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
     collections::BTreeMap,
-    io::{BufRead as _, BufReader, Read as _, Write as _},
-    net::{TcpListener, TcpStream},
     process::{Command, Stdio},
     sync::{Arc, Mutex, mpsc},
     time::Duration,
@@ -76,44 +76,6 @@ fn a_fork_imports_programs_and_tables_keeps_local_changes_and_runs_offline_from_
     let offline = start(&directory.path().join("fork"), &flags);
     assert_eq!(account(&offline, 0, &payee.to_string(), "finalized")["lamports"], 5 * SOL);
     call(&offline, 0, "requestAirdrop", json!([address(77), SOL])).expect("a new keypair needs no source");
-}
-
-/// Reads one HTTP request, and returns its call.
-fn read_call(stream: &TcpStream) -> Option<Value> {
-    let mut reader = BufReader::new(stream);
-    let head: Vec<String> = (&mut reader).lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-    let length = head.iter().find_map(|line| line.to_lowercase().strip_prefix("content-length: ")?.parse().ok())?;
-    serde_json::from_reader(reader.take(length)).ok()
-}
-
-/// Starts a source in epoch 925, and returns its URL. `respond` gives the result of each call for accounts, or `None`
-/// to refuse the API key.
-pub fn mock_source(mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send + 'static) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let url = format!("http://{}/?api-key=SECRETKEY", listener.local_addr().expect("it is bound"));
-    std::thread::spawn(move || {
-        for mut stream in listener.incoming().flatten() {
-            let Some(call) = read_call(&stream) else { continue };
-            let result = match call["method"].as_str().expect("a method") {
-                "getSlot" => Some(json!(400_000_000)),
-                "getEpochSchedule" => Some(json!({"slotsPerEpoch": 432_000})),
-                method @ ("getMultipleAccounts" | "getProgramAccounts") => respond(method, &call["params"][0]),
-                _ => None,
-            };
-            let (status, body) = match result {
-                Some(result) => (200, json!({ "result": result }).to_string()),
-                None => (401, json!({"error": {"message": "bad key SECRETKEY"}}).to_string()),
-            };
-            let length = body.len();
-            let _ =
-                write!(stream, "HTTP/1.1 {status} X\r\nconnection: close\r\ncontent-length: {length}\r\n\r\n{body}");
-        }
-    });
-    url
-}
-
-pub fn owned_by_program(lamports: u64) -> Value {
-    json!({"lamports": lamports, "owner": address(9), "executable": false, "data": ["", "base64"]})
 }
 
 #[test]

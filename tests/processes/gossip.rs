@@ -1,7 +1,7 @@
 //! Nodes that find each other, and nodes that must not: any start order, changed ports, another chain, a duplicate
 //! identity.
 
-use super::program::{Ended, any_ports, program, run, until};
+use crate::support::{Ended, any_ports, program, run, until};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,

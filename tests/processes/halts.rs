@@ -1,6 +1,6 @@
 //! A halted localnet says so, and the commands that it names bring it back.
 
-use super::program::{Localnet, run, until};
+use crate::support::{Localnet, run, until};
 use serde_json::{Value, json};
 
 fn start(dir: &tempfile::TempDir) -> Localnet {

@@ -1,6 +1,6 @@
 //! A localnet under rough handling: nodes killed from outside, interrupted starts, readers that go away.
 
-use super::program::{Localnet, program, run, until};
+use crate::support::{Localnet, program, rpc::address, run, until};
 use serde_json::json;
 use std::{
     io::{BufRead as _, BufReader, Read as _},
@@ -205,7 +205,7 @@ fn a_closed_terminal_stops_a_localnet_in_order_unless_it_runs_under_nohup() {
         signal(detached.0.id().into(), ignored);
     }
     let place = directory.path().to_str().expect("UTF-8");
-    let paid = run(&["airdrop", "1", &crate::cheats::address(9), "--dir", place].map(str::to_owned));
+    let paid = run(&["airdrop", "1", &address(9), "--dir", place].map(str::to_owned));
     assert!(paid.status.success(), "{}", paid.stderr);
 }
 

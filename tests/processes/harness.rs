@@ -1,9 +1,6 @@
 //! The Rust client crate, as a user's test calls it.
 
-use super::{
-    cheats::address,
-    program::{program, until},
-};
+use crate::support::{program, rpc::address, until};
 use std::{path::PathBuf, process::Command, time::Duration};
 use sundog_harness::{Builder, Localnet, json};
 use sundog_platform::kernel::process::{Signal, is_running, signal};

@@ -1,6 +1,6 @@
 //! A machine that cannot hash as fast as its chain asks.
 
-use super::program::{Localnet, run, until};
+use crate::support::{Localnet, run, until};
 
 #[test]
 fn a_chain_with_too_many_hashes_gets_a_warning_longer_slots_and_a_recording_that_replays() {

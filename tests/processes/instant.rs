@@ -1,8 +1,9 @@
 //! `--instant` on a localnet. What happens is checked, and never how fast.
 
-use super::{
-    cheats::{SOL, account, address, call, faucet},
-    program::{Localnet, run, until},
+use crate::support::{
+    Localnet,
+    rpc::{SOL, account, address, call, faucet},
+    run, until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;

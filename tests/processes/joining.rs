@@ -1,18 +1,10 @@
 //! Nodes that know nothing but an entrypoint.
 
-use super::program::{Localnet, Validator, any_ports, run, until};
+use crate::support::{Localnet, Validator, any_ports, joining::flags, run, until};
 use serde_json::json;
 use solana_keypair::Keypair;
-use std::path::Path;
 use sundog_net::client::Client;
 use sundog_storage::files::write_keypair;
-
-/// The command line of a node that has only a key, a place and an entrypoint.
-pub fn flags(directory: &Path, entrypoint: &str) -> Vec<String> {
-    let file = |name: &str| directory.join(name).to_str().expect("UTF-8").to_owned();
-    let [identity, ledger] = ["identity.json", "ledger"].map(file);
-    ["--identity", &identity, "--ledger", &ledger, "--entrypoint", entrypoint].map(str::to_owned).to_vec()
-}
 
 fn first_block(client: &Client) -> u64 {
     client.call_as("getFirstAvailableBlock", &json!([])).expect("a slot")

@@ -1,6 +1,6 @@
 //! A ledger with a limit: old blocks go, and nodes that join later still find their way.
 
-use super::program::{Localnet, until};
+use crate::support::{Localnet, until};
 use serde_json::json;
 
 #[test]

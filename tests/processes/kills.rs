@@ -1,6 +1,6 @@
 //! Power cuts at random moments on random nodes with real disks: `kill -9`, then a restart from what was durable.
 
-use super::program::{Localnet, until};
+use crate::support::{Localnet, until};
 use std::{collections::BTreeMap, fs, sync::Arc};
 use sundog_ledger::Ledger;
 use sundog_storage::store::FjallStore;

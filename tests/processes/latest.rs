@@ -1,9 +1,11 @@
 //! What tests written for Surfpool expect of `--cheatcodes --instant`: the latest state, and one clock.
 
-use super::{
-    cheats::{SOL, address, assert_agreement, faucet, url},
-    forking::{mock_source, owned_by_program},
-    program::{Localnet, run, until},
+use crate::support::{
+    Localnet,
+    fork_source::{mock_source, owned_by_program},
+    joining::roots,
+    rpc::{SOL, address, assert_agreement, faucet, url},
+    run, until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rand::{RngCore as _, SeedableRng as _};
@@ -273,9 +275,7 @@ fn imports_impersonation_stake_and_a_reset_during_a_partition_a_kill_and_a_late_
     localnet.ask(&["restart", "2"]);
 
     let after = localnet.slot(0, "confirmed");
-    until("the state after the cheats is offered", || {
-        super::state_sync::roots(&localnet, 0).iter().any(|root| root.slot.get() > after)
-    });
+    until("the state after the cheats is offered", || roots(&localnet, 0).iter().any(|root| root.slot.get() > after));
     localnet.ask(&["add"]);
     assert_agreement(&localnet, 4);
     let staked = |node| {

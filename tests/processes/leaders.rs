@@ -1,6 +1,6 @@
 //! Leaders killed in the middle of their own slots: what is on disk keeps them from signing a slot twice.
 
-use super::program::{Localnet, until};
+use crate::support::{Localnet, until};
 use std::path::Path;
 
 /// How often a leader is killed.

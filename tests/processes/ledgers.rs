@@ -1,6 +1,6 @@
 //! `sundog ledger` on the directory of a stopped node, sound and damaged.
 
-use super::program::{Localnet, integer, run, until};
+use crate::support::{Localnet, integer, run, until};
 use serde_json::Value;
 use sundog_storage::store::FjallStore;
 use sundog_types::{

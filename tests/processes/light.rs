@@ -1,8 +1,9 @@
 //! The light client and state sync against a chain with the same validator keys, and across short epochs.
 
-use super::{
-    program::{Localnet, Validator, run, until},
-    state_sync::{light, newcomer, roots},
+use crate::support::{
+    Localnet, Validator,
+    joining::{light, newcomer, roots},
+    run, until,
 };
 use serde_json::json;
 use sundog_light::Anchor;

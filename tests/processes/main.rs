@@ -43,7 +43,6 @@ mod ports;
 mod power_cuts;
 mod preflights;
 mod private_cluster;
-mod program;
 mod readers;
 mod rebuilds;
 mod registry;
@@ -63,7 +62,7 @@ mod spy;
 mod stalled_disk;
 mod standalone;
 mod state_sync;
-mod stranger;
+mod support;
 mod sync_refusals;
 mod test_validator;
 mod towers;
@@ -73,12 +72,12 @@ mod verbs;
 mod waited;
 mod warped;
 
-use program::{Localnet, advises, run, until};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
     net::{Ipv4Addr, TcpListener},
 };
+use support::{Localnet, advises, run, until};
 
 #[test]
 fn a_localnet_starts_loses_a_node_gets_it_back_and_starts_again_where_it_ended() {

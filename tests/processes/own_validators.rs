@@ -1,41 +1,21 @@
 //! `sundog test` on suites that start their own validators. The suite is this test binary, or a shell script.
 
-use crate::program::{program, until};
+use crate::support::{
+    program,
+    runner::{assert_has_the_fault, node_pids, under_runner},
+    until,
+};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{
     fs,
     io::{BufRead as _, BufReader},
-    path::Path,
     process::{Child, Command, Stdio},
 };
-use sundog_net::{client::Client, port_claim::PortClaim};
+use sundog_net::client::Client;
 use sundog_platform::kernel::process::{Signal, is_running, signal};
 use sundog_storage::files::{read_keypair, write_keypair};
-
-/// The runner's RPC port, above which ten more are free. Only the suite has this variable.
-const PORT: &str = "OWN_VALIDATORS_PORT";
-
-/// Runs the calling test again under `sundog test`, where it runs `suite` and returns `None`. Returns the output.
-pub fn under_runner(suite: fn(u16)) -> Option<String> {
-    if let Ok(port) = std::env::var(PORT) {
-        suite(port.parse().expect("a port"));
-        return None;
-    }
-    let (root, claim) = (tempfile::tempdir().expect("a directory"), PortClaim::take(6_700).expect("free ports"));
-    let port = claim.port(0).to_string();
-    let mut test = Command::new(program());
-    test.args(["test", "--validators", "1", "--rpc-port", &port, "--inject", "bad-gateway@getVersion:0.1", "--"]);
-    test.arg(std::env::current_exe().expect("a file"))
-        .args(["--exact", std::thread::current().name().expect("a test")]);
-    let output = test.env(PORT, port).current_dir(root.path()).output().expect("it starts");
-
-    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(output.status.success() && !said.contains("not checked"), "{said}");
-    assert_eq!(fs::read_dir(root.path()).expect("a directory").count(), 0, "a ledger is left");
-    Some(said)
-}
 
 fn command(line: &str) -> Command {
     let mut words = line.split(' ');
@@ -57,10 +37,6 @@ fn spawn_and_poll(command: &mut Command, port: u16) -> Child {
     let validator = command.spawn().expect("it is on the PATH");
     until("the validator responds", || client(port).call("getHealth", &json!([])).is_ok());
     validator
-}
-
-pub fn assert_has_the_fault(port: u16) {
-    assert_eq!([0; 2].map(|_| client(port).call("getVersion", &json!([])).is_ok()), [false, true]);
 }
 
 #[test]
@@ -114,24 +90,6 @@ fn validators_run_side_by_side_resume_and_report_their_errors() {
     for notice in ["--validators does not apply", "another validator of this suite is using port", "does not exist"] {
         assert_eq!(said.matches(notice).count(), 1, "{notice}: {said}");
     }
-}
-
-/// The process ids of the nodes of a `sundog test` that has this `TMPDIR`.
-pub fn node_pids(temporary: &Path) -> Vec<u32> {
-    let entries = |directory: &Path| fs::read_dir(directory).expect("a directory").flatten().map(|entry| entry.path());
-    let mut pids = Vec::new();
-    for localnet in entries(temporary).flat_map(|scratch| entries(&scratch)) {
-        let Ok(text) = fs::read(localnet.join("cluster.json")) else { continue };
-        let cluster: Value = serde_json::from_slice(&text).expect("JSON");
-        pids.extend(
-            cluster["nodes"]
-                .as_array()
-                .expect("nodes")
-                .iter()
-                .map(|node| node["pid"].as_u64().expect("it runs") as u32),
-        );
-    }
-    pids
 }
 
 #[test]

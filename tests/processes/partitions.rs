@@ -1,6 +1,6 @@
 //! Partitions between real processes, made by fault injection in their sockets, and halted processes.
 
-use super::program::{Localnet, advises, integer, run, until};
+use crate::support::{Localnet, advises, integer, run, until};
 use serde_json::json;
 use std::collections::BTreeSet;
 

@@ -1,8 +1,9 @@
 //! What `sundog explain` prints first, for a program whose project is only known from `--bpf-program`.
 
-use super::{
-    cheats::{call, faucet},
-    program::{Localnet, program, until},
+use crate::support::{
+    Localnet, program,
+    rpc::{call, faucet},
+    until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;

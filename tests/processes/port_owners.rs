@@ -1,8 +1,9 @@
 //! Start scripts wait for a validator's output, and end it by signaling the process that `lsof` finds on its port.
 
-use super::{
-    own_validators::{assert_has_the_fault, under_runner},
-    program::{integer, program, until},
+use crate::support::{
+    integer, program,
+    runner::{assert_has_the_fault, under_runner},
+    until,
 };
 use serde_json::{Value, json};
 use std::{

@@ -1,7 +1,7 @@
 //! Localnets beside other servers and beside each other. Each test has a loopback address of its own, so that it can use
 //! the usual ports.
 
-use super::program::{program, run, until};
+use crate::support::{program, run, until};
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};

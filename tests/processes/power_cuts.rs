@@ -2,7 +2,7 @@
 //!
 //! A save is a copy of running nodes, so mixing saves gives such a directory without root privileges.
 
-use super::program::{Localnet, until};
+use crate::support::{Localnet, until};
 use serde_json::json;
 use std::{fs, path::Path};
 use sundog_storage::{ledger_files::dirty, tower_file::TowerFile};

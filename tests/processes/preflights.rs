@@ -1,6 +1,6 @@
 //! Sends that arrive together over HTTP, which a node checks in batches.
 
-use super::program::{Localnet, until};
+use crate::support::{Localnet, until};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
 use solana_keypair::Keypair;

@@ -1,6 +1,6 @@
 //! The start scripts of a private cluster, under the name `agave-validator`.
 
-use super::program::{program, run, until};
+use crate::support::{program, run, until};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;

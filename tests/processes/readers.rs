@@ -1,6 +1,6 @@
 //! Clients that overload a node: repeated requests for large accounts, unread answers, silent connections.
 
-use super::program::{Localnet, until};
+use crate::support::{Localnet, until};
 use serde_json::{Value, json};
 use solana_instruction::Instruction;
 use solana_keypair::Keypair;

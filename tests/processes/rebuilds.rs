@@ -1,8 +1,9 @@
 //! `--watch` on a localnet, with files as builds leave them.
 
-use super::{
-    cheats::{address, assert_agreement, call, program_error},
-    program::{Localnet, until},
+use crate::support::{
+    Localnet,
+    rpc::{address, assert_agreement, call, program_error},
+    until,
 };
 use serde_json::{Value, json};
 use solana_keypair::Keypair;

@@ -1,6 +1,6 @@
 //! The peer registry as REST and `sundog gossip` show it, and clusters whose nodes limit their peers.
 
-use super::program::{Localnet, Validator, run, until};
+use crate::support::{Localnet, Validator, run, until};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;

@@ -1,6 +1,6 @@
 //! Nodes that were down for longer than their peers keep blocks.
 
-use super::program::{Localnet, Validator, integer, until};
+use crate::support::{Localnet, Validator, integer, until};
 use serde_json::json;
 use std::path::Path;
 

@@ -1,9 +1,10 @@
 //! Compatibility with releases: `tests/fixtures/released/COMMIT/` holds a localnet that a release wrote, its commands
 //! and its answers. From 6fc0530b on, a folder holds only what that release added or changed.
 
-use crate::{
-    cheats::address,
-    program::{Localnet, integer, metric_page, program, run, until},
+use crate::support::{
+    Localnet, integer, metric_page, program,
+    rpc::{address, call},
+    run, until,
 };
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};
@@ -318,7 +319,7 @@ fn serves_the_released_accounts(release: &str, directory: &Path, flags: &[&str])
 fn has_the_released_accounts(release: &str, localnet: &Localnet) {
     for (address, wrote) in facts(release, "accounts.json").as_object().expect("by address") {
         let params = json!([address, {"commitment": "confirmed", "encoding": "base64"}]);
-        let response = crate::cheats::call(localnet, 0, "getAccountInfo", params).expect("a response");
+        let response = call(localnet, 0, "getAccountInfo", params).expect("a response");
         for field in ["lamports", "owner", "data", "executable"] {
             assert_eq!(response["value"][field], wrote[field], "{field} of {address}");
         }

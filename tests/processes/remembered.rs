@@ -1,10 +1,10 @@
 //! A localnet keeps `--fork` and `--conditions` through a resume, and the profile's lag through every command.
 
-use super::{
-    cheats::{SOL, account, address, start},
-    forking::{mock_source, owned_by_program},
-    program::{Localnet, until},
-    waited::Scripted,
+use crate::support::{
+    Localnet, Scripted,
+    fork_source::{mock_source, owned_by_program},
+    rpc::{SOL, account, address},
+    start, until,
 };
 use serde_json::{Value, json};
 use std::{fs, path::Path};

@@ -1,7 +1,7 @@
 //! A coordinated restart of real processes: from one block, with another shred version, and without loss of earlier
 //! data.
 
-use super::program::{Localnet, integer, run, until};
+use crate::support::{Localnet, any_ports, integer, number, run, until};
 use serde_json::json;
 
 /// The shred versions that a node reports for itself and others.
@@ -13,12 +13,6 @@ fn versions(localnet: &Localnet, node: usize) -> Vec<u64> {
 fn balance(localnet: &Localnet, node: usize, address: &str, commitment: &str) -> u64 {
     let answer = localnet.call(node, "getBalance", &json!([address, {"commitment": commitment}]));
     integer(&answer.expect("a response")["value"])
-}
-
-/// The number that follows `word` in a line.
-pub fn number(said: &str, word: &str) -> u64 {
-    let rest = said.split_once(word).unwrap_or_else(|| panic!("`{word}` is not in {said}")).1;
-    rest.trim_start().split(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse().ok()).expect("a number")
 }
 
 #[test]
@@ -123,7 +117,7 @@ fn stranger_on_the_old_version(localnet: &Localnet, directory: &std::path::Path)
         [("--identity", identity), ("--ledger", path("ledger")), ("--genesis", genesis), ("--entrypoint", entrypoint)];
     let mut arguments = vec!["validator".to_owned()];
     arguments.extend(flags.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]));
-    arguments.extend(super::program::any_ports());
+    arguments.extend(any_ports());
     let ended = run(&arguments);
     assert!(!ended.status.success(), "it ends by itself");
     ended.stderr

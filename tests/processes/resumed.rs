@@ -1,8 +1,9 @@
 //! A localnet that is resumed after a break.
 
-use super::{
-    cheats::{SOL, faucet},
-    program::{Localnet, until},
+use crate::support::{
+    Localnet,
+    rpc::{SOL, faucet},
+    until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;

@@ -1,9 +1,6 @@
 //! Current programs and transactions on a localnet, and the flags that choose its rules.
 
-use super::{
-    program::{Localnet, integer, run, until},
-    state_sync::light,
-};
+use crate::support::{Localnet, integer, joining::light, run, until};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use parquet::{file::reader::SerializedFileReader, record::RowAccessor as _};
 use serde_json::{Value, json};

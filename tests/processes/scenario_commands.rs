@@ -1,6 +1,6 @@
 //! Scenarios that run the user's command, or give settings to single nodes.
 
-use super::program::{Ended, run, until};
+use crate::support::{Ended, run, until};
 use std::{fs, path::Path};
 use sundog_platform::kernel::process;
 

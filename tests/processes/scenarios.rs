@@ -1,6 +1,6 @@
 //! `sundog scenario`: the library in both worlds, and what a failure leaves behind.
 
-use super::program::{Ended, integer, run};
+use crate::support::{Ended, integer, run};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::Value;
 

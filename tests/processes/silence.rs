@@ -1,9 +1,6 @@
 //! No command takes a silent node for an answer. Every command must be in one of the lists here.
 
-use super::{
-    cheats::{address, start},
-    program::{Ended, Localnet, integer, program, run, until},
-};
+use crate::support::{Ended, Localnet, integer, program, rpc::address, run, start, until};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use std::{

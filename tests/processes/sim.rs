@@ -1,6 +1,6 @@
 //! The output of the search for broken rules: exit codes and lines that a script or a person can continue from.
 
-use super::program::{Ended, program, run, until};
+use crate::support::{Ended, program, run, until};
 use serde_json::Value;
 use std::process::{Command, Stdio};
 

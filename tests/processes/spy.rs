@@ -1,6 +1,6 @@
 //! Gossip as a spy node sees it, and as the nodes report it.
 
-use super::program::{Ended, Localnet, run, until};
+use crate::support::{Ended, Localnet, run, until};
 use serde_json::Value;
 use std::{collections::BTreeSet, net::UdpSocket, path::Path};
 

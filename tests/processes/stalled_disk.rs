@@ -1,6 +1,6 @@
 //! A localnet keeps finalizing while its disk answers no flush.
 
-use super::program::{Localnet, until};
+use crate::support::{Localnet, until};
 use std::{fs, process::Command};
 
 #[test]

@@ -1,40 +1,23 @@
 //! Newcomers and a light wallet on a cluster that has outgrown its genesis.
 
-use super::{
-    joining::flags,
-    program::{Localnet, Validator, any_ports, integer, program, run, until},
+use crate::support::{
+    Localnet, Validator, any_ports, integer,
+    joining::{light, newcomer, roots},
+    program, run, until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::{
     fs,
     path::Path,
     process::{Command, Stdio},
 };
 use sundog_net::client::Client;
-use sundog_storage::{files::write_keypair, snapshots::root::Root};
 use sundog_types::Pubkey;
 
 /// An account that is large enough to end the first part.
 const LARGE: Pubkey = Pubkey::new_from_array([200; 32]);
 const LARGE_LAMPORTS: u64 = 77_000_000_000;
-
-pub fn roots(localnet: &Localnet, node: usize) -> Vec<Root> {
-    Root::served_in(&localnet.ledger(node).join("snapshots"))
-}
-
-pub fn light(localnet: &Localnet, words: &[&str]) -> Value {
-    let ended = run(&localnet.beside(&[&["light", "--json", "--wait", "120"], words].concat()));
-    serde_json::from_str(&ended.stdout).unwrap_or_else(|_| panic!("{words:?}: {}", ended.stderr))
-}
-
-/// The flags of a new node that knows an entrypoint by name, and perhaps a checkpoint.
-pub fn newcomer(localnet: &Localnet, directory: &Path, checkpoint: Option<&str>) -> Vec<String> {
-    fs::create_dir_all(directory).expect("a directory");
-    write_keypair(&directory.join("identity.json"), &solana_keypair::Keypair::new(), true).expect("a file");
-    let flags = flags(directory, &format!("localhost:{}", localnet.bound(0).gossip.port()));
-    flags.into_iter().chain(checkpoint.map(|value| format!("--checkpoint={value}"))).collect()
-}
 
 /// Two validators that are past their second epoch, and serve a root in two parts.
 fn outgrown(directory: &Path) -> Localnet {

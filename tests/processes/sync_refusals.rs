@@ -1,8 +1,9 @@
 //! Hostile bulk sync peers against a running validator: each gets its named refusal, and the node keeps running.
 
-use super::{
-    program::{Localnet, Validator, metric, try_metric, until},
-    stranger::{Last, Stranger, connect, ends, frame},
+use crate::support::{
+    Localnet, Validator,
+    fake_sync_peer::{Last, Stranger, connect, ends, frame},
+    metric, try_metric, until,
 };
 use serde_json::json;
 use std::{io::Write as _, net::SocketAddr};

@@ -1,6 +1,10 @@
 //! What scripts for `solana-test-validator` rely on and only a process can show: its name and its environment.
 
-use super::program::{integer, program, until};
+use crate::support::{
+    integer, program,
+    rpc::{SOL, address},
+    until,
+};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rustls::{ServerConfig, ServerConnection, StreamOwned, pki_types::PrivateKeyDer};
 use serde_json::{Value, json};
@@ -164,7 +168,7 @@ fn an_airdrop_beyond_the_faucets_million_sol_is_signed_and_fails_on_chain() -> a
     let cluster: Value = serde_json::from_slice(&fs::read(project.0.path().join("test-ledger/cluster.json"))?)?;
     let client = Client::new(cluster["nodes"][0]["rpc"].as_str().expect("a URL"));
 
-    let signature = client.request_airdrop(&crate::cheats::address(9), 1_000_001 * crate::cheats::SOL)?;
+    let signature = client.request_airdrop(&address(9), 1_000_001 * SOL)?;
     let mut status = Value::Null;
     until("it lands", || {
         status = client.call("getSignatureStatuses", &json!([[signature]])).expect("a response")["value"][0].take();

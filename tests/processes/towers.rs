@@ -1,6 +1,6 @@
 //! Towers as an operator meets them: inspected while running and stopped, and lost, torn, foreign and outdated files.
 
-use super::program::{Localnet, Validator, integer, run, until};
+use crate::support::{Localnet, Validator, integer, run, until};
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},

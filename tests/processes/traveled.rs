@@ -1,8 +1,9 @@
 //! After time travel, commands show and accept the slot numbers of RPC.
 
-use super::{
-    cheats::{address, start, url},
-    program::{integer, run, until},
+use crate::support::{
+    integer,
+    rpc::{address, url},
+    run, start, until,
 };
 use serde_json::Value;
 use solana_sdk_ids::sysvar::clock;

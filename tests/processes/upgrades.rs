@@ -1,8 +1,9 @@
 //! Feature gates on a running localnet, and nodes with a build or settings of their own.
 
-use super::{
-    cheats::{address, call, faucet, start},
-    program::{Localnet, integer, program, run, until},
+use crate::support::{
+    Localnet, integer, program,
+    rpc::{address, call, faucet},
+    run, start, until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! The faults of single nodes as commands, and the replay of what a localnet has recorded.
 
-use super::program::{Localnet, run, until};
+use crate::support::{Localnet, run, until};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite::{self, Message};
 

@@ -1,25 +1,8 @@
 //! `sundog localnet --wait`: a localnet in the background, as scripts start it.
 
-use super::program::{Ended, program, run};
+use crate::support::{Scripted, program};
 use serde_json::{Value, json};
-use std::path::PathBuf;
 use sundog_net::client::Client;
-
-/// A directory where scripts run a localnet; none is left behind.
-pub struct Scripted(pub PathBuf);
-
-impl Scripted {
-    pub fn localnet(&self, arguments: &[&str]) -> Ended {
-        let dir = self.0.to_str().expect("UTF-8");
-        run(&[&["localnet", "--dir", dir], arguments].concat().into_iter().map(str::to_owned).collect::<Vec<_>>())
-    }
-}
-
-impl Drop for Scripted {
-    fn drop(&mut self) {
-        self.localnet(&["down"]);
-    }
-}
 
 #[test]
 fn a_script_goes_on_when_its_localnet_is_ready_and_ends_it_later() {

@@ -1,6 +1,6 @@
 //! A localnet that begins at a later slot, as clients see it.
 
-use super::program::{Localnet, run, until};
+use crate::support::{Localnet, run, until};
 use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;

@@ -1,9 +1,9 @@
 //! Healthy and lossy clusters: one chain, rotating leaders, epochs, and the same history for the same seed.
 
-use super::*;
-use std::collections::BTreeSet;
-use sundog_types::{Epoch, Hash};
-use sundog_validator::sim::Network;
+use crate::support::{holds, identity, root, run_to_root, sample, three};
+use std::{collections::BTreeSet, time::Duration};
+use sundog_types::{Epoch, Hash, Pubkey, Slot};
+use sundog_validator::sim::{Network, World, WorldConfig};
 
 /// The leaders of the blocks on a node's rooted chain.
 fn leaders_of_blocks(world: &World, host: usize) -> Vec<Pubkey> {
@@ -52,7 +52,7 @@ fn a_seed_has_one_history_and_another_seed_another() {
         run_to_root(&mut world, 8);
         world.history()
     };
-    let histories: Vec<Hash> = crate::sample(2, 1..=4).map(history).collect();
+    let histories: Vec<Hash> = sample(2, 1..=4).map(history).collect();
     for (seed, first) in (1..=4).zip(&histories) {
         assert_eq!(history(seed), *first, "seed {seed} again");
     }
@@ -61,7 +61,7 @@ fn a_seed_has_one_history_and_another_seed_another() {
 
 #[test]
 fn a_tenth_of_all_datagrams_lost_does_not_stop_the_chain() {
-    for seed in crate::sample(1, [1, 2, 3]) {
+    for seed in sample(1, [1, 2, 3]) {
         let network = Network { loss_ppm: 100_000, ..Network::default() };
         let mut world = World::new(WorldConfig { seed, network, ..WorldConfig::default() });
         run_to_root(&mut world, 40);

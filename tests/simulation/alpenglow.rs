@@ -1,12 +1,12 @@
 //! Full validators under Alpenglow. The world's checker judges every vote and certificate on the way.
 
-use super::*;
+use crate::support::{PATIENCE, identity, root, run_for, run_to_root};
 use solana_signer::Signer as _;
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_runtime::Bank;
 use sundog_scenario::Scenario;
 use sundog_types::{
-    Hash,
+    Hash, Pubkey, Slot,
     alpenglow::{BlockRef, Message, Scheme, Signature, Vote},
     consensus_report::Outcome,
     payments,
@@ -14,7 +14,7 @@ use sundog_types::{
 };
 use sundog_validator::{
     node::{Input, View},
-    sim::{Setup, SimStage, faults::Order, votor},
+    sim::{Setup, SimStage, World, WorldConfig, faults::Order, votor},
 };
 
 const SOL: u64 = 1_000_000_000;

@@ -1,6 +1,6 @@
 //! Bundles in full validators. The simulator checks their atomicity in every block.
 
-use super::*;
+use crate::support::{PATIENCE, holds, identity, run_for};
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use solana_instruction::Instruction;
@@ -8,10 +8,14 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_system_interface::instruction::{allocate_with_seed, transfer};
 use solana_transaction::versioned::VersionedTransaction;
+use std::time::Duration;
 use sundog_gulfstream::bundles::Status;
 use sundog_runtime::bank::bundle::TIP_ACCOUNTS;
-use sundog_types::{alpenglow::Scheme, payments, transaction::encode_transaction};
-use sundog_validator::{node::View, sim::Setup};
+use sundog_types::{Pubkey, alpenglow::Scheme, payments, transaction::encode_transaction};
+use sundog_validator::{
+    node::View,
+    sim::{Setup, World, WorldConfig},
+};
 
 /// Enough for the rent of a tip account, which a simulated genesis lacks.
 const TIP: u64 = 1_000_000;

@@ -1,10 +1,14 @@
 //! Transactions on overloaded machines: what RPC accepted lands, or is reported as not landed.
 
-use super::*;
-use std::sync::Arc;
+use crate::support::{PATIENCE, holds, run_for, run_to_root};
+use std::{sync::Arc, time::Duration};
 use sundog_gulfstream::DropReason;
 use sundog_ledger::Ledger;
-use sundog_validator::payments;
+use sundog_types::{Pubkey, Slot};
+use sundog_validator::{
+    payments,
+    sim::{World, WorldConfig},
+};
 
 /// Transfers offered in each slot, four times as many as fit into a block.
 const OFFERED: usize = 256;

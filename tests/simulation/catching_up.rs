@@ -1,8 +1,9 @@
 //! Nodes far behind: they fetch finalized blocks in bulk, and then keep up like any other node.
 
-use super::*;
+use crate::support::{PATIENCE, finalized, holds, root};
+use std::time::Duration;
 use sundog_turbine::sync::Refusal;
-use sundog_validator::sim::SyncFault;
+use sundog_validator::sim::{SyncFault, World, WorldConfig};
 
 /// Three validators, and a machine without stake that is started later.
 fn with_newcomer(seed: u64) -> World {

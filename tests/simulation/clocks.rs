@@ -1,6 +1,8 @@
 //! Clocks that were wrong and are corrected, and nodes that are late although their clocks are right.
 
-use super::*;
+use crate::support::{finalized, holds, identity, run_for, run_to_root, three};
+use std::time::Duration;
+use sundog_validator::sim::World;
 
 /// How long ago a node last received a message that another node signed itself.
 fn silent_for(world: &World, at: usize, of: usize) -> Option<Duration> {

@@ -1,9 +1,10 @@
 //! Machines that stop at once, and restart from what was durable.
 
-use super::*;
+use crate::support::{PATIENCE, finalized, holds, identity, root, run_for, run_to_root, three};
 use std::sync::Arc;
 use sundog_ledger::{Ledger, MemoryStore};
-use sundog_types::shred::Shred;
+use sundog_types::{Slot, shred::Shred};
+use sundog_validator::sim::{World, WorldConfig};
 
 /// Runs until a node itself has finalized `slot`.
 fn run_to_finalized(world: &mut World, host: usize, slot: u64) {

@@ -1,10 +1,11 @@
 //! After any fault and `heal`, the default cluster recovers, or its diagnosis names commands that bring it back.
 
+use crate::support::{identity, sample};
 use std::time::Duration;
 use sundog_faults::{Network, Order, Verb};
 use sundog_scenario::{Scenario, Stage as _};
 use sundog_types::ConsensusKind;
-use sundog_validator::sim::SimStage;
+use sundog_validator::sim::{SimStage, World};
 use sundog_watch::{Cause, Condition, Diagnosis, Glance};
 
 /// Every fault command. N is the node, and P are its peers.
@@ -204,7 +205,7 @@ fn leaders_and_voters_resume_when_the_protocol_allows_it() {
     ];
     for file in files {
         let mut scenario: Scenario = file.parse().expect("a scenario");
-        for seed in crate::sample(1, 0..3) {
+        for seed in sample(1, 0..3) {
             scenario.sim.seed = seed;
             assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None, "seed {seed}: {file}");
         }
@@ -226,9 +227,9 @@ fn a_backlog_that_the_leaders_cannot_land_degrades_the_cluster_until_it_is_gone(
     let world = &mut operator.stage.world;
     world.config.transaction = world.config.slot / 4;
     let blockhash = world.hosts[0].view.as_ref().expect("a view").confirmed.last_blockhash();
-    let faucet = super::World::faucet(world.config.seed);
+    let faucet = World::faucet(world.config.seed);
     for lamports in 1..=240 {
-        let transfer = sundog_types::payments::transfer(&faucet, &super::identity(world, 0), lamports, blockhash);
+        let transfer = sundog_types::payments::transfer(&faucet, &identity(world, 0), lamports, blockhash);
         assert!(world.offer(0, bincode::serialize(&transfer).expect("bytes").into(), (None, None)));
     }
 

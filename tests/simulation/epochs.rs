@@ -1,7 +1,7 @@
 //! Epochs: delegated and withdrawn stake changes the leader schedule and the weight of votes, one epoch after it takes
 //! effect, and on all nodes alike.
 
-use super::*;
+use crate::support::{PATIENCE, finalized, holds, identity, root, run_for, run_to_root};
 use solana_account::ReadableAccount as _;
 use solana_keypair::Keypair;
 use solana_message::{Message, VersionedMessage};
@@ -19,14 +19,15 @@ use solana_vote_interface::{
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
 use sundog_runtime::Bank;
 use sundog_types::{
-    Epoch,
+    Epoch, Pubkey, Slot,
     schedule::LeaderSchedule,
     stakes::{EpochStakes, VoteStake},
 };
-use sundog_validator::sim::Network;
+use sundog_validator::sim::{Network, World, WorldConfig};
 
 const EPOCH: u64 = 128;
 const SOL: u64 = 1_000_000_000;

@@ -1,14 +1,14 @@
 //! A staked identity moves to a hot spare. Node 2 is the primary, and node 3 the spare.
 
-use super::*;
+use crate::support::{PATIENCE, holds, identity, run_for, run_to_root};
 use solana_signer::Signer as _;
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_node::{
     Effect, Event, Voter,
     failover::{Candidate, Continuity, Incumbent, Refusal, Takeover},
 };
 use sundog_types::{alpenglow::Scheme, store::Store as _};
-use sundog_validator::sim::Setup;
+use sundog_validator::sim::{Setup, World, WorldConfig};
 
 const PRIMARY: usize = 2;
 const SPARE: usize = 3;

@@ -1,6 +1,6 @@
 //! The notes that the page shows of a simulation.
 
-use super::three;
+use crate::support::three;
 use std::time::Duration;
 use sundog_validator::sim::votes::{self, VotesConfig};
 use sundog_watch::{Glance, What};

@@ -1,7 +1,9 @@
 //! A chain that begins at a later slot: all start from the same first block, and late nodes find their way there.
 
-use super::*;
+use crate::support::{holds, run_to_root};
+use std::time::Duration;
 use sundog_types::Epoch;
+use sundog_validator::sim::{World, WorldConfig};
 
 const EPOCH: u64 = 128;
 /// In the middle of an epoch, and beyond everything that SlotHistory remembers.

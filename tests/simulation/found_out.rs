@@ -1,15 +1,16 @@
 //! How a node finds out that its version of a block lost: each way alone, where the other ways cannot help.
 
-use super::{
-    lost::{LOSERS, WINNERS, all_go_on, away_for, forked_with, gone_for, seeds},
-    *,
+use crate::support::{
+    PATIENCE,
+    duplicates::{LOSERS, WINNERS, all_go_on, away_for, forked_with, gone_for, seeds},
+    finalized, identity, oracle, root, run_for, run_to_root, three,
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 use sundog_turbine::{Sender, Shredder};
-use sundog_types::{Hash, sign::Identity};
+use sundog_types::{Hash, Slot, sign::Identity};
 use sundog_validator::{
     node::{Counters, Input},
-    sim::SyncFault,
+    sim::{SyncFault, World},
 };
 
 /// Removes block ids from all votes from here on, so that no chosen block can be traced back.

@@ -1,10 +1,11 @@
 //! Gaps: many slots in a row without a block, because every node that could make one was halted. Nodes that were up go
 //! on, and nodes that were away get across the gap.
 
-use super::*;
+use crate::support::{PATIENCE, holds, root, run_for, run_to_root};
+use std::time::Duration;
 use sundog_faults::Order;
 use sundog_turbine::sync::Refusal;
-use sundog_validator::sim::Network;
+use sundog_validator::sim::{Network, World, WorldConfig};
 
 /// Validators with slots of a tenth of a second on a fast network, and a machine without stake that is started later.
 fn world(seed: u64, slots_per_epoch: u64, stakes: [u64; 3]) -> World {

@@ -1,6 +1,6 @@
 //! `restart --hard-fork` keeps every block that any node ever reported as confirmed, whatever came before it.
 
-use super::{PATIENCE, run_for};
+use crate::support::{PATIENCE, run_for, run_to_root};
 use sundog_faults::{Order, Refusal};
 use sundog_types::{Slot, alpenglow::Scheme};
 use sundog_validator::sim::{Setup, World, WorldConfig};
@@ -96,7 +96,7 @@ fn after_a_refused_hard_fork_the_nodes_run_on_as_on_a_localnet() {
     let mut world = start(0, Setup::default());
     let refusal = act(&mut world, "restart --hard-fork=999").expect_err("there is no such block");
     assert!(refusal.0.contains("cannot roll back to slot 999"), "{refusal}");
-    super::run_to_root(&mut world, 8);
+    run_to_root(&mut world, 8);
     assert!(world.hosts.iter().all(|host| host.node.is_some() && host.restart.hard_forks.is_empty()));
 }
 

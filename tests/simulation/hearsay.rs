@@ -1,7 +1,7 @@
 //! What nodes learn from gossip alone: duplicate blocks, blocks that no node has, another instance of themselves.
 
-use super::*;
-use std::sync::Arc;
+use crate::support::{PATIENCE, holds, identity, oracle, root, run_for, run_to_root, three};
+use std::{sync::Arc, time::Duration};
 use sundog_gossip::{
     CrdsData, CrdsValue,
     wire::{Carrier, duplicate::DuplicateProof, pack},
@@ -9,11 +9,14 @@ use sundog_gossip::{
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_turbine::Shredder;
 use sundog_types::{
-    Hash,
+    Hash, Slot,
     entry::{self, Entry},
     sign::{Identity, Sign as _},
 };
-use sundog_validator::{node::Input, sim::Port};
+use sundog_validator::{
+    node::Input,
+    sim::{Port, World, WorldConfig},
+};
 
 /// A shred of a block in `slot` with this content, signed by a node.
 fn shred(world: &World, signer: usize, slot: Slot, content: u8) -> Vec<u8> {

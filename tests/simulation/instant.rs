@@ -1,14 +1,15 @@
 //! Instant slots under both protocols, in virtual time.
 
-use super::*;
+use crate::support::{PATIENCE, run_for};
+use std::time::Duration;
 use sundog_gulfstream::Source;
 use sundog_scenario::{Protocol, Scenario};
 use sundog_turbine::SendKind;
-use sundog_types::{alpenglow::Scheme, payments, transaction::encode_transaction};
+use sundog_types::{Pubkey, alpenglow::Scheme, payments, transaction::encode_transaction};
 use sundog_validator::{
     node::{Input, View},
     sim::{
-        Setup,
+        Setup, World, WorldConfig,
         chaos::{self, ChaosConfig},
         search::Trial,
         votes::{self, VotesConfig},

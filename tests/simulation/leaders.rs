@@ -1,12 +1,15 @@
 //! Leaders: what they send is what the reference describes, and whenever they die, they never sign a slot twice.
 
-use super::{promises::Dice, *};
-use std::collections::BTreeMap;
+use crate::support::{Dice, PATIENCE, finalized, holds, identity, run_for, run_to_root, three};
+use std::{collections::BTreeMap, time::Duration};
 use sundog_types::{
-    Hash, entry,
+    Hash, Pubkey, Slot, entry,
     shred::{Kind, View, merkle},
 };
-use sundog_validator::payments;
+use sundog_validator::{
+    payments,
+    sim::{World, WorldConfig},
+};
 
 /// The number of ticks in a slot of these worlds.
 const TICKS: u64 = 64;

@@ -1,7 +1,8 @@
 //! Leaders that make invalid blocks: the other nodes report why, and go on.
 
-use super::*;
+use crate::support::{byzantine, holds, root, run_to_root, three};
 use sundog_faults::{Fault, Flaw};
+use sundog_types::Slot;
 
 /// The node with the middle stake makes one invalid block, from slot 12 on; the others must detect it and report
 /// `cause`.

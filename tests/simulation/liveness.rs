@@ -1,21 +1,10 @@
 //! Recovery after a fault: within 64 slots after the longest lockout that still binds a node, every running node has a
 //! new root, and all have the same chain.
 
-use super::*;
-
-/// The current slot, by the clock of the node that is furthest ahead.
-pub fn clock(world: &World) -> u64 {
-    world.clock_slot().get()
-}
-
-/// Asserts recovery after a fault: every running node roots something new within the longest lockout that keeps nodes
-/// apart and 64 slots more, and no roots conflict.
-#[track_caller]
-pub fn agrees_after(world: &mut World) {
-    let recovery = world.recover();
-    assert!(recovery.in_time(), "seed {}: {recovery:?}: {:?}", world.config.seed, world.outcome());
-    holds(world);
-}
+use crate::support::{PATIENCE, agrees_after, clock, finalized, holds, identity, root, run_for, run_to_root, sample};
+use std::time::Duration;
+use sundog_types::Slot;
+use sundog_validator::sim::{World, WorldConfig};
 
 /// Validators with these stakes and slots of a tenth of a second.
 fn cluster(seed: u64, stakes: &[u64]) -> World {
@@ -75,7 +64,7 @@ fn when_every_leader_of_a_window_is_dead_the_next_one_builds_across_it() {
 /// The leaders of three windows in a row are down at once, whatever their stake.
 #[test]
 fn when_the_leaders_of_three_windows_in_a_row_are_dead_the_chain_waits_for_them_or_goes_on() {
-    for seed in crate::sample(1, [312, 313]) {
+    for seed in sample(1, [312, 313]) {
         let mut world = cluster(seed, &[400, 400, 400, 400, 400]);
         run_to_root(&mut world, 12);
         let view = world.hosts[0].view.clone().expect("a view");

@@ -4,9 +4,10 @@
 //! votes that its tower does not have. If it is told to vote all the same, it waits until all lockouts that it may have
 //! are over.
 
-use super::*;
+use crate::support::{PATIENCE, finalized, holds, identity, oracle, root, run_to_root, three};
 use sundog_tower::SavedTower;
 use sundog_types::sign::Identity;
+use sundog_validator::sim::World;
 
 /// The last slot that a node voted for.
 fn last_vote(world: &World, host: usize) -> u64 {

@@ -1,10 +1,11 @@
 //! Validators that return at new addresses, and know each other only by names that DNS caches.
 
-use super::*;
+use crate::support::{PATIENCE, holds_under, run_for, run_to_root, sample};
 use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
+use std::time::Duration;
 use sundog_types::alpenglow::Scheme;
-use sundog_validator::sim::Setup;
+use sundog_validator::sim::{Setup, World, WorldConfig};
 
 /// As long as CoreDNS caches by default.
 const DNS_CACHE: Duration = Duration::from_secs(30);

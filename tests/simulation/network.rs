@@ -1,5 +1,6 @@
 //! `sim network` agrees with Agave's erasure formula, with the full simulator, and with itself without vote pools.
 
+use crate::support::holds;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_network::{Cluster, Outcome, Plan, Protocol, Validator, mainnet};
 use sundog_types::{Slot, alpenglow::Scheme};
@@ -78,7 +79,7 @@ fn full_medians(setup: Setup) -> [f64; 3] {
         reached.iter().flatten().all(|slot| slot >= MEASURED.end())
     });
     assert!(done);
-    super::holds(&world);
+    holds(&world);
 
     [0, 1, 2].map(|stage| {
         let mut times = Vec::new();

@@ -1,20 +1,21 @@
 //! Outages of the public cluster, and how Sundog behaves in the same situation. The figures are from the operators' own
 //! reports, as listed in `users.md` of the references.
 
-use super::*;
-use liveness::agrees_after;
+use crate::support::{
+    PATIENCE, agrees_after, byzantine, finalized, holds, identity, oracle, root, run_for, run_to_root,
+};
 use solana_account::ReadableAccount as _;
 use solana_keypair::Keypair;
 use solana_message::{Message, VersionedMessage};
 use solana_signer::Signer as _;
 use solana_system_interface::instruction as system;
 use solana_transaction::{Instruction, versioned::VersionedTransaction};
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 use sundog_faults::Fault;
-use sundog_types::Hash;
+use sundog_types::{Hash, Pubkey, Slot};
 use sundog_validator::{
     payments,
-    sim::{self, Network},
+    sim::{self, Network, World, WorldConfig},
 };
 
 /// Validators with these stakes and slots of a tenth of a second.

@@ -4,8 +4,9 @@
 //! others are abandoned or adopted. After it heals, all agree on a new root within 64 slots after the longest lockout
 //! that kept them apart is over, and no two nodes have rooted conflicting blocks.
 
-use super::*;
-use liveness::agrees_after;
+use crate::support::{agrees_after, finalized, holds, run_for, run_to_root, sample};
+use std::time::Duration;
+use sundog_validator::sim::{World, WorldConfig};
 
 /// Validators with these stakes.
 fn cluster(seed: u64, stakes: &[u64]) -> World {
@@ -50,7 +51,7 @@ fn two_halves_finalize_nothing_and_together_again_they_agree() {
 
 #[test]
 fn three_thirds_finalize_nothing_and_together_again_they_agree() {
-    for seed in crate::sample(1, [211, 212]) {
+    for seed in sample(1, [211, 212]) {
         let mut world = cluster(seed, &[500, 500, 500]);
         let [early, late] = parted(&mut world, 100, |world| world.part(&[&[0], &[1], &[2]]));
         assert_eq!(early, late, "seed {seed}: no third has two thirds");

@@ -1,17 +1,8 @@
 //! Votes and leader marks across crashes: power cuts at random moments, checked by an independent oracle.
 
-use super::*;
-use sundog_validator::sim::Network;
-
-/// A small generator, so that the seed determines the moments of the power cuts.
-pub struct Dice(pub u64);
-
-impl Dice {
-    pub fn roll(&mut self, below: u64) -> u64 {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) % below
-    }
-}
+use crate::support::{Dice, finalized, holds, run_for, run_to_root};
+use std::time::Duration;
+use sundog_validator::sim::{Network, World, WorldConfig};
 
 /// Eight power cuts at random moments of random nodes; with every other seed, the network loses a twentieth of the
 /// packets.

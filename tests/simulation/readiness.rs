@@ -1,12 +1,16 @@
 //! What `/ready` says of nodes that are cut off, and of a cluster that has halted.
 
-use super::*;
+use crate::support::{PATIENCE, holds_under, run_for};
+use std::time::Duration;
 use sundog_faults::{Flow, LinkOrder, Treatment, Verb};
 use sundog_types::{
     alpenglow::Scheme,
     health::{Health, Readiness},
 };
-use sundog_validator::{node::View, sim::Setup};
+use sundog_validator::{
+    node::View,
+    sim::{Setup, World, WorldConfig},
+};
 
 /// How far a node may be behind and still be ready. The tests cut one off for twice as long.
 const DISTANCE_SLOTS: u64 = 32;

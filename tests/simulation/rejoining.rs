@@ -1,11 +1,12 @@
 //! A node that fetches a state compares it with its own root.
 
-use super::*;
+use crate::support::{PATIENCE, is_safe, run_to_root, three};
 use std::sync::Arc;
 use sundog_ledger::Ledger;
 use sundog_node::rejoin::{Descent, DescentError};
 use sundog_runtime::Bank;
-use sundog_validator::sim::stress::offer_state;
+use sundog_types::Slot;
+use sundog_validator::sim::{World, stress::offer_state};
 
 const SEED: u64 = 1;
 const REJOINER: usize = 2;

@@ -1,7 +1,9 @@
 //! The simulator's released `Fault` still takes effect. The other tests use the faults of a localnet.
 
-use super::*;
-use sundog_validator::sim::Fault;
+use crate::support::{PATIENCE, run_for, three};
+use std::time::Duration;
+use sundog_types::Slot;
+use sundog_validator::sim::{Fault, World};
 
 /// Runs until two seconds after node 1's fault has taken effect, and returns the slot.
 fn run_past_fault(world: &mut World) -> Slot {

@@ -1,11 +1,17 @@
 //! Coordinated restarts: all nodes stop, enough of them continue from one block with another shred version, and a node
 //! that is not told of it stays out.
 
-use super::*;
-use std::{collections::BTreeMap, sync::Arc};
+use crate::support::{PATIENCE, finalized, holds, identity, oracle, root, run_for, run_to_root, three};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
-use sundog_types::store::{Batch, Store as _};
-use sundog_validator::node::{RestartOrder, blocks_above};
+use sundog_types::{
+    Slot,
+    store::{Batch, Store as _},
+};
+use sundog_validator::{
+    node::{RestartOrder, blocks_above},
+    sim::{World, WorldConfig},
+};
 
 /// What a node's disk holds: its root, and the complete blocks above it.
 fn kept(world: &World, host: usize) -> (Slot, BTreeMap<Slot, Slot>) {

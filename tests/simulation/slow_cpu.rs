@@ -1,9 +1,10 @@
 //! A leader under `slow-cpu` is skipped like a dead one, and catches up afterward.
 
-use super::*;
+use crate::support::{PATIENCE, holds_under, identity, run_for};
+use std::time::Duration;
 use sundog_faults::{Order, Verb};
-use sundog_types::{alpenglow::Scheme, cost::UNITS_MAX, transaction::encode_transaction};
-use sundog_validator::sim::{Setup, stress::HeavyCall};
+use sundog_types::{Slot, alpenglow::Scheme, cost::UNITS_MAX, transaction::encode_transaction};
+use sundog_validator::sim::{Setup, World, WorldConfig, stress::HeavyCall};
 
 /// It has a fifth of the stake.
 const SLOW: usize = 2;

@@ -1,8 +1,9 @@
 //! Who waits for a slow leader, for how long, and what happens on a host that hashes too slowly.
 
-use super::*;
+use crate::support::{PATIENCE, holds_under, identity, run_for};
+use std::time::Duration;
 use sundog_types::{alpenglow::Scheme, transaction::encode_transaction};
-use sundog_validator::sim::{Setup, stress::HeavyCall};
+use sundog_validator::sim::{Setup, World, WorldConfig, stress::HeavyCall};
 use sundog_watch::Cause;
 
 /// It has a fifth of the stake.

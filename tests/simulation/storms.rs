@@ -1,10 +1,9 @@
 //! Random faults on whole nodes: partitions, one-way cuts, power cuts, loss, wrong clocks and fast recorders at random
 //! moments. During a storm no roots may conflict; after it all nodes must agree. `whole` runs a hundred seeds of chaos.
 
-use super::*;
-use liveness::agrees_after;
-use promises::Dice;
-use sundog_validator::sim::Network;
+use crate::support::{Dice, agrees_after, holds, run_for, run_to_root};
+use std::time::Duration;
+use sundog_validator::sim::{Network, World, WorldConfig};
 
 /// Applies a random fault to a cluster.
 fn strike(world: &mut World, dice: &mut Dice) {

@@ -1,8 +1,12 @@
 //! Heavy transactions and slow hosts. `sundog sim stress` draws such cases at random, and these pin the known ones.
 
-use super::*;
+use crate::support::{holds, run_for, run_to_root, sample, three};
+use std::time::Duration;
 use sundog_types::cost::UNITS_MAX;
-use sundog_validator::sim::stress::{self, HeavyCall, Plan, StressOutcome, Trouble};
+use sundog_validator::sim::{
+    World,
+    stress::{self, HeavyCall, Plan, StressOutcome, Trouble},
+};
 
 const HEAVIEST: HeavyCall = HeavyCall::new(UNITS_MAX);
 

@@ -1,12 +1,14 @@
 //! The timelines in which nodes record how a slot's shreds arrived.
 
-use super::*;
+use crate::support::{holds, identity, root, run_to_root};
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_turbine::{
     Sender,
     window::timeline::{How, Timeline},
 };
+use sundog_types::Slot;
+use sundog_validator::sim::{World, WorldConfig};
 
 fn timeline(world: &World, host: usize, slot: Slot) -> Timeline {
     let ledger = Ledger::new(Arc::<MemoryStore>::clone(&world.hosts[host].store));

@@ -1,15 +1,18 @@
 //! Transactions through Gulf Stream: they land once, with the predicted leaders, and no lamport is lost.
 
-use super::*;
+use crate::support::{holds, identity, run_for, run_to_root};
 use solana_keypair::Keypair;
 use solana_message::{Message, VersionedMessage};
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use solana_vote_interface::instruction;
-use std::{collections::BTreeSet, sync::Arc};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
-use sundog_types::{Hash, Signature};
-use sundog_validator::payments;
+use sundog_types::{Hash, Pubkey, Signature, Slot};
+use sundog_validator::{
+    payments,
+    sim::{World, WorldConfig},
+};
 
 /// One SOL in lamports.
 const SOL: u64 = 1_000_000_000;

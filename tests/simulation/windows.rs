@@ -1,17 +1,20 @@
 //! Leader windows: which leader waits for which, what a dead leader costs, and which nodes make no block in their own
 //! slots.
 
-use super::*;
+use crate::support::{PATIENCE, finalized, holds, identity, root, run_for, run_to_root, sample, three};
 use solana_signer::Signer as _;
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 use sundog_turbine::Shredder;
 use sundog_types::{
-    Hash,
+    Hash, Pubkey, Slot,
     shred::View,
     sign::Identity,
     store::{Batch, Store as _},
 };
-use sundog_validator::{payments, sim::Network};
+use sundog_validator::{
+    payments,
+    sim::{Network, World, WorldConfig},
+};
 
 /// Three validators with slots of a tenth of a second on a fast network, so that blocks arrive well within their slots.
 fn quick(seed: u64) -> World {
@@ -86,7 +89,7 @@ fn a_dead_leader_costs_its_own_slots_and_no_others() {
 
 #[test]
 fn two_slots_are_given_to_a_leader_that_stopped_in_its_window_and_none_to_one_that_never_began() {
-    for seed in crate::sample(1, [802, 803]) {
+    for seed in sample(1, [802, 803]) {
         let mut world = quick(seed);
         world.wire.kept = Some(Vec::new());
         run_to_root(&mut world, 8);
@@ -157,7 +160,7 @@ fn away(world: &mut World, (slots, keeps_tower): (u64, bool)) -> (Slot, usize) {
 
 #[test]
 fn a_node_that_comes_back_makes_no_block_before_it_has_caught_up_and_a_vote_of_its_new_life_is_in_a_block() {
-    for seed in crate::sample(1, [805, 806]) {
+    for seed in sample(1, [805, 806]) {
         let mut world = quick(seed);
         run_to_root(&mut world, 8);
         world.wire.kept = Some(Vec::new());

@@ -3,7 +3,7 @@
 //! `fork`, `skip`, `congestion` and `unrooted-table` are missing, because they never run on an instant chain.
 //! `stream-drop` is missing too, because it needs a gRPC client.
 
-use crate::program::program;
+use crate::support::program;
 use std::{path::Path, process::Command};
 use tempfile::TempDir;
 

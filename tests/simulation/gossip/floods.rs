@@ -1,6 +1,6 @@
 //! Ten thousand forged contact infos, and a flood from one address.
 
-use super::SECOND;
+use crate::support::gossip::{SECOND, origins};
 use bytes::Bytes;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
@@ -42,7 +42,7 @@ fn spoofed_contact_infos_and_a_flood_displace_nobody_and_fill_nothing() {
     const VICTIM: usize = 7;
     let mut world = GossipWorld::new(GossipWorldConfig { seed: 15, nodes: 30, ..GossipWorldConfig::default() });
     world.run_for(20 * SECOND);
-    let origins = |world: &GossipWorld| super::origins(world, VICTIM);
+    let origins = |world: &GossipWorld| origins(world, VICTIM);
     let held = |world: &GossipWorld| world.hosts[VICTIM].gossip.as_ref().expect("it runs").held_bytes();
     let (honest, before) = (origins(&world), held(&world));
     assert_eq!(honest.len(), 30);

@@ -3,15 +3,14 @@
 
 mod floods;
 
-use std::{collections::BTreeMap, time::Duration};
+use crate::support::gossip::{SECOND, origins};
+use std::collections::BTreeMap;
 use sundog_gossip::{GossipConfig, wire::value::Label};
-use sundog_types::{Hash, Pubkey};
+use sundog_types::Hash;
 use sundog_validator::sim::{
     Network, Play as _,
     gossip::{GossipWorld, GossipWorldConfig, Plan, Row, measure},
 };
-
-const SECOND: Duration = Duration::from_secs(1);
 
 /// A thousand nodes: 50 of them publish values, 3 of these vote.
 fn thousand(loss_percent: u32) -> Row {
@@ -93,10 +92,6 @@ fn agree(world: &GossipWorld) -> bool {
         let held = |table: &BTreeMap<_, _>| table.get(label).is_some_and(|held| held == value || value.0 > settled);
         tables.iter().all(held)
     })
-}
-
-fn origins(world: &GossipWorld, node: usize) -> Vec<Pubkey> {
-    world.hosts[node].gossip.iter().flat_map(|gossip| gossip.table().origins()).copied().collect()
 }
 
 #[test]

@@ -1,15 +1,23 @@
 //! Nodes that send invalid or useless data, and more of it than any node can use.
 
-use super::*;
+use crate::support::turbine::{Acts, SET_TABLE_BYTES, SMALL, Tick, Trial, config, datagrams, shreds, with_loss};
+use bytes::{Bytes, BytesMut};
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use std::{
-    collections::VecDeque,
+    collections::{BTreeMap, VecDeque},
     sync::{Arc, Mutex},
+    time::Duration,
 };
 use sundog_turbine::{Codec, DropReason};
-use sundog_types::FecSetIndex;
-use sundog_validator::sim::Port;
+use sundog_types::{
+    FecSetIndex, Now, Slot,
+    shred::{Shred, Signed},
+};
+use sundog_validator::sim::{
+    Port,
+    spread::{Block, Datagram, Sending, SpreadConfig},
+};
 
 /// Memory for the queues: 8,192 shreds that wait for a check, and 1,024 checks.
 const WAITING: usize = 8_192 * 1_500 + 1_024 * 600;
@@ -25,7 +33,7 @@ fn stranger(trial: &Trial) -> (usize, Vec<usize>) {
 }
 
 /// A node sends everything that it ever received to all nodes again, in a loop, 40 shreds every 10 ms.
-pub fn replay(seed: u64) -> Trial {
+fn replay(seed: u64) -> Trial {
     let mut trial = Trial::new(SpreadConfig { fanout: 4, ..config(seed, 20) });
     let (node, others) = stranger(&trial);
     let heard = Arc::new(Mutex::new(VecDeque::new()));
@@ -234,4 +242,10 @@ fn forged_signatures_at_line_rate_do_not_keep_blocks_away() {
         let own = metrics.dropped[DropReason::OwnSlot];
         assert!(forged + full + own > 10_000, "node {number}: {forged}, {full}, {own}");
     }
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn runs_with_a_flood_are_determined_by_their_seed() {
+    assert_eq!(replay(90).outcome(), replay(90).outcome());
 }

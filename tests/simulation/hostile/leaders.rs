@@ -1,10 +1,20 @@
 //! Leaders that make conflicting blocks, withhold shreds, or make blocks that are expensive to process.
 
-use super::*;
+use crate::support::{
+    sample,
+    turbine::{Acts, SET_BYTES, SLOT, SMALL, Trial, config, datagrams, part_of, with_loss},
+};
+use bytes::BytesMut;
 use rand::{SeedableRng as _, seq::SliceRandom as _};
 use rand_chacha::ChaCha8Rng;
-use std::ops::Range;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    time::Duration,
+};
 use sundog_turbine::DeadReason;
+use sundog_types::Slot;
+use sundog_validator::sim::spread::{Block, SpreadConfig, SpreadHost};
 
 /// The leader of a slot sends `count` versions of it to disjoint groups of nodes.
 fn forked(seed: u64, count: usize) -> Trial {
@@ -30,13 +40,13 @@ fn forked(seed: u64, count: usize) -> Trial {
 }
 
 /// Two versions.
-pub fn versions(seed: u64) -> Trial {
+fn versions(seed: u64) -> Trial {
     forked(seed, 2)
 }
 
 #[test]
 fn two_versions_of_a_slot_are_noticed_by_everybody() {
-    for seed in crate::sample(1, [1, 2]) {
+    for seed in sample(1, [1, 2]) {
         let trial = versions(seed);
         trial.check("two versions", SMALL);
         let slot = trial.forked.first().unwrap();
@@ -137,7 +147,7 @@ fn a_block_of_ten_thousand_data_shreds_on_a_parent_300_slots_back_arrives() {
 
 /// The code shreds of a slot's last set are noise with a valid signature. If `withheld`, only twelve of its data shreds
 /// are sent, so that every node has to decode.
-pub fn undecodable(seed: u64, withheld: bool) -> Trial {
+fn undecodable(seed: u64, withheld: bool) -> Trial {
     let mut trial = Trial::new(SpreadConfig { fanout: 6, ..config(seed, 30) });
     let (leader, slot) = trial.turn_from(6);
     trial.replace(leader, Acts::idle(false));
@@ -175,4 +185,13 @@ fn a_set_that_does_not_decode_harms_nothing_else_and_its_slot_is_dead_nowhere() 
         .filter(|(_, host)| host.turbine.metrics().sets_corrupt == 1 && host.reports.dead.is_empty())
         .count();
     assert!(tried > 20, "{tried} nodes decoded before all data was there");
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn runs_with_a_byzantine_leader_are_determined_by_their_seed() {
+    for run in [versions, |seed| undecodable(seed, true)] {
+        assert_eq!(run(90).outcome(), run(90).outcome());
+    }
+    assert_ne!(versions(90).outcome(), versions(91).outcome());
 }

@@ -1,6 +1,6 @@
 //! A leader that makes two versions of a block, among whole nodes.
 
-use crate::{PATIENCE, byzantine, identity, oracle, root, run_to_root};
+use crate::support::{PATIENCE, byzantine, identity, oracle, root, run_to_root, sample};
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_faults::{Fault, Flaw, Flood};
 use sundog_ledger::{Ledger, MemoryStore};
@@ -36,7 +36,7 @@ fn faulty(seed: u64, fault: Fault) -> (World, Slot) {
 
 #[test]
 fn two_versions_are_proved_to_everybody_once_and_the_cluster_goes_on() {
-    for seed in crate::sample(1, [51, 52]) {
+    for seed in sample(1, [51, 52]) {
         // Nodes 1 and 3 get one valid block, nodes 0 and 4 the other.
         let (world, slot) = faulty(seed, Fault::Equivocate { to: vec![1, 3] });
         assert_eq!(world.signed_twice(), &BTreeSet::from([slot]), "both versions are on the wire, of that slot alone");

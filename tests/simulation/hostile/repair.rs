@@ -1,14 +1,26 @@
 //! Nodes that abuse repair.
 
-use super::*;
-use std::sync::{Arc, Mutex};
+use crate::support::turbine::{Acts, SMALL, Trial, config, with_loss};
+use bytes::Bytes;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
 use sundog_turbine::{
     DropReason,
     repair::wire::{Ask, Packet, Request, decode_ping, encode_pong, encode_shred_response},
     serve_repair::SERVED_BYTES_EACH,
 };
-use sundog_types::{ping::Pong, sign::Sign as _};
-use sundog_validator::sim::Port;
+use sundog_types::{
+    Now, Slot,
+    ping::Pong,
+    shred::{Kind, Shred},
+    sign::Sign as _,
+};
+use sundog_validator::sim::{
+    Port,
+    spread::{Datagram, Sending, SpreadConfig},
+};
 
 #[test]
 fn a_node_that_asks_for_everything_in_a_loop_gets_its_share_and_the_others_theirs() {

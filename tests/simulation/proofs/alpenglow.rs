@@ -1,36 +1,13 @@
 //! Proofs from Alpenglow's finalization certificates, with real BLS signatures.
 
-use super::*;
-use bytes::Bytes;
+use crate::support::proofs::{Chain, forged};
 use sundog_join::stakes_of;
 use sundog_light::{
     Certificate, Trust,
     prove::{self, Wanted},
 };
-use sundog_types::{
-    Hash, ShredIndex,
-    alpenglow::{Outline, Scheme},
-};
-use sundog_validator::sim::Setup;
-
-impl Footers for Chain {
-    fn outline(&self, slot: Slot) -> Option<Outline> {
-        self.ledger().outline(slot).expect("memory")
-    }
-
-    fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
-        self.ledger().data_shred(slot, index).expect("memory")
-    }
-
-    fn keys_at(&self, slot: Slot) -> Option<Vec<Vec<u8>>> {
-        let key = |account| self.view().processed.bls_key(Epoch::ZERO, account).map(Vec::from);
-        self.stakes_at(slot)?.by_vote_account.keys().map(key).collect()
-    }
-
-    fn shred_version(&self, slot: Slot) -> u16 {
-        self.view().processed.shred_version_at(slot)
-    }
-}
+use sundog_types::{Epoch, Hash, alpenglow::Scheme};
+use sundog_validator::sim::{Setup, World, WorldConfig};
 
 fn chain(seed: u64, stakes: &[u64]) -> Chain {
     let config = WorldConfig { seed, stakes: stakes.to_vec(), ..WorldConfig::default() };

@@ -1,11 +1,23 @@
 //! A bank that is rebuilt from an offer is the bank, and a false offer is refused.
 
-use super::*;
+use crate::support::proofs::{Chain, forged};
+use std::sync::Arc;
 use sundog_join::{Checked, Draft, Offer};
-use sundog_light::{AncestryError, Anchor, Checkpoint, Refusal, prove, verify_ancestry};
-use sundog_runtime::snapshot::{Rebuild, SnapshotError, Subtotal};
-use sundog_types::HardForks;
-use sundog_validator::node::way_back;
+use sundog_ledger::MemoryStore;
+use sundog_light::{
+    AncestryError, Anchor, Checkpoint, Refusal,
+    prove::{self, Blocks},
+    verify_ancestry,
+};
+use sundog_runtime::{
+    Bank,
+    snapshot::{Rebuild, SnapshotError, Subtotal},
+};
+use sundog_types::{HardForks, Slot, header::Header};
+use sundog_validator::{
+    node::way_back,
+    sim::{World, WorldConfig},
+};
 
 /// A bank with what a peer serves of it.
 struct Served {

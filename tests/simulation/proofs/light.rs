@@ -1,20 +1,28 @@
 //! What a light wallet accepts, and what it refuses.
 
-use super::*;
+use crate::support::{
+    proofs::{Chain, forged},
+    sample,
+};
 use rand::{Rng as _, SeedableRng as _};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
+use std::sync::Arc;
 use sundog_join::stakes_of;
 use sundog_light::{
     AllAccounts, Certificate, Confirmed, Inclusion, Refusal, Trust, WriteSet,
-    prove::{self, Wanted},
+    prove::{self, Blocks, Wanted},
     wire,
 };
+use sundog_runtime::Bank;
 use sundog_types::{
-    Hash, Signature, payments,
+    Epoch, Hash, Pubkey, Signature, Slot,
+    header::Header,
+    payments,
     transaction::{decode_whole_transaction, encode_transaction},
     vote::{VoteOnWire, parse_vote, tower_sync_transaction},
 };
+use sundog_validator::sim::{World, WorldConfig};
 
 const PAYEE: Pubkey = Pubkey::new_from_array([9; 32]);
 const SOL: u64 = 1_000_000_000;
@@ -219,7 +227,7 @@ fn no_mutated_proof_panics_or_proves_something_else() {
     ) {
         let (bytes, mut random) = (wire::encode(&proof), rand_chacha::ChaCha8Rng::seed_from_u64(1));
         let truth = wire::decode(&bytes).and_then(&verify).expect("it is true");
-        for case in crate::sample(cases / 5, 0..cases) {
+        for case in sample(cases / 5, 0..cases) {
             let (mut changed, at) = (bytes.clone(), random.gen_range(0..bytes.len()));
             changed[at] ^= 1 << (case % 8);
             assert!(!wire::decode(&changed).and_then(&verify).is_ok_and(|found| found != truth), "byte {at}");

@@ -83,7 +83,9 @@ fn ascending(host: &Host) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::replay;
+    use std::collections::BTreeMap;
+    use sundog_types::Slot;
 
     /// Slots 1 to 9 in a chain, and slots 20 and 21 on top of slot 2.
     fn parents() -> BTreeMap<Slot, Slot> {

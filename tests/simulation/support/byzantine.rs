@@ -1,7 +1,9 @@
 //! Makes a leader misbehave in exactly one block, with the faults that users give a localnet.
 
-use super::*;
+use super::PATIENCE;
 use sundog_faults::Fault;
+use sundog_types::Slot;
+use sundog_validator::sim::World;
 
 /// Gives a leader a fault for its first block from slot `from` on. Returns that slot once the block has been sent.
 pub fn one_block(world: &mut World, leader: usize, fault: Fault, from: Slot) -> Slot {

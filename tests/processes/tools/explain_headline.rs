@@ -12,8 +12,8 @@ use std::{fs, path::Path, process::Command};
 use sundog_types::{Pubkey, payments, transaction::encode_transaction};
 
 const SHOP: &str = "Shop111111111111111111111111111111111111111";
-const ELF: &[u8] = include_bytes!("../../tools/debug/tests/shop/shop.so");
-const SOURCE: &str = include_str!("../../tools/debug/tests/shop/shop.rs");
+const ELF: &[u8] = include_bytes!("../../../tools/debug/tests/shop/shop.so");
+const SOURCE: &str = include_str!("../../../tools/debug/tests/shop/shop.rs");
 const BUILD: &str = "target/deploy/shop.so";
 const FILE: &str = "programs/shop/src/lib.rs";
 

@@ -27,10 +27,10 @@ fn check_row(protocol: &str, essay: &str, flags: &[&str]) {
 
 #[test]
 fn a_row_of_the_turbine_essay_matches_its_command() {
-    check_row("turbine", include_str!("../../docs/essays/turbine.md"), &["nodes", "fanout", "loss"]);
+    check_row("turbine", include_str!("../../../docs/essays/turbine.md"), &["nodes", "fanout", "loss"]);
 }
 
 #[test]
 fn a_row_of_the_gossip_essay_matches_its_command() {
-    check_row("gossip", include_str!("../../docs/essays/gossip.md"), &["nodes", "loss", "churn"]);
+    check_row("gossip", include_str!("../../../docs/essays/gossip.md"), &["nodes", "loss", "churn"]);
 }

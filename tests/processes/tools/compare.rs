@@ -20,7 +20,7 @@ use sundog_types::{
 };
 use tempfile::TempDir;
 
-const VAULT: &[u8] = include_bytes!("../../docs/examples/vault/vault.so");
+const VAULT: &[u8] = include_bytes!("../../../docs/examples/vault/vault.so");
 const DEPOSIT: u8 = 0;
 const WITHDRAW: u8 = 1;
 
@@ -40,7 +40,7 @@ fn workspace(new: Op, old: &[Op]) -> TempDir {
     let account = json!({"pubkey": address(3), "account": account}).to_string();
     let root = tempfile::tempdir().unwrap();
     for (file, bytes) in [
-        ("src/vault.rs", &include_bytes!("../../docs/examples/vault/src/vault.rs")[..]),
+        ("src/vault.rs", &include_bytes!("../../../docs/examples/vault/src/vault.rs")[..]),
         ("target/deploy/vault.so", VAULT),
         ("old.so", &elf),
         ("safe.json", account.as_bytes()),

@@ -200,8 +200,8 @@ fn a_new_cluster_is_starting_until_it_is_healthy_and_names_its_protocol() {
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn leaders_and_voters_resume_when_the_protocol_allows_it() {
     let files = [
-        include_str!("../fixtures/scenarios/leaders-wait-behind-invalid-fork.toml"),
-        include_str!("../fixtures/scenarios/diverge-0-restart.toml"),
+        include_str!("../../fixtures/scenarios/leaders-wait-behind-invalid-fork.toml"),
+        include_str!("../../fixtures/scenarios/diverge-0-restart.toml"),
     ];
     for file in files {
         let mut scenario: Scenario = file.parse().expect("a scenario");
@@ -215,7 +215,7 @@ fn leaders_and_voters_resume_when_the_protocol_allows_it() {
 #[test]
 fn a_scenario_that_halts_reports_the_cause_and_the_fix() {
     let scenario: Scenario =
-        include_str!("../fixtures/scenarios/two-versions-half-and-half.toml").parse().expect("a scenario");
+        include_str!("../../fixtures/scenarios/two-versions-half-and-half.toml").parse().expect("a scenario");
     let why = SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken.expect("it halts").why;
     let words = ["the cluster is halted since slot", "duplicate block", "restart --hard-fork"];
     assert!(words.iter().all(|words| why.contains(words)), "{why}");

@@ -447,7 +447,8 @@ fn the_fields_that_80887be0_added_for_peers_and_for_failures_remain() {
 
 #[test]
 fn the_fields_that_80887be0_added_for_comparisons_and_for_coverage_remain() {
-    const NAME: &str = "released::the_fields_that_80887be0_added_for_comparisons_and_for_coverage_remain";
+    const NAME: &str =
+        "operations::released_data::the_fields_that_80887be0_added_for_comparisons_and_for_coverage_remain";
     const IS_SUITE: &str = "RELEASED_TEST_IS_SUITE";
     // The suite is this test, so nothing else needs to be installed.
     if std::env::var_os(IS_SUITE).is_some() {

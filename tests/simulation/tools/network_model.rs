@@ -144,7 +144,7 @@ fn a_row_of_the_network_essay_matches_its_run() {
     let cells = [50, 60, 80, 100].map(|share: usize| outcome.finalized[share - 1].median_ms.unwrap().to_string());
 
     let row = format!("| `--nodes 50 --block-size 32` | half a round trip | {} |", cells.join(" | "));
-    let essay = include_str!("../../docs/essays/network.md");
+    let essay = include_str!("../../../docs/essays/network.md");
     assert!(essay.contains(&row), "rerun the commands in docs/essays/network.md; one row is now\n{row}");
 }
 

@@ -38,7 +38,7 @@ fn those_of_faults_and_of_agave_pass_on_processes() {
 #[test]
 fn each_has_its_story_and_a_mutant_that_fits_the_code_and_a_third_run_on_processes() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let mutants: toml::Table = include_str!("../mutants/mutants.toml").parse().expect("TOML");
+    let mutants: toml::Table = include_str!("../../mutants/mutants.toml").parse().expect("TOML");
     let mut guarded = Vec::new();
     for (name, mutant) in &mutants {
         let code = std::fs::read_to_string(root.join(mutant["file"].as_str().expect("a path"))).expect(name);

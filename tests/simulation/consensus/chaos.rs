@@ -239,8 +239,8 @@ fn nodes_that_gave_up_on_a_duplicate_confirmed_block_recover() {
     let outcome = votes::run(&VotesConfig { seed: 16_004, ..VotesConfig::default() });
     assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
     let files = [
-        include_str!("../fixtures/scenarios/both-versions-dumped.toml"),
-        include_str!("../fixtures/scenarios/winner-given-up.toml"),
+        include_str!("../../fixtures/scenarios/both-versions-dumped.toml"),
+        include_str!("../../fixtures/scenarios/winner-given-up.toml"),
     ];
     for file in files {
         let outcome = votes::play(&file.parse().expect("a scenario")).0;
@@ -295,7 +295,7 @@ fn votes_for_a_dumped_block_count_again_when_it_returns_in_seed_1254() {
 
 #[test]
 fn a_lockout_holds_although_the_other_fork_has_versions_of_all_the_newer_votes() {
-    let file = include_str!("../fixtures/scenarios/locked-below-a-shared-slot.toml");
+    let file = include_str!("../../fixtures/scenarios/locked-below-a-shared-slot.toml");
     let outcome = votes::play(&file.parse().expect("a scenario")).0;
     assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Bound)));
 }

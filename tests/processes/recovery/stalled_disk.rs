@@ -7,7 +7,7 @@ use std::{fs, process::Command};
 fn a_localnet_finalizes_on_a_stalled_disk_and_logs_the_stall() {
     let directory = tempfile::tempdir().expect("a directory");
     let shim = directory.path().join("stall.so");
-    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/processes/stalled_disk.c");
+    let source = concat!(env!("CARGO_MANIFEST_DIR"), "/processes/recovery/stalled_disk.c");
     let built = Command::new("cc").args(["-shared", "-fPIC", source, "-o"]).arg(&shim).status();
     assert!(built.expect("there is a C compiler").success());
     let marker = directory.path().join("stalled");

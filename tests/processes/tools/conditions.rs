@@ -12,7 +12,7 @@ use sundog_platform::kernel::process::{Signal, is_running, signal};
 use sundog_storage::files::{read_keypair, write_keypair};
 use sundog_types::transaction::encode_transaction;
 
-const NAME: &str = "conditions::a_failure_under_conditions_is_reduced_reported_and_repeated";
+const NAME: &str = "tools::conditions::a_failure_under_conditions_is_reduced_reported_and_repeated";
 const IS_APP: &str = "CONDITIONS_TEST_IS_APP";
 
 /// An app that does not retry.
@@ -102,7 +102,8 @@ fn a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_d
     if std::env::var_os(IS_APP).is_some() {
         return diverted_app();
     }
-    let name = "conditions::a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_dropped_one";
+    let name =
+        "tools::conditions::a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_dropped_one";
     let faults = "drop@sendTransaction:1,drop@sendTransaction:2,delay-40@sendTransaction:3";
     let mut test = Command::new(program());
     test.args(["test", "--validators", "2", "--rpc-port=0", "--inject", faults, "--"])
@@ -142,7 +143,7 @@ fn a_transaction_that_is_made_to_fail_on_chain_costs_only_its_fee() {
     if std::env::var_os(IS_APP).is_some() {
         return spoiled_app();
     }
-    let name = "conditions::a_transaction_that_is_made_to_fail_on_chain_costs_only_its_fee";
+    let name = "tools::conditions::a_transaction_that_is_made_to_fail_on_chain_costs_only_its_fee";
     let mut test = Command::new(program());
     test.args("test --validators 1 --fast --rpc-port=0 --inject fail-on-chain@sendTransaction:1 --".split(' '))
         .arg(std::env::current_exe().expect("a file"));

@@ -1,0 +1,5 @@
+//! Gossip: peer discovery, the peer registry and spy nodes.
+
+mod discovery;
+mod peer_registry;
+mod spy;

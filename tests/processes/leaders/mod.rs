@@ -1,0 +1,4 @@
+//! Proof of History and block production.
+
+mod block_production;
+mod slow_hashing;

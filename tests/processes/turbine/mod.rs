@@ -1,0 +1,3 @@
+//! Turbine: the paths that shreds take between processes.
+
+mod shred_timelines;

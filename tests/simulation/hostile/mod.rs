@@ -1,4 +1,0 @@
-mod floods;
-mod leaders;
-mod nodes;
-mod repair;

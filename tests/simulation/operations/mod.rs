@@ -1,0 +1,6 @@
+//! What operators do and see: diagnosis, readiness, failover and feature gates.
+
+mod diagnosis;
+mod failover;
+mod feature_gates;
+mod readiness;

@@ -31,7 +31,7 @@ const NODES: [usize; 3] = [0, 1, 2];
 
 /// Turbine erasure-codes a block, so a validator can lose any half of an FEC set and still replay it.
 #[test]
-fn a_block_is_reconstructed_from_any_32_of_its_64_shreds_and_from_no_fewer() {
+fn turbine_recovers_a_block_from_any_32_of_its_64_shreds() {
     let parent_hash = Hash::new_from_array([4; 32]);
     let entries = record_transfers(parent_hash);
     let set = shred(&entries);
@@ -55,7 +55,7 @@ fn a_block_is_reconstructed_from_any_32_of_its_64_shreds_and_from_no_fewer() {
 
 /// Tower BFT confirms a block once more than two thirds of the stake has voted for it.
 #[test]
-fn votes_of_three_nodes_confirm_and_finalize_one_chain_and_those_of_half_the_stake_none() {
+fn tower_bft_consensus_votes_finalize_one_chain() {
     let mut world = cluster(3);
     run_until(&mut world, "every node roots slot 20", |world| world.rooted_everywhere() >= Slot::new(20));
 
@@ -81,7 +81,7 @@ fn votes_of_three_nodes_confirm_and_finalize_one_chain_and_those_of_half_the_sta
 
 /// Every node derives the same leader schedule from the stakes, and each leader gets four slots in a row.
 #[test]
-fn leaders_take_turns_of_four_slots_and_sign_the_blocks_that_the_schedule_gives_them() {
+fn leaders_rotate_every_four_slots_by_the_schedule() {
     let mut world = cluster(1);
     run_until(&mut world, "node 0 roots slot 48", |world| view(world, 0).root >= Slot::new(48));
 
@@ -101,7 +101,7 @@ fn leaders_take_turns_of_four_slots_and_sign_the_blocks_that_the_schedule_gives_
 
 /// Nodes 1 and 2 start with only the address of node 0, their entrypoint.
 #[test]
-fn nodes_that_know_only_an_entrypoint_discover_each_other_through_gossip() {
+fn gossip_discovers_peers_through_an_entrypoint() {
     let knows = |world: &World, node: usize, other: usize| {
         view(world, node).peers.iter().any(|peer| peer.identity == identity(world, other))
     };
@@ -118,7 +118,7 @@ fn nodes_that_know_only_an_entrypoint_discover_each_other_through_gossip() {
 
 /// Solana has no mempool. Gulf Stream sends a transaction straight to the upcoming leaders.
 #[test]
-fn a_node_that_is_not_the_leader_forwards_a_transaction_to_the_one_that_is() {
+fn gulf_stream_forwards_a_transaction_to_the_leader() {
     let (rpc_node, leader) = (2, 0);
     let mut world = cluster(4);
     run_until(&mut world, "node 0 begins a turn", |world| {

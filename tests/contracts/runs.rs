@@ -66,7 +66,7 @@ fn replay(run: &Run) -> Result<u64, String> {
 }
 
 #[test]
-fn every_block_of_a_recorded_run_has_the_hash_that_the_reference_had() {
+fn every_block_of_a_recorded_run_has_agaves_bank_hash() {
     for file in runs() {
         let run = Run::decode(&fs::read(&file).expect("read")).expect("a run");
         let epochs = replay(&run).unwrap_or_else(|why| panic!("{}, {}: {why}", file.display(), run.reference));

@@ -43,7 +43,7 @@ fn check(archives: &[&str], slot: u64, bank_hash: &str) {
 }
 
 #[test]
-fn a_full_and_an_incremental_snapshot_of_the_reference_give_its_state() {
+fn agaves_full_and_incremental_snapshots_load_with_its_bank_hashes() {
     check(&[FULL], 300, "GqyxS1Y71EiuyfmRUmCbJGdHXLjVq5TxxfLLHErK8Ne1");
     check(&[FULL, INCREMENTAL], 350, "HRQhEt4f3PDRBm6hKExYHfLyP9r9ty4RXHhsaPAXm8b5");
 }

@@ -85,7 +85,7 @@ const PART: usize = 4 * 8 * 16_384 + 2_048 + 64 * 1_024;
 const RESTART: usize = 6 * 8 * 65_535;
 
 #[test]
-fn slots_said_in_a_few_bytes_are_read_with_bounds() {
+fn compressed_slot_lists_decode_within_bounds() {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let samples = samples::gossip();
     let mut mutator = Mutator::new(setting("SUNDOG_FUZZ_SEED", 1), &samples);
@@ -276,7 +276,7 @@ impl Trial {
 }
 
 #[test]
-fn a_machine_survives_whatever_is_accepted_at_whatever_time() {
+fn a_gossip_machine_survives_any_accepted_packet_at_any_time() {
     let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let seed = setting("SUNDOG_FUZZ_SEED", 1);
     let samples = samples::gossip();

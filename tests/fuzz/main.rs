@@ -185,7 +185,7 @@ fn mutated_sync_messages_are_survived() {
 }
 
 #[test]
-fn what_only_claims_to_be_long_is_noticed() {
+fn the_fuzzer_detects_a_decoder_that_allocates_for_a_claimed_length() {
     let believes = |bytes: &Bytes| {
         let claimed = u16::from_le_bytes([bytes[0], bytes[1]]);
         Vec::<u8>::with_capacity(claimed.into()).capacity() > 0

@@ -42,7 +42,7 @@ fn the_rust_client_depends_on_no_solana_crate() {
 }
 
 #[test]
-fn protocol_code_knows_no_world() {
+fn protocol_code_uses_no_io_clock_or_global_randomness() {
     holds(&rules::purity(tree::files()));
 }
 
@@ -177,7 +177,7 @@ fn every_crate_says_what_it_is_in_one_sentence() {
 }
 
 #[test]
-fn what_is_public_says_what_it_is() {
+fn public_protocol_items_are_documented() {
     holds(&rules::undocumented(tree::files()));
     let text = "/// Said.\n#[must_use]\npub fn a() {}\npub struct B {\n    pub c: u8,\n}\n";
     finds(&rules::undocumented(&planted("chain/types/src/a.rs", text)), &["chain/types/src/a.rs:4"]);
@@ -189,7 +189,7 @@ fn nothing_is_left_open_switched_off_or_silenced() {
 }
 
 #[test]
-fn names_say_what_they_name() {
+fn no_file_or_module_has_a_generic_name() {
     holds(&rules::names(tree::files()));
 }
 
@@ -199,7 +199,7 @@ fn every_dependency_has_its_reason() {
 }
 
 #[test]
-fn comments_name_places_in_the_protocol_that_are_there() {
+fn comments_cite_protocol_headings_that_exist() {
     holds(&rules::places(tree::files(), |page| tree::read(&format!("docs/protocol/{page}.md"))));
 }
 
@@ -214,7 +214,7 @@ fn the_whole_repository_is_looked_at() {
 }
 
 #[test]
-fn a_stray_arrow_is_found() {
+fn a_forbidden_dependency_is_found() {
     let manifest = "[package]\ndescription = 'x'\n[dependencies]\nsundog-gossip = '1'\ntokio = '1'\nsundog-types = '1'\nrayon = '1'";
     finds(&rules::arrows(&[Manifest::new("tower", manifest)]), &["sundog-gossip", "tokio", "rayon"]);
     let dev = "[package]\n[dev-dependencies]\nsundog-validator = '1'";
@@ -344,7 +344,7 @@ fn a_file_that_moved_is_found_where_it_is_named() {
 }
 
 #[test]
-fn a_place_that_is_not_there_is_found() {
+fn a_citation_of_a_missing_heading_is_found() {
     let at = |place: &str| format!("// It is so (protocol/{place}), always.\n");
     let text = ["poh.md#ticks", "poh.md#hash-chain", "none.md#ticks"].map(at).concat();
     let page = |name: &str| if name == "poh" { "# A\n## Hash chain\n".to_owned() } else { String::new() };

@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trait_dictates_to_its_implementations_alone() {
+    fn only_trait_implementations_are_exempt_from_the_parameter_limit() {
         let source = "trait T {\n fn a(&self);\n}\nimpl T for S {\n fn a(&self) {}\n}\nimpl<F: for<'x> G<'x>> S<F> {\n fn b() {}\n}\n";
         let dictated: Vec<bool> = outline(source).functions.iter().map(|function| function.dictated).collect();
         assert_eq!(dictated, [false, true, false]);
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn words_are_whole() {
+    fn a_search_matches_only_whole_words() {
         assert_eq!(find_words("HashMap MyHashMap HashMaps fs::read std::fs::x offs::y", "HashMap").count(), 1);
         assert_eq!(find_words("fs::read std::fs::x offs::y", "fs::").count(), 2);
     }

@@ -23,7 +23,7 @@ fn last_path(localnet: &Localnet) -> String {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn the_path_follows_the_stake_online_and_a_halt_is_diagnosed_and_ends() {
+fn the_finality_path_follows_the_online_stake_and_a_halt_is_diagnosed() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = start(directory.path(), &["--alpenglow", "--faults"]);
     let certificate = call(&localnet, 0, "getAgGenesisCert", json!([])).expect("a response");

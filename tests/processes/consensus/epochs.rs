@@ -130,7 +130,7 @@ fn leaves_and_comes_back(localnet: &Localnet, began: u64) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_localnet_with_short_epochs_crosses_a_border_and_all_nodes_tell_the_same_of_it() {
+fn all_nodes_report_the_same_epoch_boundary() {
     let directory = tempfile::tempdir().expect("a directory");
     let words = ["localnet", "--slots-per-epoch", "31", "--dir"].map(str::to_owned);
     let refused = run(&[&words[..], &[directory.path().display().to_string()]].concat());

@@ -55,7 +55,7 @@ fn proofs_and_states_from_another_chain_with_the_same_validators_are_refused() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn with_short_epochs_the_light_client_follows_without_a_break_and_proves_old_and_new_payments() {
+fn the_light_client_follows_short_epochs_and_proves_old_and_new_payments() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--fast", "--slots-per-epoch", "32"]);
     localnet.wait_until_ready();

@@ -63,7 +63,7 @@ fn refused(localnet: &Localnet, verb: &[&str]) -> String {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn halves_finalize_nothing_a_minority_neither_and_healed_they_go_on_as_one() {
+fn partitioned_halves_and_minorities_finalize_nothing_until_the_heal() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast", "--faults"]);
     localnet.wait_until_ready();

@@ -78,7 +78,7 @@ fn localnet(directory: &Path) -> Localnet {
 }
 
 #[test]
-fn a_running_node_and_the_directory_that_it_leaves_tell_the_same_tower_and_forks() {
+fn a_running_node_and_its_stopped_ledger_show_the_same_tower_and_forks() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = localnet(directory.path());
     let ledger = localnet.ledger(2);

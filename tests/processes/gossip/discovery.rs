@@ -143,7 +143,7 @@ fn all_meet(nodes: &[&Node]) {
 }
 
 #[test]
-fn nodes_meet_whoever_starts_first_and_again_after_they_moved_to_other_ports() {
+fn nodes_meet_in_any_start_order_and_again_on_new_ports() {
     let directory = tempfile::tempdir().expect("a directory");
     let genesis = genesis(directory.path(), "chain");
     // The claim keeps the port free for the entrypoint while nothing listens there.
@@ -178,7 +178,7 @@ fn nodes_meet_whoever_starts_first_and_again_after_they_moved_to_other_ports() {
 }
 
 #[test]
-fn a_node_of_another_chain_ends_with_both_shred_versions_and_what_to_do() {
+fn a_node_of_another_chain_exits_with_both_shred_versions_and_a_remedy() {
     let directory = tempfile::tempdir().expect("a directory");
     let (ours, theirs) = (genesis(directory.path(), "ours"), genesis(directory.path(), "theirs"));
     let home = Plan::new(directory.path(), "home", &theirs, None).start();
@@ -203,7 +203,7 @@ fn a_node_of_another_chain_ends_with_both_shred_versions_and_what_to_do() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn of_two_instances_of_one_node_the_newer_runs_and_the_older_ends_saying_where_the_other_is() {
+fn an_older_instance_exits_and_names_the_address_of_the_newer_one() {
     let directory = tempfile::tempdir().expect("a directory");
     let genesis = genesis(directory.path(), "chain");
     let between = Plan::new(directory.path(), "between", &genesis, None).start();
@@ -224,7 +224,7 @@ fn of_two_instances_of_one_node_the_newer_runs_and_the_older_ends_saying_where_t
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_node_that_is_killed_and_started_again_at_once_is_not_taken_for_its_own_namesake() {
+fn a_node_restarted_at_once_is_not_taken_for_a_duplicate_instance() {
     let directory = tempfile::tempdir().expect("a directory");
     let genesis = genesis(directory.path(), "chain");
     let between = Plan::new(directory.path(), "between", &genesis, None).start();

@@ -65,7 +65,7 @@ fn the_registry_has_live_facts_and_notices_a_lost_peer() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_node_with_room_for_one_peer_keeps_its_entrypoint_and_disconnects_nodes_without_a_limit() {
+fn a_node_limited_to_one_peer_keeps_its_entrypoint_and_disconnects_the_rest() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(&directory.path().join("localnet"), &[]);
     localnet.wait_until_ready();

@@ -16,7 +16,7 @@ fn identities(nodes: &Value) -> BTreeSet<&str> {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_spy_lists_every_node_and_a_picture_shows_who_pushes_to_whom() {
+fn a_spy_lists_every_node_and_the_graph_shows_who_pushes_to_whom() {
     let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().to_str().expect("UTF-8");
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);
@@ -94,7 +94,7 @@ fn draws_six_arrows(dir: &str, directory: &Path) {
 }
 
 #[test]
-fn an_entrypoint_where_nobody_is_ends_with_the_cause_and_what_to_do() {
+fn a_spy_with_a_dead_entrypoint_exits_with_the_cause_and_the_remedy() {
     let nobody = UdpSocket::bind(("127.0.0.1", 0)).expect("a free port");
     let address = nobody.local_addr().expect("bound").to_string();
     let ended = gossip(&["--entrypoint", &address, "--timeout", "2"]);

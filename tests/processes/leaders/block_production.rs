@@ -19,7 +19,7 @@ fn lines(directory: &Path, node: usize, words: &[&str]) -> Vec<String> {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn leaders_killed_in_their_own_slots_come_back_and_nobody_sees_two_versions() {
+fn leaders_killed_in_their_own_slots_restart_without_a_duplicate_block() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);
     localnet.wait_until_ready();

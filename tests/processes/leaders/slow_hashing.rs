@@ -3,7 +3,7 @@
 use crate::support::{Localnet, run, until};
 
 #[test]
-fn a_chain_with_too_many_hashes_gets_a_warning_longer_slots_and_a_recording_that_replays() {
+fn too_many_hashes_cause_a_warning_and_longer_slots_that_still_replay() {
     let directory = tempfile::tempdir().expect("a directory");
     // No core makes 6.4 million hashes in 50 ms.
     let flags = ["--validators", "1", "--slot-ms", "50", "--hashes-per-tick", "100000", "--record"];

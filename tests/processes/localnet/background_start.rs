@@ -71,7 +71,7 @@ fn a_newcomer_starts_funds_and_stops_a_localnet_that_is_found_from_a_subdirector
 }
 
 #[test]
-fn a_localnet_that_cannot_start_or_takes_too_long_is_one_line_for_a_script() {
+fn a_failed_or_late_background_start_prints_one_line() {
     let directory = tempfile::tempdir().expect("a directory");
     let script = Scripted(directory.path().join("net"));
     let much = ["--wait", "--rpc-port", "0", "--stakes", "much"];

@@ -27,7 +27,7 @@ fn without_faults_a_localnet_refuses_them_and_its_nodes_record_nothing() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn faults_are_shown_and_end_and_a_replay_of_it_all_comes_to_the_same_state() {
+fn faults_are_shown_and_end_and_their_recording_replays_to_the_same_state() {
     let dir = tempfile::tempdir().expect("a directory");
     let mut localnet = start(&dir, &["--fast", "--faults", "--record"]);
     let ask = |line: &str| localnet.ask(&line.split(' ').collect::<Vec<_>>());

@@ -19,7 +19,7 @@ fn error(localnet: &Localnet) -> Value {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_transaction_that_a_gate_fails_on_the_source_fails_on_the_fork_and_offline_from_its_cache() {
+fn a_fork_applies_its_sources_feature_gates_online_and_from_its_cache() {
     const SMALL: [&str; 3] = ["--instant", "--validators", "1"];
     const GATE: &str = "virtual_address_space_adjustments";
     let directory = tempfile::tempdir().expect("a directory");

@@ -17,7 +17,7 @@ fn unix_seconds() -> u64 {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_blockhash_and_a_status_outlive_hundreds_of_hurried_slots_and_the_clock_stays_real() {
+fn blockhashes_and_statuses_outlive_instant_slots_and_the_clock_stays_real() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--instant", "--cheatcodes", "--slots-per-epoch", "32"]);
     localnet.wait_until_ready();

@@ -139,7 +139,7 @@ fn a_start_in_the_background_resumes_a_localnet_whose_port_was_just_ended() {
 }
 
 #[test]
-fn the_test_validators_lines_are_printed_and_its_first_node_can_be_killed_on_request() {
+fn the_test_validators_output_is_printed_and_its_first_node_can_be_killed() {
     let (project, claim) = (tempfile::tempdir().unwrap(), PortClaim::take(6_900).unwrap());
     let port = claim.port(0);
     let mut started = Started::new(project.path(), &format!("solana-test-validator --stakes 1,3 --rpc-port {port}"));

@@ -21,7 +21,7 @@ fn pids(localnet: &Localnet) -> Vec<u64> {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_node_killed_from_outside_leaves_the_others_running_and_no_node_outlives_its_localnet() {
+fn a_localnet_survives_a_killed_node_and_no_node_outlives_its_localnet() {
     let directory = tempfile::tempdir().expect("a directory");
     let place = directory.path().join("my net");
     let mut localnet = Localnet::start(&place, &["--fast", "--stakes", "100,", "1_000,", "600", "SOL"]);

@@ -43,7 +43,7 @@ fn a_resumed_localnet_is_ready_only_when_its_clock_shows_the_present() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_transaction_sent_as_soon_as_rpc_responds_lands_on_a_new_and_on_a_resumed_localnet() {
+fn a_transaction_sent_as_soon_as_rpc_responds_lands_after_a_start_or_resume() {
     for flags in [&[][..], &["--alpenglow"]] {
         let directory = tempfile::tempdir().expect("a directory");
         let addresses = directory.path().join("node-0/addresses.json");

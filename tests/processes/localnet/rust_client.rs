@@ -41,7 +41,7 @@ fn a_rust_test_gets_a_cluster_that_is_gone_once_it_is_dropped() {
 }
 
 #[test]
-fn a_start_that_fails_says_why() {
+fn a_failed_start_reports_its_cause() {
     for (builder, cause) in [
         (builder().binary("/absent/sundog"), "set SUNDOG_PROGRAM"),
         (builder().flags(["--nonsense"]), "--nonsense"),

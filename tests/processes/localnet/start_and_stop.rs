@@ -86,7 +86,7 @@ fn identities(list: &Value, key: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn a_taken_port_is_named_with_what_to_do() {
+fn a_busy_port_is_reported_with_its_node_and_the_remedy() {
     let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
     let port = taken.local_addr().expect("bound").port();
     let directory = tempfile::tempdir().expect("a directory");
@@ -100,7 +100,7 @@ fn a_taken_port_is_named_with_what_to_do() {
 }
 
 #[test]
-fn without_a_localnet_the_verbs_say_how_to_start_one() {
+fn commands_without_a_localnet_say_how_to_start_one() {
     let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().to_str().expect("UTF-8");
     for verb in [&["status"][..], &["kill", "1"], &["down"]] {

@@ -112,7 +112,7 @@ fn key(number: u8) -> Pubkey {
 }
 
 #[test]
-fn writes_are_visible_at_once_and_the_chain_rushes_to_finality_only_for_a_client_that_waits() {
+fn writes_are_visible_at_once_and_finality_is_rushed_only_for_a_waiting_client() {
     let directory = tempfile::tempdir().expect("a directory");
     // No slot ends by itself, so every block is one that a call caused.
     let localnet = start(directory.path(), &["--confirm-sends", "--slot-ms", "10000"]);
@@ -153,7 +153,7 @@ fn writes_are_visible_at_once_and_the_chain_rushes_to_finality_only_for_a_client
 }
 
 #[test]
-fn with_paced_confirmations_a_write_is_visible_at_once_and_the_clock_advances_between_confirmed_transactions() {
+fn paced_confirmations_show_writes_at_once_and_advance_the_clock() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet =
         start(directory.path(), &["--confirm-sends", "--pace-confirmations", "--disable-instruction-profiling"]);
@@ -175,7 +175,7 @@ fn with_paced_confirmations_a_write_is_visible_at_once_and_the_clock_advances_be
 }
 
 #[test]
-fn after_time_travel_every_method_agrees_with_the_clock_and_the_slots_in_between_were_skipped() {
+fn time_travel_skips_slots_and_every_method_agrees_with_the_clock() {
     for protocol in [&[][..], &["--alpenglow"]] {
         let directory = tempfile::tempdir().expect("a directory");
         let localnet = start(directory.path(), &[&["--slots-per-epoch", "432000"], protocol].concat());
@@ -221,7 +221,7 @@ fn after_time_travel_every_method_agrees_with_the_clock_and_the_slots_in_between
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn imports_impersonation_stake_and_a_reset_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal() {
+fn imports_impersonation_stake_and_resets_keep_bank_hashes_equal_under_faults() {
     let directory = tempfile::tempdir().expect("a directory");
     let (funded, whale) = (address(9), Keypair::new());
     // The source has moved on since the fork began.

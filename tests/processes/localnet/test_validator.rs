@@ -50,7 +50,7 @@ impl Drop for Project {
 }
 
 #[test]
-fn a_link_runs_in_test_ledger_with_usable_keys_and_warns_before_stake_halts_it() -> anyhow::Result<()> {
+fn solana_test_validator_writes_usable_keys_and_warns_before_losing_its_stake() -> anyhow::Result<()> {
     let project = Project::new();
     let started = project.run(&["--reset", "--quiet", "--rpc-port=0", "--validators=1", "--wait=120"]);
     assert!(started.status.success(), "{started:?}");

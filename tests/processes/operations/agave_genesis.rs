@@ -52,7 +52,7 @@ fn flags(directory: &Path, genesis: &Path, validator: &Value) -> Vec<String> {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn identities_vote_on_a_genesis_of_the_reference_and_inflation_pays_them() {
+fn identities_vote_on_an_agave_genesis_and_earn_inflation_rewards() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = std::fs::read(vectors().join("epochs.json")).expect("the vectors are there");
     let file: Value = serde_json::from_slice(&file).expect("the vectors are JSON");

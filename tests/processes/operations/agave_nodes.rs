@@ -12,7 +12,7 @@ exit 1
 ";
 
 #[test]
-fn an_agave_node_that_the_system_refuses_is_reported_with_the_remedy_and_the_others_go_on() {
+fn an_agave_node_that_cannot_start_is_reported_and_the_others_keep_running() {
     let directory = tempfile::tempdir().expect("a directory");
     let script = directory.path().join("agave-validator");
     fs::write(&script, REFUSED).expect("written");

@@ -58,7 +58,7 @@ fn assert_refused(arguments: &[String], reason: &str) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn an_added_validator_votes_and_leads_after_a_rollback_and_a_resume_under_both_protocols() {
+fn an_added_validator_votes_and_leads_after_a_rollback_and_a_resume() {
     for protocol in [&[][..], &["--alpenglow"]] {
         let directory = tempfile::tempdir().expect("a directory");
         let flags = [protocol, &["--validators", "1", "--slots-per-epoch", "32"]].concat();
@@ -126,7 +126,7 @@ fn a_localnet_fails_over_to_a_spare_and_back_from_a_dead_one_under_both_protocol
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn standalone_validators_fail_over_and_the_primary_cannot_restart_with_the_staked_identity() {
+fn standalone_validators_fail_over_and_the_old_primary_cannot_restart_staked() {
     let [directory, outside] = [(); 2].map(|()| tempfile::tempdir().expect("a directory"));
     let localnet = start(directory.path(), &["--stakes", "700,300"]);
     localnet.ask(&["stop", "1"]);
@@ -198,7 +198,7 @@ fn an_added_validator_keeps_its_pending_delegation_when_the_network_is_reset() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_failover_that_leaves_alpenglow_halted_says_so_and_names_a_command_that_ends_the_halt() {
+fn a_failover_that_halts_alpenglow_names_a_command_that_ends_the_halt() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(directory.path(), &["--alpenglow", "--stakes", "500,500"]);
     localnet.ask(&["add"]);

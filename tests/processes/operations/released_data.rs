@@ -720,7 +720,7 @@ fn every_flag_that_80887be0_took_under_the_name_agave_validator_is_still_taken()
 }
 
 #[test]
-fn the_setting_that_80887be0_added_is_still_read_from_a_file_and_from_the_environment() {
+fn the_setting_that_80887be0_added_is_still_read_from_file_and_environment() {
     // `Settings` cannot hold it, so the binary is asked what it has read.
     let max_peers = |command: &mut Command| {
         let output = command.arg("--print-config").output().expect("it starts");

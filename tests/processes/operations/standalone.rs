@@ -16,7 +16,7 @@ use sundog_net::client::Client;
 use sundog_platform::kernel::process::{self, Signal};
 
 #[test]
-fn a_moved_log_is_reopened_with_or_without_the_signal_and_solanas_filter_silences_nothing() {
+fn a_rotated_log_is_reopened_with_or_without_sigusr1_under_solanas_filter() {
     let hosts = Hosts::new(1);
     let mut node = hosts.start(0, &mut validator(&["RUST_LOG=solana=info"]), "--log node.log");
     for sends_signal in [true, false] {
@@ -50,7 +50,7 @@ fn every_line_of_a_json_log_is_json_including_notices_and_the_last_error() {
 }
 
 #[test]
-fn systemd_and_probes_are_told_that_a_node_is_ready_only_once_it_follows_its_cluster() {
+fn systemd_and_probes_see_a_node_as_ready_only_once_it_follows_its_cluster() {
     let hosts = Hosts::new(2);
     let systemd = UnixDatagram::bind(hosts.file("notify")).unwrap();
     systemd.set_read_timeout(Some(Duration::from_secs(120))).unwrap();

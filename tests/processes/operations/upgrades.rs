@@ -103,7 +103,7 @@ fn shorter_slots_reach_a_node_that_joins_from_a_snapshot_and_outlast_a_resume() 
 }
 
 #[test]
-fn a_node_keeps_its_own_build_and_settings_through_a_resume_until_it_is_given_the_defaults() {
+fn a_node_keeps_its_own_build_and_settings_until_it_is_given_the_defaults() {
     let (directory, files) = (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
     let other = wrapper(files.path(), "other build", r#"[ "$1" != --version ] || { echo 'sundog 9.9.9'; exit; }"#);
     let other = other.to_str().expect("UTF-8");

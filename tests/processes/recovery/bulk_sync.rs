@@ -108,7 +108,7 @@ fn kill_on_its_way(localnet: &Localnet, (node, life): (usize, usize)) -> u64 {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn nodes_that_were_away_or_are_killed_on_their_way_or_are_new_arrive_by_bulk_sync() {
+fn returning_killed_and_new_nodes_catch_up_by_bulk_sync() {
     let directory = tempfile::tempdir().expect("a directory");
     // The first two can finalize without the others.
     let mut localnet = Localnet::start(directory.path(), &["--slot-ms", "100", "--stakes", "1000,600,100,100"]);

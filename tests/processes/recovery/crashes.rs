@@ -83,7 +83,7 @@ fn promises_survive(localnet: &Localnet, node: usize) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn twenty_kills_at_random_never_end_in_two_roots_a_stuck_cluster_or_a_refused_start() {
+fn twenty_random_kills_cause_no_conflicting_root_halt_or_refused_start() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);
     localnet.wait_until_ready();

@@ -16,7 +16,7 @@ fn balance(localnet: &Localnet, node: usize, address: &str, commitment: &str) ->
 }
 
 #[test]
-fn a_localnet_is_restarted_from_one_block_on_another_shred_version_and_keeps_what_it_had() {
+fn a_hard_fork_changes_the_shred_version_and_keeps_earlier_data() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);
     localnet.wait_until_ready();
@@ -66,7 +66,7 @@ fn a_localnet_is_restarted_from_one_block_on_another_shred_version_and_keeps_wha
 }
 
 #[test]
-fn a_hard_fork_keeps_a_payment_that_a_stopped_node_missed_and_names_it_when_a_slot_rolls_it_back() {
+fn a_hard_fork_keeps_a_confirmed_payment_or_names_it_when_rolled_back() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast"]);
     localnet.wait_until_ready();

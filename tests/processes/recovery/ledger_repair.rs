@@ -10,7 +10,7 @@ use sundog_types::{
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn damage_is_found_and_repaired_and_the_node_goes_on() {
+fn ledger_damage_is_found_and_repaired_and_the_node_resumes() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--slot-ms", "50", "--stakes", "900,100"]);
     localnet.wait_until_ready();

@@ -5,7 +5,7 @@ use serde_json::json;
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_limited_ledger_gives_up_its_oldest_blocks_and_a_node_that_is_added_later_follows() {
+fn a_limited_ledger_prunes_its_oldest_blocks_and_a_later_node_still_joins() {
     let directory = tempfile::tempdir().expect("a directory");
     let short = ["--validators", "1", "--slot-ms", "20"];
     let mut localnet = Localnet::start(directory.path(), &[&short[..], &["--limit-ledger-size", "10000"]].concat());

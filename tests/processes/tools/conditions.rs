@@ -98,12 +98,11 @@ fn diverted_app() {
 }
 
 #[test]
-fn a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_dropped_one() {
+fn dropped_and_delayed_sends_are_accepted_and_only_a_resend_lands_a_dropped_one() {
     if std::env::var_os(IS_APP).is_some() {
         return diverted_app();
     }
-    let name =
-        "tools::conditions::a_node_accepts_dropped_and_delayed_transactions_and_only_a_resend_rescues_a_dropped_one";
+    let name = "tools::conditions::dropped_and_delayed_sends_are_accepted_and_only_a_resend_lands_a_dropped_one";
     let faults = "drop@sendTransaction:1,drop@sendTransaction:2,delay-40@sendTransaction:3";
     let mut test = Command::new(program());
     test.args(["test", "--validators", "2", "--rpc-port=0", "--inject", faults, "--"])

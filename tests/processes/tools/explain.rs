@@ -32,7 +32,7 @@ fn send(localnet: &Localnet, payer: &Keypair, (lamports, hash): (u64, Hash), ski
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn errors_about_funds_name_the_account_and_the_amount_also_after_the_blockhash_has_expired() {
+fn errors_about_funds_name_account_and_amount_even_after_the_blockhash_expires() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--validators", "1", "--fast"]);
     localnet.wait_until_ready();

@@ -40,7 +40,7 @@ fn spawn_and_poll(command: &mut Command, port: u16) -> Child {
 }
 
 #[test]
-fn a_validator_for_each_test_has_its_flags_and_the_faults_however_the_last_one_ended() {
+fn each_tests_validator_gets_its_flags_and_faults_however_the_last_one_ended() {
     under_runner(|port| {
         for ending in [Signal::KILL, Signal::TERM, Signal::KILL] {
             let (directory, mint) = (tempfile::tempdir().expect("a directory"), Keypair::new());

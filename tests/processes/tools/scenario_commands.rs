@@ -75,7 +75,7 @@ fn a_command_that_fails_breaks_the_run_with_its_last_line_and_the_others_are_end
 }
 
 #[test]
-fn a_file_alone_runs_nothing_and_every_mismatch_is_refused_before_a_cluster_starts() {
+fn a_scenario_file_alone_runs_no_command_and_mismatches_are_refused_early() {
     let directory = tempfile::tempdir().expect("a directory");
     let step = |deed: &str| format!("[[step]]\ndo = '{deed}'");
     let setting = |line: &str| format!("slots = 5\n[cluster.settings.node-0]\n{line}");

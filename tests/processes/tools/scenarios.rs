@@ -25,18 +25,18 @@ fn passes(line: &str) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn those_for_apps_and_the_outages_pass_on_processes() {
+fn the_app_and_outage_scenarios_pass_on_processes() {
     passes(&format!("run --on localnet {}", ON_PROCESSES[0]));
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn those_of_faults_and_of_agave_pass_on_processes() {
+fn the_fault_and_agave_scenarios_pass_on_processes() {
     passes(&format!("run --on localnet {}", ON_PROCESSES[1]));
 }
 
 #[test]
-fn each_has_its_story_and_a_mutant_that_fits_the_code_and_a_third_run_on_processes() {
+fn every_scenario_has_a_lesson_and_a_mutant_and_a_third_run_on_processes() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mutants: toml::Table = include_str!("../../mutants/mutants.toml").parse().expect("TOML");
     let mut guarded = Vec::new();

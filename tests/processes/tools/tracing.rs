@@ -43,7 +43,7 @@ fn explain(localnet: &Localnet, words: &[&str]) -> String {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_failure_is_traced_to_its_line_and_to_the_write_that_preflight_and_the_other_fork_did_not_see() {
+fn a_failure_is_traced_to_its_line_and_to_the_write_that_preflight_missed() {
     let directory = tempfile::tempdir().expect("a directory");
     let [elf, account] = ["vault.so", "balance.json"].map(|file| format!("{WORKSPACE}/{file}"));
     let flags = ["--validators", "2", "--faults", "--bpf-program", VAULT, &elf, "--account", BALANCE, &account];

@@ -109,7 +109,7 @@ fn ask(address: SocketAddr, body: &Value) -> TcpStream {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn what_clients_ask_for_and_do_not_read_takes_bounded_memory_and_locks_nobody_out() {
+fn unread_responses_take_bounded_memory_and_lock_no_client_out() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast", "--validators", "1"]);
     localnet.wait_until_ready();

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn seven_nodes_with_a_fanout_of_two_use_three_layers_of_the_tree_and_the_timeline_shows_them() {
+fn timelines_show_three_turbine_layers_for_seven_nodes_with_a_fanout_of_two() {
     let directory = tempfile::tempdir().expect("a directory");
     let equal = ["100"; 7].join(",");
     let mut localnet = Localnet::start(directory.path(), &["--stakes", &equal, "--fanout", "2"]);

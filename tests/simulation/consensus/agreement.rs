@@ -46,7 +46,7 @@ fn leadership_rotates_over_all_three_in_windows_of_four() {
 }
 
 #[test]
-fn a_seed_has_one_history_and_another_seed_another() {
+fn a_clusters_history_is_determined_by_its_seed() {
     let history = |seed| -> Hash {
         let mut world = three(seed);
         run_to_root(&mut world, 8);

@@ -170,7 +170,7 @@ fn chaos_breaks_no_invariant_and_a_seed_replays() {
 /// A block of slot 44 has 61 % only with a Byzantine and an offline node, so nobody holds its certificate, and its child
 /// can get no fallback votes.
 #[test]
-fn a_halt_on_an_uncertified_parent_ends_when_the_offline_node_returns_in_seed_8890938() {
+fn an_uncertified_parent_halts_until_the_offline_node_returns_in_seed_8890938() {
     let outcome = votor::play(&votor::scenario(8_890_938, None, 60));
     assert!(outcome.violation.is_none() && outcome.halted() && outcome.recovered_in.is_some(), "{outcome:?}");
 }

@@ -53,7 +53,7 @@ fn found_without(check: Without) -> Vec<Violation> {
 
 /// `.ci/full searches` tries the first 2,000.
 #[test]
-fn rules_hold_in_seeds_from_2000() {
+fn consensus_invariants_hold_in_seeds_from_2000() {
     rules_hold(2_000..2_100);
 }
 
@@ -64,13 +64,13 @@ fn without_the_switch_check_nodes_leave_forks_without_proof() {
 }
 
 #[test]
-fn without_the_lockout_check_nodes_break_promises() {
+fn without_the_lockout_check_nodes_violate_lockouts() {
     let found = found_without(Without::Lockout);
     assert!(found.iter().any(|violation| matches!(violation, Violation::PromiseBroken { .. })), "{found:?}");
 }
 
 #[test]
-fn without_the_threshold_check_nodes_bury_votes_alone() {
+fn without_the_threshold_check_nodes_deepen_lockouts_on_a_minority_fork() {
     let found = found_without(Without::Threshold);
     assert!(found.iter().any(|violation| matches!(violation, Violation::Buried { .. })), "{found:?}");
 }
@@ -85,14 +85,14 @@ fn after_a_torn_ledger_a_node_may_leave_its_fork_without_proof_in_seed_4() {
 /// The cluster only goes on if blocks that too few nodes have are sent again, and if a node that comes back is told who
 /// has its blocks.
 #[test]
-fn seed_1627_goes_on_because_blocks_are_sent_again() {
+fn the_cluster_recovers_because_blocks_are_resent_in_seed_1627() {
     let outcome = outcome(1_627);
     assert_eq!((outcome.violation, outcome.late), (None, false));
 }
 
 /// The clusters only go on if a version of a block that was thrown away may come back, since it was the right one.
 #[test]
-fn seeds_69_353_and_1919_go_on_because_versions_come_back() {
+fn the_cluster_recovers_because_duplicates_return_in_seeds_69_353_and_1919() {
     for seed in [69, 353, 1_919] {
         let outcome = outcome(seed);
         assert_eq!((outcome.violation, outcome.late), (None, false), "seed {seed}");
@@ -102,7 +102,7 @@ fn seeds_69_353_and_1919_go_on_because_versions_come_back() {
 /// No node lies, and recovery takes 131 slots, although the rest of the longest lockout and 64 slots more are only 65:
 /// tools/sim/README.md explains why.
 #[test]
-fn a_promise_that_was_made_deeper_just_after_the_heal_is_waited_out_in_seed_1656_of_five_nodes() {
+fn a_lockout_deepened_just_after_the_heal_is_waited_out_in_seed_1656() {
     let outcome = split(&VotesConfig { seed: 1_656, nodes: Some(5), ..VotesConfig::default() });
     assert_eq!((outcome.lying, outcome.duplicates, outcome.violation), (0, 0, None));
     assert_eq!((outcome.recovered_in, outcome.allowed, outcome.standstill), (Some(131), Some(65), None));
@@ -110,14 +110,14 @@ fn a_promise_that_was_made_deeper_just_after_the_heal_is_waited_out_in_seed_1656
 
 /// Two nodes are locked out until slot 674. Then one builds on a block of its own and is locked out until slot 804.
 #[test]
-fn a_promise_that_follows_a_long_one_is_waited_out_in_seed_93574() {
+fn a_lockout_that_follows_a_long_one_is_waited_out_in_seed_93574() {
     let outcome = outcome(93_574);
     assert_eq!((outcome.violation, outcome.recovered_in, outcome.allowed), (None, Some(615), Some(537)));
 }
 
 /// A node lacks slot 146, and four newer blocks that everybody has thrown away.
 #[test]
-fn seed_57489_goes_on_because_blocks_that_are_gone_do_not_use_up_the_requests() {
+fn missing_blocks_do_not_use_up_the_repair_requests_in_seed_57489() {
     let outcome = outcome(57_489);
     assert_eq!((outcome.violation, outcome.late), (None, false));
 }
@@ -196,7 +196,7 @@ fn the_cluster_recovers_in_seed_931176() {
 
 /// The reference's rules allow these: tools/sim/README.md explains why.
 #[test]
-fn where_the_rules_let_nobody_go_on_the_judge_says_why() {
+fn the_invariant_checker_explains_a_halt_that_the_protocol_requires() {
     let versions = [15, 4_122, 8_362, 9_668, 13_686, 22_737, 74_317, 968_467].map(|seed| (seed, Standstill::Versions));
     let bound = [492, 6_076].map(|seed| (seed, Standstill::Bound));
     for (seed, why) in versions.into_iter().chain(bound) {

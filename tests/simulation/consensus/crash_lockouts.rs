@@ -27,12 +27,12 @@ fn cut_the_power(seed: u64) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn whatever_moment_the_power_fails_no_vote_breaks_a_lockout_and_no_slot_is_made_twice() {
+fn power_cuts_cause_no_lockout_violation_and_no_duplicate_block() {
     (100..110).for_each(cut_the_power);
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn nor_at_ten_times_eight_other_moments() {
+fn power_cuts_cause_no_lockout_violation_and_no_duplicate_block_in_more_seeds() {
     (110..120).for_each(cut_the_power);
 }

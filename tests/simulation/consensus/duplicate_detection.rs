@@ -26,7 +26,7 @@ fn counters(world: &World, host: usize) -> Arc<Counters> {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn votes_that_tell_no_block_id_are_enough_while_they_are_still_heard() {
+fn recent_votes_without_block_ids_reveal_the_losing_duplicate() {
     for seed in seeds(&[64, 65]) {
         let (mut world, slot) = forked_with(seed, tell_no_block_ids);
         run_for(&mut world, Duration::from_secs(2));
@@ -40,7 +40,7 @@ fn votes_that_tell_no_block_id_are_enough_while_they_are_still_heard() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn where_votes_tell_no_block_id_and_are_gone_ancestor_hashes_say_what_the_cluster_has() {
+fn ancestor_hashes_reveal_the_losing_duplicate_once_the_votes_are_gone() {
     for seed in seeds(&[74, 75]) {
         let (mut world, slot) = forked_with(seed, tell_no_block_ids);
         run_for(&mut world, Duration::from_secs(2));
@@ -107,7 +107,7 @@ const PARTS: [(u64, usize); 2] = [(1, 0), (2, 40)];
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn parts_of_a_version_that_nobody_has_give_way_to_what_a_chosen_block_is_built_on() {
+fn a_partial_duplicate_is_replaced_by_the_parent_of_a_confirmed_block() {
     for (seed, parts) in seeds(&[110, 111]).into_iter().zip(PARTS.into_iter().cycle()) {
         let (world, slot) = mixed(seed, |_| {}, parts);
         gets_the_whole(world, slot);
@@ -116,7 +116,7 @@ fn parts_of_a_version_that_nobody_has_give_way_to_what_a_chosen_block_is_built_o
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn parts_of_a_version_that_nobody_has_give_way_where_votes_tell_no_block_id() {
+fn a_partial_duplicate_is_replaced_when_votes_have_no_block_id() {
     for (seed, parts) in seeds(&[112, 113]).into_iter().zip(PARTS.into_iter().cycle()) {
         let (world, slot) = mixed(seed, tell_no_block_ids, parts);
         gets_the_whole(world, slot);
@@ -125,7 +125,7 @@ fn parts_of_a_version_that_nobody_has_give_way_where_votes_tell_no_block_id() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn bulk_sync_brings_the_version_that_won_to_those_who_come_back_long_after() {
+fn bulk_sync_brings_the_winning_duplicate_to_nodes_that_return_late() {
     for seed in seeds(&[120, 121]) {
         let (mut world, slot) = forked_with(seed, |_| {});
         run_for(&mut world, Duration::from_secs(4));

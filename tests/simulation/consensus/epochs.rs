@@ -181,7 +181,7 @@ fn credits_are_observed(world: &World, account: &Pubkey, (host, epoch): (usize, 
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn delegated_stake_warms_up_into_schedule_and_votes_an_epoch_later_everywhere_and_withdrawn_stake_cools_down() {
+fn stake_warms_up_and_cools_down_in_the_schedule_and_votes_of_every_node() {
     const ALL: u64 = 2_000 * SOL;
     const MOVED: u64 = 400 * SOL;
     // Delegated in epoch 0, withdrawn in epoch 2: the effective stake at the start of each epoch, calculated by hand.
@@ -270,7 +270,7 @@ fn make_voter(world: &mut World) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn who_gets_stake_begins_to_lead_and_to_count_and_who_loses_it_does_neither_and_is_not_waited_for() {
+fn a_validator_leads_and_counts_only_while_it_has_stake() {
     let before = vec![1_000 * SOL, 400 * SOL, 120 * SOL, 0];
     let after = vec![1_000 * SOL, 400 * SOL, 0, 120 * SOL];
     let weights: Weights =

@@ -21,7 +21,7 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
 /// `.ci/run` searches the first hundred.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn rules_hold_in_seeds_from_100() {
+fn full_validators_keep_the_invariants_in_seeds_from_100() {
     rules_hold(100..104);
 }
 
@@ -36,7 +36,7 @@ fn a_seed_gives_one_history() {
 /// A leader votes for its own invalid block and crashes. When it comes back, that block is dead for it as for all
 /// others. It joins them without the proof that a node on a valid fork needs.
 #[test]
-fn a_liar_that_finds_its_own_block_dead_joins_the_others() {
+fn a_byzantine_leader_that_finds_its_own_block_dead_rejoins_the_others() {
     let scenario = r#"step = [
         { at = "slot 8", when = "node-2 leads next", do = "spoil 2", expect = "node-0 says 'dead'" },
         { after = "3 slots", do = "kill 2" },
@@ -50,7 +50,7 @@ fn a_liar_that_finds_its_own_block_dead_joins_the_others() {
 /// Such a liar, with 32 % of the stake, leaves a block that it helped to confirm, and that gives the others their proof.
 /// The confirmation is lost, but the roots agree.
 #[test]
-fn a_large_liar_that_leaves_without_proof_can_undo_a_confirmation_in_seed_11548() {
+fn a_large_byzantine_validator_can_undo_a_confirmation_in_seed_11548() {
     rules_hold(11548..11549);
 }
 

@@ -20,7 +20,7 @@ fn cluster(seed: u64, stakes: &[u64]) -> World {
 /// settled.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn without_a_third_of_the_stake_blocks_go_on_nothing_is_finalized_and_memory_is_bounded() {
+fn blocks_continue_unfinalized_in_bounded_memory_without_a_third_of_the_stake() {
     let mut world = cluster(301, &[350, 350, 350, 550]);
     run_to_root(&mut world, 12);
     world.kill(3);
@@ -63,7 +63,7 @@ fn when_every_leader_of_a_window_is_dead_the_next_one_builds_across_it() {
 
 /// The leaders of three windows in a row are down at once, whatever their stake.
 #[test]
-fn when_the_leaders_of_three_windows_in_a_row_are_dead_the_chain_waits_for_them_or_goes_on() {
+fn the_cluster_recovers_from_dead_leaders_in_three_windows_in_a_row() {
     for seed in sample(1, [312, 313]) {
         let mut world = cluster(seed, &[400, 400, 400, 400, 400]);
         run_to_root(&mut world, 12);
@@ -120,7 +120,7 @@ fn a_leader_whose_proof_of_history_runs_a_tenth_fast_fills_its_slots_and_no_othe
 /// else can ever be rooted. They must not take the votes far ahead as a sign that they are catching up, and wait for
 /// ever.
 #[test]
-fn more_than_a_third_far_ahead_on_another_fork_does_not_stop_those_who_are_bound_to_theirs() {
+fn a_third_far_ahead_on_another_fork_does_not_stop_locked_out_validators() {
     let mut world = cluster(341, &[700, 650, 650]);
     let slot = world.config.slot;
     run_to_root(&mut world, 12);

@@ -24,7 +24,7 @@ fn told_before_frozen_anew(world: &World) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_minority_with_the_version_that_loses_takes_the_other_and_so_does_the_leader_who_made_both() {
+fn a_minority_and_the_equivocating_leader_replace_the_losing_duplicate() {
     for seed in seeds(&[61, 62, 63]) {
         let (mut world, slot) = forked(seed);
         run_for(&mut world, Duration::from_secs(2));
@@ -42,7 +42,7 @@ fn a_minority_with_the_version_that_loses_takes_the_other_and_so_does_the_leader
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn nodes_that_come_back_with_the_version_that_lost_find_it_out_from_what_was_built_on_the_other() {
+fn returning_nodes_detect_the_losing_duplicate_from_the_winners_descendants() {
     for seed in seeds(&[71, 72, 73]) {
         let (mut world, slot) = forked(seed);
         run_for(&mut world, Duration::from_secs(2));
@@ -53,7 +53,7 @@ fn nodes_that_come_back_with_the_version_that_lost_find_it_out_from_what_was_bui
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn nodes_that_come_back_long_after_it_lost_follow_the_cluster_too() {
+fn nodes_that_return_long_after_their_duplicate_lost_follow_the_cluster() {
     for seed in seeds(&[91, 92]) {
         let (mut world, slot) = forked(seed);
         run_for(&mut world, Duration::from_secs(4));
@@ -64,7 +64,7 @@ fn nodes_that_come_back_long_after_it_lost_follow_the_cluster_too() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_crash_in_the_middle_of_the_change_leaves_nothing_of_the_version_that_lost() {
+fn a_crash_during_the_replacement_leaves_nothing_of_the_losing_duplicate() {
     for seed in seeds(&[81, 82, 83]) {
         let (mut world, slot) = forked(seed);
         run_for(&mut world, Duration::from_secs(1));
@@ -81,7 +81,7 @@ fn a_crash_in_the_middle_of_the_change_leaves_nothing_of_the_version_that_lost()
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn of_several_blocks_one_after_the_other_each_that_lost_is_replaced() {
+fn consecutive_losing_duplicates_are_each_replaced() {
     for seed in seeds(&[101, 103]) {
         let (mut world, first) = forked(seed);
         let mut slots = vec![first];

@@ -53,7 +53,7 @@ fn holds_but_for(world: &World, forked: &BTreeSet<Slot>) {
 /// each. Two conflicting shreds are proof enough, every honest node publishes a proof in gossip, no version is built on
 /// unless 52 percent voted for it, and the root advances.
 #[test]
-fn outage_2020_12() {
+fn outage_2020_12_duplicate_blocks_are_proven_and_the_root_advances() {
     for (seed, stakes, equivocate) in [
         (401, vec![200, 600, 600, 600], three_versions as fn(&mut World) -> Slot),
         (402, vec![300, 900, 900], two_versions),
@@ -80,7 +80,7 @@ fn outage_2020_12() {
 /// of the very slot it voted for last, and goes on.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn outage_2022_09() {
+fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
     let mut world = cluster(414, &[300, 700, 700, 300]);
     let mut from = Slot::new(8);
     let (mut forked, mut skipped, mut voted) = (BTreeSet::new(), 0, 0);
@@ -141,7 +141,7 @@ fn nonce_and_balance(world: &World, host: usize, nonce: &Pubkey, payer: &Pubkey)
 /// transaction fails, and is sent to every node again in the same slot and in later ones. Its nonce advances once, its
 /// fee is paid once, and every block has the same hash on all nodes.
 #[test]
-fn outage_2022_06() {
+fn outage_2022_06_a_failed_nonce_transaction_executes_once() {
     let mut world = cluster(421, &[1_000, 600, 400]);
     run_to_root(&mut world, 4);
     let (faucet, payer) = (World::faucet(421), Keypair::new_from_array([21; 32]));

@@ -59,7 +59,7 @@ fn three_thirds_finalize_nothing_and_together_again_they_agree() {
 }
 
 #[test]
-fn the_part_with_most_of_the_stake_goes_on_and_the_other_joins_it_again() {
+fn a_supermajority_keeps_finalizing_and_the_minority_rejoins_it() {
     let mut world = cluster(221, &[1_000, 600, 400]);
     let [early, late] = parted(&mut world, 120, |world| world.part(&[&[0, 1]]));
     assert!(late[0] >= early[0] + 60 && late[1] >= early[1] + 60, "eighty percent finalize: {early:?} to {late:?}");
@@ -67,7 +67,7 @@ fn the_part_with_most_of_the_stake_goes_on_and_the_other_joins_it_again() {
 }
 
 #[test]
-fn a_node_that_hears_all_and_is_heard_by_none_changes_nothing_and_comes_back() {
+fn a_node_that_cannot_send_does_not_stop_the_cluster_and_rejoins() {
     let mut world = cluster(231, &[1_000, 600, 400]);
     let [early, late] = parted(&mut world, 120, |world| {
         world.cut_one_way(2, 0);
@@ -77,7 +77,7 @@ fn a_node_that_hears_all_and_is_heard_by_none_changes_nothing_and_comes_back() {
 }
 
 #[test]
-fn a_node_that_is_heard_by_all_and_hears_none_changes_nothing_and_comes_back() {
+fn a_node_that_cannot_receive_does_not_stop_the_cluster_and_rejoins() {
     let mut world = cluster(232, &[1_000, 600, 400]);
     let [early, late] = parted(&mut world, 120, |world| {
         world.cut_one_way(0, 2);
@@ -87,7 +87,7 @@ fn a_node_that_is_heard_by_all_and_hears_none_changes_nothing_and_comes_back() {
 }
 
 #[test]
-fn with_one_direction_between_two_of_three_cut_the_third_carries_everything() {
+fn a_one_way_cut_between_two_nodes_is_bridged_by_the_third() {
     let mut world = cluster(233, &[700, 700, 700]);
     let [early, late] = parted(&mut world, 120, |world| world.cut_one_way(0, 1));
     for host in 0..3 {

@@ -1,5 +1,6 @@
 //! Random faults on whole nodes: partitions, one-way cuts, power cuts, loss, wrong clocks and fast recorders at random
-//! moments. During a storm no roots may conflict; after it all nodes must agree. `whole` runs a hundred seeds of chaos.
+//! moments. During a storm no roots may conflict; after it all nodes must agree. `full_node_chaos` runs a hundred
+//! seeds of chaos.
 
 use crate::support::{Dice, agrees_after, holds, run_for, run_to_root};
 use std::time::Duration;
@@ -59,19 +60,19 @@ fn storm_with(seed: u64, slot: Duration) {
 /// A little more than a third of the stake votes far ahead on its own fork. The others must not take that as a sign
 /// that they are behind: unless they make blocks on the fork that binds most of the stake, nothing is rooted again.
 #[test]
-fn more_than_a_third_far_ahead_on_another_fork_does_not_stop_the_others_from_making_blocks() {
+fn a_third_far_ahead_on_another_fork_does_not_stop_block_production() {
     storm_with(610, Duration::from_millis(80));
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn in_ten_storms_nothing_contradicts_and_after_each_all_agree() {
+fn roots_never_conflict_under_random_faults_and_all_nodes_agree_afterward() {
     (600..610).for_each(storm);
 }
 
 /// These recover within the 64 slots only if lockouts on the winning fork are counted too.
 #[test]
-fn after_three_storms_that_were_once_late_all_agree_in_time() {
+fn nodes_agree_in_time_in_three_seeds_that_once_recovered_late() {
     storm(662);
     storm_with(659, Duration::from_millis(80));
     storm(659);

@@ -50,7 +50,7 @@ fn a_node_without_its_tower_file_follows_and_refuses_to_vote() {
 }
 
 #[test]
-fn nor_does_it_without_its_ledger_once_it_hears_what_it_voted_for() {
+fn a_node_without_tower_and_ledger_refuses_to_vote_once_it_sees_its_old_votes() {
     let mut world = three(181);
     run_to_root(&mut world, 60);
     world.kill(2);
@@ -66,7 +66,7 @@ fn nor_does_it_without_its_ledger_once_it_hears_what_it_voted_for() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_node_whose_ledger_is_set_aside_fetches_it_again_and_keeps_the_promises_of_its_tower() {
+fn a_node_that_refetches_its_ledger_keeps_the_lockouts_of_its_tower() {
     for seed in [190, 191, 192] {
         let mut world = three(seed);
         run_to_root(&mut world, 60);
@@ -86,7 +86,7 @@ fn a_node_whose_ledger_is_set_aside_fetches_it_again_and_keeps_the_promises_of_i
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn told_to_vote_it_waits_until_what_it_promised_has_run_out() {
+fn a_node_told_to_vote_without_its_tower_waits_out_its_lockouts() {
     let mut world = three(182);
     run_to_root(&mut world, 40);
     let promised = last_vote(&world, 2);
@@ -138,7 +138,7 @@ fn a_tower_file_that_is_a_few_votes_old_is_noticed_before_one_of_them_is_cast_ag
 }
 
 #[test]
-fn with_its_tower_file_it_votes_again_once_it_has_executed_what_it_had() {
+fn a_node_with_its_tower_file_votes_again_after_replaying_its_ledger() {
     let mut world = three(189);
     run_to_root(&mut world, 20);
     let promised = last_vote(&world, 2);
@@ -151,7 +151,7 @@ fn with_its_tower_file_it_votes_again_once_it_has_executed_what_it_had() {
 }
 
 #[test]
-fn a_file_of_another_node_or_a_torn_one_is_no_tower() {
+fn a_foreign_torn_or_forged_tower_file_is_refused() {
     let mut world = three(184);
     run_to_root(&mut world, 10);
     let file = world.hosts[2].tower.clone().expect("it voted");

@@ -12,7 +12,7 @@ fn silent_for(world: &World, at: usize, of: usize) -> Option<Duration> {
 }
 
 #[test]
-fn a_node_whose_clock_was_ten_minutes_ahead_is_seen_again_soon_after_its_correction() {
+fn a_node_is_seen_again_soon_after_its_fast_clock_is_corrected() {
     let mut world = three(941);
     run_to_root(&mut world, 8);
     world.skew(2, 600_000);
@@ -33,7 +33,7 @@ fn a_node_whose_clock_was_ten_minutes_ahead_is_seen_again_soon_after_its_correct
 }
 
 #[test]
-fn a_node_that_starts_again_with_an_earlier_clock_does_not_give_way_to_its_last_run() {
+fn a_node_restarted_with_an_earlier_clock_does_not_yield_to_its_last_run() {
     let mut world = three(943);
     run_to_root(&mut world, 8);
     for skew_ms in [10_000, 0] {

@@ -38,7 +38,7 @@ fn spoofed(world: &GossipWorld, number: usize) -> Bytes {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn spoofed_contact_infos_and_a_flood_displace_nobody_and_fill_nothing() {
+fn spoofed_contact_infos_and_a_flood_evict_no_peer_and_use_bounded_memory() {
     const VICTIM: usize = 7;
     let mut world = GossipWorld::new(GossipWorldConfig { seed: 15, nodes: 30, ..GossipWorldConfig::default() });
     world.run_for(20 * SECOND);

@@ -56,7 +56,7 @@ fn has_proof(world: &World, host: usize, slot: Slot) -> bool {
 }
 
 #[test]
-fn a_proof_that_one_node_publishes_convinces_everybody() {
+fn a_duplicate_proof_from_one_node_convinces_all_others() {
     let mut world = three(71);
     run_to_root(&mut world, 4);
     let slot = slot_of(&world, 2);
@@ -73,7 +73,7 @@ fn a_proof_that_one_node_publishes_convinces_everybody() {
 }
 
 #[test]
-fn a_proof_that_proves_nothing_is_counted_and_forgotten() {
+fn an_invalid_duplicate_proof_is_counted_and_dropped() {
     let mut world = three(72);
     run_to_root(&mut world, 4);
     let slot = slot_of(&world, 2);
@@ -95,7 +95,7 @@ fn a_proof_that_proves_nothing_is_counted_and_forgotten() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_leader_whose_blocks_nobody_gets_stops_making_them_and_goes_on_when_it_is_heard_again() {
+fn a_leader_whose_blocks_reach_nobody_pauses_until_it_is_heard_again() {
     let mut world = three(73);
     run_to_root(&mut world, 8);
     let begun = |world: &World| {
@@ -120,7 +120,7 @@ fn a_leader_whose_blocks_nobody_gets_stops_making_them_and_goes_on_when_it_is_he
 }
 
 #[test]
-fn of_two_instances_with_one_identity_the_newer_runs_and_the_older_stops() {
+fn a_validator_stops_when_a_newer_instance_has_its_identity() {
     let mut world = World::new(WorldConfig { seed: 74, stakes: vec![1_000, 600, 400, 0], ..WorldConfig::default() });
     run_to_root(&mut world, 4);
     world.kill(3);
@@ -136,7 +136,7 @@ fn of_two_instances_with_one_identity_the_newer_runs_and_the_older_stops() {
 }
 
 #[test]
-fn everybody_says_what_it_has_and_from_where_on() {
+fn every_node_publishes_its_start_time_and_its_slots() {
     let mut world = three(75);
     run_to_root(&mut world, 12);
     for host in 0..3 {

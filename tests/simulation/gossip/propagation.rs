@@ -43,19 +43,19 @@ fn assert_soon(row: &Row, rounds: f64) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn without_loss_values_reach_99_percent_of_a_thousand_nodes_within_ten_rounds_before_and_after_pruning() {
+fn values_reach_99_percent_of_1000_nodes_in_10_rounds_without_loss() {
     assert_soon(&thousand(0), 10.0);
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn with_30_percent_loss_values_reach_99_percent_of_a_thousand_nodes_within_twenty_rounds_before_and_after_pruning() {
+fn values_reach_99_percent_of_1000_nodes_in_20_rounds_with_30_percent_loss() {
     assert_soon(&thousand(30), 20.0);
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_hundred_nodes_that_keep_everything_are_as_soon_with_and_without_loss() {
+fn values_reach_100_publishing_nodes_as_fast_with_and_without_loss() {
     assert_soon(&hundred(0), 10.0);
     assert_soon(&hundred(30), 20.0);
 }
@@ -94,7 +94,7 @@ fn agree(world: &GossipWorld) -> bool {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn halves_of_sixty_nodes_that_were_apart_for_twenty_minutes_come_to_know_the_same_nodes_and_values() {
+fn two_halves_converge_after_a_partition_of_twenty_minutes() {
     // Fewer rounds and pulls than usual, since twenty minutes take long to simulate.
     let tune = |config: &mut GossipConfig| {
         (config.round_every, config.pull_every, config.pull_every_young) = (SECOND / 2, SECOND, SECOND / 2);
@@ -114,7 +114,7 @@ fn halves_of_sixty_nodes_that_were_apart_for_twenty_minutes_come_to_know_the_sam
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn of_two_instances_with_one_identity_the_newer_survives() {
+fn the_newer_of_two_instances_with_one_identity_survives() {
     let mut world = GossipWorld::new(GossipWorldConfig { seed: 14, nodes: 30, ..GossipWorldConfig::default() });
     world.run_for(20 * SECOND);
     for node in [5, 29] {
@@ -128,7 +128,7 @@ fn of_two_instances_with_one_identity_the_newer_survives() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn one_seed_gives_one_history_and_another_seed_another() {
+fn a_gossip_history_is_determined_by_its_seed() {
     let run = |seed| measure(&Plan { voters: 3, warm_s: 4, window_s: 10, ..Plan::usual(seed, 40, 10, 20) });
     assert_eq!(run(3), run(3));
     assert_ne!(run(3).history, run(4).history);

@@ -177,7 +177,7 @@ fn nobody_is_accused(world: &World) {
 }
 
 #[test]
-fn loaded_blocks_leave_in_sets_as_the_reference_makes_them() {
+fn loaded_blocks_are_shredded_into_fec_sets_as_agave_does() {
     let mut world = World::new(WorldConfig { seed: 51, slot: Duration::from_millis(400), ..WorldConfig::default() });
     let first = listen(&mut world);
     load(&mut world, 120, 120);
@@ -323,6 +323,6 @@ fn leaders_killed_in_their_own_slots_never_sign_them_twice_and_the_cluster_goes_
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn nor_do_leaders_killed_at_other_moments() {
+fn leaders_killed_in_their_own_slots_never_sign_them_twice_in_more_seeds() {
     kill_at_all_moments(510..516);
 }

@@ -88,7 +88,7 @@ fn a_dead_leader_costs_its_own_slots_and_no_others() {
 }
 
 #[test]
-fn two_slots_are_given_to_a_leader_that_stopped_in_its_window_and_none_to_one_that_never_began() {
+fn a_leader_gets_two_grace_slots_only_if_it_began_its_window() {
     for seed in sample(1, [802, 803]) {
         let mut world = quick(seed);
         world.wire.kept = Some(Vec::new());
@@ -159,7 +159,7 @@ fn away(world: &mut World, (slots, keeps_tower): (u64, bool)) -> (Slot, usize) {
 }
 
 #[test]
-fn a_node_that_comes_back_makes_no_block_before_it_has_caught_up_and_a_vote_of_its_new_life_is_in_a_block() {
+fn a_restarted_node_leads_only_after_catching_up_and_landing_a_vote() {
     for seed in sample(1, [805, 806]) {
         let mut world = quick(seed);
         run_to_root(&mut world, 8);
@@ -196,7 +196,7 @@ fn a_node_that_comes_back_makes_no_block_before_it_has_caught_up_and_a_vote_of_i
 }
 
 #[test]
-fn far_beyond_the_root_blocks_hold_votes_alone_until_it_moves() {
+fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
     let mut world = quick(808);
     run_to_root(&mut world, 8);
     world.kill(0);

@@ -73,7 +73,7 @@ fn a_node_that_was_away_and_a_new_one_get_across_a_gap_of_any_length() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_cluster_that_was_halted_as_a_whole_goes_on() {
+fn a_cluster_resumes_after_all_its_nodes_were_paused() {
     for (seed, slots) in [(911, 300), (913, 3_050), (915, 20_000)] {
         let mut world = world(seed, EPOCH, STAKES);
         run_to_root(&mut world, 8);
@@ -88,7 +88,7 @@ fn a_cluster_that_was_halted_as_a_whole_goes_on() {
 /// longer than such short epochs last.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn an_epoch_may_begin_in_a_gap_and_whole_ones_may_pass() {
+fn skipped_slots_may_span_an_epoch_boundary_or_whole_epochs() {
     for (seed, first, slots) in [(921, 40, 60), (922, 70, 130), (923, 90, 300), (924, 100, 1_000), (927, 126, 300)] {
         let mut world = world(seed, 128, [1_400, 300, 300]);
         run_to_root(&mut world, first);

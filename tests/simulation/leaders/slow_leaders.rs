@@ -115,7 +115,7 @@ fn on_a_shared_machine_a_window_has_one_budget_and_the_diagnosis_names_the_wait(
 }
 
 #[test]
-fn separate_hosts_that_are_all_slow_wait_longer_until_blocks_land_and_stop_doing_so_afterward() {
+fn separate_hosts_wait_longer_for_blocks_only_while_all_are_slow() {
     for alpenglow in [false, true] {
         let (setup, mut world) = cluster(alpenglow, true, |_| ());
         run_to_its_window(&mut world);

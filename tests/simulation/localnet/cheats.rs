@@ -20,7 +20,7 @@ fn scenario(seed: u64) -> Scenario {
 }
 
 #[test]
-fn cheats_during_a_partition_a_kill_and_a_late_join_reach_every_node_and_replay_from_the_seed() {
+fn cheats_reach_every_node_through_faults_and_replay_from_the_seed() {
     let histories = [1, 2, 1].map(|seed| {
         let scenario = scenario(seed);
         let mut stage = SimStage::new(&scenario);

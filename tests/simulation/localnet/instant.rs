@@ -44,7 +44,7 @@ fn pay(world: &mut World, host: usize) -> u64 {
 }
 
 #[test]
-fn a_payment_is_confirmed_and_finalized_early_and_the_chain_then_keeps_its_usual_pace() {
+fn a_payment_is_finalized_early_and_the_chain_then_keeps_its_usual_pace() {
     for mut world in both(1) {
         let slot = world.config.slot;
         for host in [0, 1, 2, 0, 1, 2] {

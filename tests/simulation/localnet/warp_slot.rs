@@ -18,7 +18,7 @@ fn world(seed: u64) -> World {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_cluster_that_begins_later_crosses_epochs_and_those_who_join_or_lost_their_disk_follow() {
+fn a_warped_cluster_crosses_epochs_and_new_or_wiped_nodes_follow() {
     let mut world = world(951);
     world.kill(NEWCOMER);
     run_to_root(&mut world, FIRST + 40);

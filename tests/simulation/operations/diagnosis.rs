@@ -84,19 +84,19 @@ fn every_fault_ends(node: &str, peers: &str) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn every_fault_of_node_0_ends() {
+fn the_cluster_recovers_from_every_fault_of_node_0() {
     every_fault_ends("0", "1,2");
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn every_fault_of_node_1_ends() {
+fn the_cluster_recovers_from_every_fault_of_node_1() {
     every_fault_ends("1", "0,2");
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn every_fault_of_node_2_ends() {
+fn the_cluster_recovers_from_every_fault_of_node_2() {
     every_fault_ends("2", "0,1");
 }
 

@@ -50,7 +50,7 @@ fn take_over(world: &mut World, takeover: &Takeover) {
 }
 
 #[test]
-fn a_takeover_in_the_middle_of_a_leader_window_keeps_every_lockout_and_leads_no_slot_again() {
+fn a_takeover_within_a_leader_window_keeps_lockouts_and_repeats_no_slot() {
     for (mut world, has_lockouts) in worlds(690).into_iter().zip([true, false]) {
         let before = node(&world, PRIMARY).last_led();
         assert!(world.run_until(PATIENCE, |world| node(world, PRIMARY).last_led() > before));

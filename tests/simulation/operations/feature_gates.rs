@@ -55,7 +55,7 @@ fn slots_shorten_on_every_node_through_a_partition_a_restart_and_a_late_join() {
 }
 
 #[test]
-fn a_gate_that_is_waited_for_activates_in_the_first_slot_of_the_next_epoch() {
+fn a_pending_gate_activates_in_the_first_slot_of_the_next_epoch() {
     let steps = "[[step]]\ndo = 'activate-feature set_lamports_per_byte_to_696 --wait'";
     for protocol in PROTOCOLS {
         let (stage, report) = play("slots-per-epoch = 32", protocol, steps);

@@ -37,7 +37,7 @@ fn run_to_arrival(world: &mut World, host: usize) {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_node_stopped_for_a_thousand_slots_and_a_new_one_at_slot_two_thousand_catch_up_in_bulk() {
+fn nodes_thousands_of_slots_behind_catch_up_by_bulk_sync() {
     let mut world = with_newcomer(61);
     run_cluster_to(&mut world, 1_000);
     world.kill(2);
@@ -59,7 +59,7 @@ fn a_node_stopped_for_a_thousand_slots_and_a_new_one_at_slot_two_thousand_catch_
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_node_killed_in_the_middle_of_catching_up_goes_on_where_it_was() {
+fn bulk_sync_resumes_after_a_kill() {
     let mut world = with_newcomer(62);
     run_cluster_to(&mut world, 600);
     world.start(NEWCOMER);
@@ -113,22 +113,22 @@ fn arrives_among(seed: u64, faults: [SyncFault; 2]) {
 }
 
 #[test]
-fn with_two_of_three_servers_silent_it_still_arrives() {
+fn bulk_sync_succeeds_with_two_of_three_servers_silent() {
     arrives_among(63, [SyncFault::Silent, SyncFault::Silent]);
 }
 
 #[test]
-fn with_one_server_forging_and_one_cutting_blocks_off_it_still_arrives() {
+fn bulk_sync_survives_a_forging_and_a_truncating_server() {
     arrives_among(64, [SyncFault::Forges, SyncFault::CutsOff]);
 }
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn with_one_server_boasting_and_one_forging_it_still_arrives() {
+fn bulk_sync_survives_an_overclaiming_and_a_forging_server() {
     arrives_among(65, [SyncFault::Boasts, SyncFault::Forges]);
 }
 
 #[test]
-fn with_one_server_boasting_and_one_silent_it_still_arrives() {
+fn bulk_sync_survives_an_overclaiming_and_a_silent_server() {
     arrives_among(66, [SyncFault::Boasts, SyncFault::Silent]);
 }

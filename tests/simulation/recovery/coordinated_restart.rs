@@ -68,7 +68,7 @@ fn version(world: &World, host: usize) -> u16 {
 /// of the hard fork, it joins. Afterwards no flag is needed.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn outage_f15_coordinated_restart() {
+fn a_coordinated_restart_waits_for_80_percent_and_changes_the_shred_version() {
     let mut world = World::new(WorldConfig { seed: 901, stakes: vec![400; 5], ..WorldConfig::default() });
     run_to_root(&mut world, 12);
     let old = version(&world, 0);
@@ -132,7 +132,7 @@ fn outage_f15_coordinated_restart() {
 }
 
 #[test]
-fn what_contradicts_the_ledger_is_refused_with_what_would_fit_and_changes_nothing() {
+fn a_restart_that_contradicts_the_ledger_is_refused_and_changes_nothing() {
     let mut world = three(902);
     run_to_root(&mut world, 20);
     world.kill(2);

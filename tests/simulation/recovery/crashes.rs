@@ -27,7 +27,7 @@ fn same_banks(world: &mut World, slot: u64) {
 }
 
 #[test]
-fn without_the_smallest_the_others_go_on_and_back_again_it_catches_up_and_votes() {
+fn the_smallest_validator_crashes_catches_up_and_votes_again() {
     let mut world = three(21);
     run_to_root(&mut world, 20);
     world.kill(2);
@@ -43,7 +43,7 @@ fn without_the_smallest_the_others_go_on_and_back_again_it_catches_up_and_votes(
 }
 
 #[test]
-fn without_half_the_stake_nothing_is_finalized_and_with_it_again_everything() {
+fn finality_stops_without_half_of_the_stake_and_resumes_with_it() {
     let mut world = three(22);
     run_to_root(&mut world, 20);
     world.kill(0);
@@ -65,7 +65,7 @@ fn without_half_the_stake_nothing_is_finalized_and_with_it_again_everything() {
 }
 
 #[test]
-fn three_killed_at_once_go_on_from_their_disks_with_their_towers() {
+fn validators_killed_at_once_resume_from_their_ledgers_and_towers() {
     let mut world = three(23);
     run_to_root(&mut world, 50);
     for host in 0..3 {

@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_off_the_fork_is_found_while_the_promise_holds_and_not_after() {
+    fn the_oracle_reports_a_vote_on_another_fork_only_during_a_lockout() {
         assert!(judge(&[1, 2, 3, 4, 20]).is_ok(), "every vote since the fork had run out");
         let broken = judge(&[1, 2, 3, 4, 5, 6, 7, 20]).unwrap_err();
         assert!(broken.contains("its vote for 3"), "{broken}");

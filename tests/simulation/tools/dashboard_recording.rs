@@ -6,7 +6,7 @@ use sundog_validator::sim::votes::{self, VotesConfig};
 use sundog_watch::{Glance, What};
 
 #[test]
-fn a_fork_and_its_end_are_told_in_words_and_watching_changes_no_history() {
+fn a_recording_describes_a_fork_and_does_not_change_the_history() {
     let [unwatched, mut world] = [false, true].map(|is_watched| {
         let mut world = three(7);
         is_watched.then(|| world.start_film());
@@ -35,7 +35,7 @@ fn a_fork_and_its_end_are_told_in_words_and_watching_changes_no_history() {
 }
 
 #[test]
-fn consensus_alone_has_the_same_outcome_when_it_is_watched_and_every_block_is_noted() {
+fn recording_consensus_alone_notes_every_block_and_keeps_the_outcome() {
     for config in (0..5).map(|seed| VotesConfig { seed, ..VotesConfig::default() }) {
         let (outcome, batch) = votes::film(&votes::scenario(&config));
         assert_eq!(outcome, votes::run(&config));

@@ -149,7 +149,7 @@ fn a_row_of_the_network_essay_matches_its_run() {
 }
 
 #[test]
-fn the_intervals_of_short_runs_contain_the_medians_of_a_long_run_on_the_real_schedule() {
+fn the_intervals_of_short_runs_contain_the_medians_of_a_long_run() {
     let cluster = Cluster::new(vec![Validator::new(100); 8], mainnet::geography());
     let halves = |outcome: Outcome| [outcome.received[49], outcome.confirmed[49], outcome.finalized[49]];
     for protocol in [Protocol::Tower, Protocol::Alpenglow] {

@@ -38,7 +38,7 @@ fn the_cluster_tests_of_agave_pass() {
 }
 
 #[test]
-fn the_troubles_of_apps_the_faults_and_the_outages_pass() {
+fn the_app_fault_and_outage_scenarios_pass() {
     for set in ["apps", "faults", "outages"] {
         all_pass(set, None);
     }

@@ -14,7 +14,7 @@ use sundog_validator::{
 const OFFERED: usize = 256;
 
 #[test]
-fn at_an_overload_what_rpc_takes_lands_and_the_rest_is_refused_at_once() {
+fn overloaded_rpc_lands_what_it_accepts_and_refuses_the_rest_at_once() {
     let seed = 41;
     let config = WorldConfig { seed, transaction: Duration::from_millis(4), ..WorldConfig::default() };
     let slot = config.slot;
@@ -84,7 +84,7 @@ fn a_full_rpc_backlog_still_takes_a_transaction_that_outbids_it() {
 /// A single piece of work may take longer than a slot here, as on a small machine that also runs other programs.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn on_machines_that_cannot_keep_the_slot_time_what_rpc_takes_lands_all_the_same() {
+fn accepted_transactions_land_on_machines_too_slow_for_the_slot_time() {
     for seed in [1, 2] {
         let slot = Duration::from_millis(100);
         let mut world = World::new(WorldConfig { seed, slot, ..WorldConfig::default() });

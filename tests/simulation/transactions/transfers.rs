@@ -144,7 +144,7 @@ fn next_two(world: &World, host: usize) -> Vec<Pubkey> {
 }
 
 #[test]
-fn what_a_node_that_does_not_lead_is_given_lands_with_the_next_two_leaders() {
+fn transactions_sent_to_a_non_leader_land_with_the_next_two_leaders() {
     let (mut world, accounts) = funded(32, 10);
     let mut sent = Vec::new();
     for turn in 0..50_usize {

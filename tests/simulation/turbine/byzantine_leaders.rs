@@ -45,7 +45,7 @@ fn versions(seed: u64) -> Trial {
 }
 
 #[test]
-fn two_versions_of_a_slot_are_noticed_by_everybody() {
+fn every_node_detects_a_duplicate_block() {
     for seed in sample(1, [1, 2]) {
         let trial = versions(seed);
         trial.check("two versions", SMALL);
@@ -58,7 +58,7 @@ fn two_versions_of_a_slot_are_noticed_by_everybody() {
 }
 
 #[test]
-fn three_versions_of_a_slot_are_noticed_by_everybody_and_no_more_than_two_are_passed_on() {
+fn every_node_detects_three_versions_of_a_block_and_retransmits_at_most_two() {
     let trial = forked(3, 3);
     trial.check("three versions", SMALL);
     let slot = trial.forked.first().unwrap();
@@ -91,7 +91,7 @@ fn withheld(seed: u64, loss_percent: u32, away: Range<usize>, decodable: impl Fn
 }
 
 #[test]
-fn a_block_of_which_enough_was_sent_arrives_by_decoding_and_from_those_who_have_it() {
+fn a_partly_withheld_block_arrives_by_recovery_and_repair() {
     // The last ten nodes, all without stake, are down while the leader sends: they depend on what the others decoded.
     let (mut trial, slot) = withheld(4, 4, 30..40, |_| true);
     trial.blocks.push(slot);
@@ -107,7 +107,7 @@ fn a_block_of_which_enough_was_sent_arrives_by_decoding_and_from_those_who_have_
 }
 
 #[test]
-fn a_block_of_which_too_little_was_sent_costs_little_and_goes_with_the_root() {
+fn an_unrecoverable_block_costs_little_and_is_pruned_by_the_root() {
     let (mut trial, slot) = withheld(5, 0, 0..0, |set| set != 2);
     trial.lead(24, 4);
     trial.finish();
@@ -171,7 +171,7 @@ fn undecodable(seed: u64, withheld: bool) -> Trial {
 }
 
 #[test]
-fn a_set_that_does_not_decode_harms_nothing_else_and_its_slot_is_dead_nowhere() {
+fn an_undecodable_fec_set_harms_no_other_block_and_kills_no_slot() {
     let trial = undecodable(7, true);
     trial.check("does not decode", SMALL);
     for (number, host) in trial.honest() {

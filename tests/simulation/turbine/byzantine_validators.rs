@@ -35,7 +35,7 @@ fn faulty(seed: u64, fault: Fault) -> (World, Slot) {
 }
 
 #[test]
-fn two_versions_are_proved_to_everybody_once_and_the_cluster_goes_on() {
+fn a_duplicate_block_is_proven_to_every_node_once_and_the_cluster_goes_on() {
     for seed in sample(1, [51, 52]) {
         // Nodes 1 and 3 get one valid block, nodes 0 and 4 the other.
         let (world, slot) = faulty(seed, Fault::Equivocate { to: vec![1, 3] });

@@ -62,7 +62,7 @@ fn replay(seed: u64) -> Trial {
 }
 
 #[test]
-fn what_is_replayed_in_a_loop_is_refused_as_seen() {
+fn replayed_shreds_are_dropped_as_already_seen() {
     let trial = replay(20);
     trial.check("replays", SMALL);
     assert!(trial.dropped(DropReason::Seen) > 100_000, "{}", trial.dropped(DropReason::Seen));
@@ -100,7 +100,7 @@ impl Rebroadcast {
 }
 
 #[test]
-fn decoded_shreds_sent_to_everybody_are_taken_and_passed_on_once() {
+fn recovered_shreds_sent_to_all_nodes_are_retransmitted_once() {
     let mut trial = Trial::new(SpreadConfig { fanout: 4, ..with_loss(config(21, 20), 5) });
     let (node, others) = stranger(&trial);
     let mut rebroadcast = Rebroadcast { others, codec: Codec::new(), sets: BTreeMap::new() };
@@ -123,7 +123,7 @@ fn forge(rng: &mut ChaCha8Rng, shred: &[u8]) -> BytesMut {
 }
 
 #[test]
-fn far_future_slots_signed_by_nobody_hold_nothing() {
+fn forged_shreds_of_far_future_slots_use_bounded_memory() {
     let job = Duration::from_micros(50);
     let mut trial = Trial::new(SpreadConfig { fanout: 4, job, ..config(22, 12) });
     let (node, others) = stranger(&trial);
@@ -171,7 +171,7 @@ const FULL: usize = 2_048 * (SET_TABLE_BYTES + 2 * 1_228) + 4_000 * 1_000 + SMAL
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn thousands_of_sets_that_a_node_signs_for_its_own_future_slots_are_borne() {
+fn thousands_of_fec_sets_for_a_leaders_future_slots_use_bounded_memory() {
     let mut trial = Trial::new(SpreadConfig { fanout: 4, ..config(23, 10) });
     let (node, _) = trial.turn_from(20);
     let own = (60..8_000).map(Slot::new).filter(|slot| trial.world.leader(*slot) == node);
@@ -187,7 +187,7 @@ fn thousands_of_sets_that_a_node_signs_for_its_own_future_slots_are_borne() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_leader_that_begins_hundreds_of_sets_in_each_of_its_slots_leaves_room_for_the_next_leaders() {
+fn hundreds_of_incomplete_fec_sets_leave_room_for_the_next_leaders() {
     let mut trial = Trial::new(SpreadConfig { fanout: 4, ..config(24, 8) });
     let (node, slot) = trial.turn_from(6);
     let own = (slot.get()..slot.get() + 4).map(Slot::new);

@@ -23,7 +23,7 @@ use sundog_validator::sim::{
 };
 
 #[test]
-fn a_node_that_asks_for_everything_in_a_loop_gets_its_share_and_the_others_theirs() {
+fn a_node_that_floods_repair_gets_only_its_share_of_responses() {
     let mut trial = Trial::new(SpreadConfig { fanout: 2, ..with_loss(config(40, 12), 20) });
     let node = 5;
     let me = Arc::clone(&trial.world.hosts[node].identity);
@@ -122,7 +122,7 @@ fn liar(lie: Lie) -> Acts {
 }
 
 #[test]
-fn servers_that_answer_with_lies_are_refused_and_others_asked() {
+fn false_repair_responses_are_refused_and_other_peers_are_asked() {
     let mut trial = Trial::new(SpreadConfig { fanout: 4, ..with_loss(config(41, 16), 10) });
     for (node, lie) in [(4, Lie::Noise), (7, Lie::OtherShred), (9, Lie::Damaged), (11, Lie::Many)] {
         trial.replace(node, liar(lie));

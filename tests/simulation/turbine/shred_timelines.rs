@@ -17,7 +17,7 @@ fn timeline(world: &World, host: usize, slot: Slot) -> Timeline {
 }
 
 #[test]
-fn seven_nodes_with_a_fanout_of_two_write_down_three_layers_of_a_tree() {
+fn seven_nodes_with_a_fanout_of_two_record_three_turbine_layers() {
     let config = WorldConfig { seed: 31, stakes: vec![100; 7], fanout: Some(2), ..WorldConfig::default() };
     let mut world = World::new(config);
     run_to_root(&mut world, 8);

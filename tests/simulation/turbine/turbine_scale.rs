@@ -66,7 +66,7 @@ fn ten_thousand_nodes_have_a_block() {
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn one_seed_gives_one_row_and_another_seed_another() {
+fn a_turbine_measurement_is_determined_by_its_seed() {
     let run = |seed| measure(&Plan { seed, ..plan(60, 2, 15, 2) });
     assert_eq!(run(3), run(3));
     assert_ne!(run(3).history, run(4).history);

@@ -28,12 +28,29 @@ use sundog_types::{
 use sundog_validator::sim::{World, WorldConfig};
 
 const NODES: [usize; 3] = [0, 1, 2];
+const PARENT_HASH: Hash = Hash::new_from_array([4; 32]);
+
+/// Nodes 1 and 2 start with only the address of node 0, their entrypoint.
+#[test]
+fn gossip_discovers_peers_through_an_entrypoint() {
+    let knows = |world: &World, node: usize, other: usize| {
+        view(world, node).peers.iter().any(|peer| peer.identity == identity(world, other))
+    };
+
+    let mut world = cluster(2);
+    world.kill(0);
+    run_for_seconds(&mut world, 5);
+    assert!(!knows(&world, 1, 2) && !knows(&world, 2, 1), "they cannot meet without the entrypoint");
+
+    world.start(0);
+    run_until(&mut world, "nodes 1 and 2 meet", |world| knows(world, 1, 2) && knows(world, 2, 1));
+    assert!(knows(&world, 0, 1) && knows(&world, 0, 2));
+}
 
 /// Turbine erasure-codes a block, so a validator can lose any half of an FEC set and still replay it.
 #[test]
 fn turbine_recovers_a_block_from_any_32_of_its_64_shreds() {
-    let parent_hash = Hash::new_from_array([4; 32]);
-    let entries = record_transfers(parent_hash);
+    let entries = record_transfers(PARENT_HASH);
     let set = shred(&entries);
     assert_eq!((set.data.len(), set.code.len()), (32, 32));
 
@@ -49,34 +66,14 @@ fn turbine_recovers_a_block_from_any_32_of_its_64_shreds() {
         let bytes = Vec::from_iter(shreds.iter().map(Shred::data)).concat();
         let recovered = entry::decode_batch(&bytes).expect("the data shreds hold the entries");
         assert_eq!(recovered, entries, "seed {seed}");
-        assert!(sundog_poh::verify_entries(parent_hash, &recovered, u64::MAX).is_ok(), "seed {seed}");
     }
 }
 
-/// Tower BFT confirms a block once more than two thirds of the stake has voted for it.
+/// Proof of History orders a leader's transactions in a hash chain, which anyone can verify from the parent's last hash.
 #[test]
-fn tower_bft_consensus_votes_finalize_one_chain() {
-    let mut world = cluster(3);
-    run_until(&mut world, "every node roots slot 20", |world| world.rooted_everywhere() >= Slot::new(20));
-
-    for host in &world.hosts {
-        assert!(host.voted.len() >= 40 && host.finalized >= Slot::new(16));
-        for vote in &host.votes {
-            let slot = Slot::new(vote.last_slot().expect("a vote has a slot"));
-            let mut bank_hashes = world.hosts.iter().filter_map(|other| other.blocks.get(&slot));
-            assert!(bank_hashes.all(|hash| *hash == vote.hash), "the nodes disagree on slot {slot}");
-        }
-    }
-    assert_eq!(world.outcome().conflict, None);
-
-    // Node 0 has half of the stake. Its last votes still land after it has died.
-    world.kill(0);
-    run_for_seconds(&mut world, 2);
-    let (confirmed, votes) = (view(&world, 1).confirmed.slot(), world.hosts[1].voted.len());
-
-    run_for_seconds(&mut world, 10);
-    assert!(world.hosts[1].voted.len() > votes, "the others keep voting");
-    assert_eq!(view(&world, 1).confirmed.slot(), confirmed, "but their votes confirm nothing");
+fn poh_entries_verify_from_the_parent_hash() {
+    let entries = record_transfers(PARENT_HASH);
+    assert!(sundog_poh::verify_entries(PARENT_HASH, &entries, u64::MAX).is_ok());
 }
 
 /// Every node derives the same leader schedule from the stakes, and each leader gets four slots in a row.
@@ -99,21 +96,37 @@ fn leaders_rotate_every_four_slots_by_the_schedule() {
     assert_eq!(BTreeSet::from_iter(leaders), NODES.map(|node| identity(&world, node)).into(), "every node leads");
 }
 
-/// Nodes 1 and 2 start with only the address of node 0, their entrypoint.
+/// Tower BFT reaches consensus: the validators vote for the same blocks, and finalize them.
 #[test]
-fn gossip_discovers_peers_through_an_entrypoint() {
-    let knows = |world: &World, node: usize, other: usize| {
-        view(world, node).peers.iter().any(|peer| peer.identity == identity(world, other))
-    };
+fn tower_bft_consensus_votes_finalize_one_chain() {
+    let mut world = cluster(3);
+    run_until(&mut world, "every node roots slot 20", |world| world.rooted_everywhere() >= Slot::new(20));
 
-    let mut world = cluster(2);
+    for host in &world.hosts {
+        assert!(host.voted.len() >= 40 && host.finalized >= Slot::new(16));
+        for vote in &host.votes {
+            let slot = Slot::new(vote.last_slot().expect("a vote has a slot"));
+            let mut bank_hashes = world.hosts.iter().filter_map(|other| other.blocks.get(&slot));
+            assert!(bank_hashes.all(|hash| *hash == vote.hash), "the nodes disagree on slot {slot}");
+        }
+    }
+    assert_eq!(world.outcome().conflict, None);
+}
+
+/// A block is confirmed only once more than two thirds of the stake has voted for it.
+#[test]
+fn tower_bft_consensus_confirms_nothing_with_half_of_the_stake() {
+    let mut world = cluster(3);
+    run_until(&mut world, "every node roots slot 20", |world| world.rooted_everywhere() >= Slot::new(20));
+
+    // Node 0 has half of the stake. Its last votes still land after it has died.
     world.kill(0);
-    run_for_seconds(&mut world, 5);
-    assert!(!knows(&world, 1, 2) && !knows(&world, 2, 1), "they cannot meet without the entrypoint");
+    run_for_seconds(&mut world, 2);
+    let (confirmed, votes) = (view(&world, 1).confirmed.slot(), world.hosts[1].voted.len());
 
-    world.start(0);
-    run_until(&mut world, "nodes 1 and 2 meet", |world| knows(world, 1, 2) && knows(world, 2, 1));
-    assert!(knows(&world, 0, 1) && knows(&world, 0, 2));
+    run_for_seconds(&mut world, 10);
+    assert!(world.hosts[1].voted.len() > votes, "the others keep voting");
+    assert_eq!(view(&world, 1).confirmed.slot(), confirmed, "but their votes confirm nothing");
 }
 
 /// Solana has no mempool. Gulf Stream sends a transaction straight to the upcoming leaders.

@@ -18,6 +18,7 @@ mod resume_flags;
 mod rust_client;
 mod start_and_stop;
 mod surfpool_reads;
+mod surfpool_start;
 mod test_validator;
 mod time_travel;
 mod warp_slot;

@@ -6,7 +6,7 @@ use sundog_runtime::{Bank, GenesisConfig, RootedAccounts};
 use sundog_tests::run::Run;
 use sundog_types::{
     Epoch, Hash, Slot,
-    alpenglow::{Marker, Scheme},
+    alpenglow::{Footer, Marker, Scheme},
     schedule::LeaderSchedule,
 };
 
@@ -84,23 +84,34 @@ fn the_run_under_the_4_4_rules_has_version_1_transactions() {
     assert!(transactions.filter(|each| matches!(each.message, solana_message::VersionedMessage::V1(_))).count() > 100);
 }
 
-#[test]
-fn the_alpenglow_run_has_footers_of_both_clients_and_a_forged_certificate_in_one_is_noticed() {
+fn alpenglow_run() -> Run {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/vectors/runs/agave-4.4.0-alpenglow.zst");
-    let mut run = Run::decode(&fs::read(file).expect("read")).expect("a run");
-    let footer = |bytes: &[u8]| match Marker::decode(bytes) {
+    Run::decode(&fs::read(file).expect("read")).expect("a run")
+}
+
+fn footer(bytes: &[u8]) -> Box<Footer> {
+    match Marker::decode(bytes) {
         Ok(Some(Marker::Footer(footer))) => footer,
         other => panic!("{other:?}"),
-    };
+    }
+}
+
+#[test]
+fn the_alpenglow_run_has_footers_of_both_clients_that_encode_to_the_same_bytes() {
+    let run = alpenglow_run();
     let footers: Vec<_> = run.blocks.iter().map(|block| footer(&block.markers[1])).collect();
     let ours = footers.iter().filter(|footer| footer.user_agent.starts_with(b"sundog")).count();
     assert!(ours > 300 && footers.len() - ours > 300, "{ours} of {}", footers.len());
     for (block, footer) in run.blocks.iter().zip(&footers) {
         assert_eq!(Marker::Footer(footer.clone()).encode(), block.markers[1], "slot {}", block.slot);
     }
+}
 
+#[test]
+fn a_forged_certificate_in_a_footer_is_noticed() {
+    let mut run = alpenglow_run();
     run.blocks.truncate(30);
-    let mut forged = footers[29].clone();
+    let mut forged = footer(&run.blocks[29].markers[1]);
     forged.finality.as_mut().expect("a block before it is final").block.id = Hash::default();
     run.blocks[29].markers[1] = Marker::Footer(forged).encode();
     assert!(replay(&run).is_err_and(|why| why.contains("invalid certificate")));

@@ -110,11 +110,12 @@ fn partitioned_halves_and_minorities_finalize_nothing_until_the_heal() {
 }
 
 #[test]
-fn a_node_that_is_restarted_in_a_partition_is_cut_from_its_first_packet_on_and_a_link_can_lose_and_delay() {
+fn a_node_restarted_in_a_partition_is_cut_off_from_its_first_packet() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = Localnet::start(directory.path(), &["--fast", "--faults"]);
     localnet.wait_until_ready();
     until("all root blocks", || finalized(&localnet).iter().all(|slot| *slot > 8));
+
     localnet.ask(&["partition", "2"]);
     let newest = [0, 1, 2].map(|node| localnet.slot(node, "processed")).into_iter().max().expect("three");
     localnet.ask(&["kill", "2"]);
@@ -131,12 +132,24 @@ fn a_node_that_is_restarted_in_a_partition_is_cut_from_its_first_packet_on_and_a
     );
 
     localnet.ask(&["heal"]);
+    goes_on_as_one(&localnet);
+    localnet.down();
+}
+
+#[test]
+fn the_cluster_finalizes_over_a_link_that_loses_delays_and_duplicates() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = Localnet::start(directory.path(), &["--fast", "--faults"]);
+    localnet.wait_until_ready();
+    until("all root blocks", || finalized(&localnet).iter().all(|slot| *slot > 8));
+
     let said = localnet.ask(&["link", "0", "1", "--loss", "5", "--delay", "20", "--jitter", "10", "--duplicate", "5"]);
     assert!(said.contains("0 to 1: loses 5 %, 20 ms late") && said.contains("1 to 0:"), "{said}");
     goes_on_as_one(&localnet);
     for what in ["lost", "delayed", "duplicated"] {
-        assert!(localnet.metric(0, &format!("sundog_faults_total{{what=\"{what}\"}}")) > 0, "{what}");
+        until(what, || localnet.metric(0, &format!("sundog_faults_total{{what=\"{what}\"}}")) > 0);
     }
+
     let error = refused(&localnet, &["link", "0", "1", "--protocol", "sync", "--loss", "5"]);
     assert!(error.contains("over TCP") && error.contains("--block"), "{error}");
     let error = refused(&localnet, &["link", "0", "1", "--loss", "101"]);

@@ -1,16 +1,13 @@
-//! Cheatcodes, saves and explanations on a localnet.
+//! Cheatcodes and saves on a localnet.
 
 use crate::support::{
     integer,
     joining::{light, roots},
-    rpc::{SOL, account, address, assert_agreement, call, faucet, post, program_error, signed, url},
+    rpc::{SOL, account, address, assert_agreement, call, post, program_error, url},
     run, start, until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Value, json};
-use solana_instruction::Instruction;
-use solana_keypair::Keypair;
-use solana_signer::Signer as _;
 use sundog_cheats::{ACCOUNT_BYTES_MAX, to_hex};
 use sundog_tests::programs::sbpf_v3;
 
@@ -58,7 +55,7 @@ fn cheats_during_a_partition_a_kill_and_a_late_join_leave_every_bank_hash_equal(
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_change_nothing() {
+fn cheats_with_bad_input_or_from_a_foreign_page_change_nothing() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(directory.path(), &["--cheatcodes", "--validators", "2"]);
     let target = address(1);
@@ -82,15 +79,32 @@ fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_
     ] {
         assert_eq!(post(&localnet, None, &format!("surfnet_{method}"), params)["error"]["code"], -32_602, "{method}");
     }
+
     let foreign =
         post(&localnet, Some("https://example.com"), "surfnet_setAccount", json!([target, {"lamports": SOL}]));
     assert!(foreign["error"]["message"].as_str().is_some_and(|message| message.contains("Origin")), "{foreign}");
     assert_eq!(account(&localnet, 0, &target, "processed"), Value::Null);
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_cheat_writes_the_largest_account_whole() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--cheatcodes", "--validators", "2"]);
+    let target = address(1);
 
     let data: Vec<u8> = (0..ACCOUNT_BYTES_MAX).map(|at| (at % 251) as u8).collect();
     call(&localnet, 0, "surfnet_setAccount", json!([target, {"lamports": SOL, "data": to_hex(&data)}]))
         .expect("a write");
     assert!(account(&localnet, 1, &target, "confirmed")["data"][0] == BASE64_STANDARD.encode(&data));
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn a_halted_localnet_refuses_cheats() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--cheatcodes", "--validators", "2"]);
+    call(&localnet, 0, "surfnet_setAccount", json!([address(1), {"lamports": SOL}])).expect("it is not halted yet");
 
     localnet.ask(&["kill", "1"]);
     assert!(call(&localnet, 0, "surfnet_pauseClock", json!([])).is_err_and(|why| why.contains("halted")));
@@ -98,7 +112,7 @@ fn the_largest_account_is_written_whole_and_bad_input_a_foreign_page_and_a_halt_
 
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
-fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_without_cheatcodes() {
+fn a_save_is_restored_on_the_same_ports_and_a_damaged_one_is_refused() {
     let directory = tempfile::tempdir().expect("a directory");
     let localnet = start(&directory.path().join("net"), &["--cheatcodes"]);
     let ports = || (0..3).map(|node| url(&localnet, node)).collect::<Vec<_>>();
@@ -106,6 +120,7 @@ fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_witho
     localnet.ask(&["set-token-account", &address(1), &address(2), "--amount", "5"]);
     localnet.ask(&["set-account", &address(1), "--lamports", "1000000000"]);
     localnet.ask(&["save", "funded"]);
+
     for lamports in ["2000000000", "0"] {
         localnet.ask(&["set-account", &address(1), "--lamports", lamports]);
         localnet.ask(&["restore", "funded"]);
@@ -114,64 +129,34 @@ fn a_save_is_restored_on_the_same_ports_and_an_export_starts_another_chain_witho
     }
     assert_eq!(ports(), before);
     assert_agreement(&localnet, 3);
+
     assert!(run(&localnet.arguments(&["restore", "other"])).stderr.contains("other; choose one of: funded"));
     std::fs::write(directory.path().join("net/saved-states/funded/node-2/0.jnl"), "").expect("a truncated journal");
     assert!(run(&localnet.arguments(&["restore", "funded"])).stderr.contains("the save funded is damaged"));
     assert_agreement(&localnet, 3);
+}
 
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn an_exported_snapshot_starts_another_chain_without_cheatcodes() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(&directory.path().join("net"), &["--cheatcodes"]);
+    localnet.ask(&["set-token-account", &address(1), &address(2), "--amount", "5"]);
+    localnet.ask(&["set-account", &address(1), "--lamports", "1000000000"]);
+    assert_agreement(&localnet, 3);
     let file = directory.path().join("accounts.json").to_string_lossy().into_owned();
     assert!(localnet.ask(&["export-snapshot", &file]).starts_with("wrote "));
     drop(localnet);
+
     let mut other = start(&directory.path().join("other"), &["--snapshot", &file, "--validators", "1"]);
     assert_eq!(account(&other, 0, &address(1), "confirmed")["lamports"], SOL);
     assert!(call(&other, 0, "surfnet_pauseClock", json!([])).is_err_and(|why| why.contains("--cheatcodes")));
     other.down();
+
     let refusal = |flags: &[&str]| {
         run(&other.arguments(&[&["--cheatcodes", "--rpc-port=0", "--seconds=1"], flags].concat())).stderr
     };
     assert!(refusal(&[]).contains("created without cheatcodes"));
     assert!(refusal(&["--reset", "--rules=3.1"]).contains("4.4 rules"));
     assert!(refusal(&["--reset", "--rules=4.4", "--agave", &file]).contains("Agave would not apply cheats"));
-}
-
-#[test]
-fn explain_names_the_error_of_a_failed_a_rejected_and_a_dropped_transaction() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let [elf, idl] = ["vault.so", "vault.json"].map(|name| directory.path().join(name).to_string_lossy().into_owned());
-    std::fs::write(&elf, sbpf_v3(7)).expect("a file");
-    let errors = json!([{"code": 7, "name": "Locked", "msg": "Not yet\u{1b}[2J"}]);
-    let instructions = json!([{"name": "open", "discriminator": [1]}]);
-    let text =
-        json!({"address": address(2), "metadata": {"name": "vault"}, "errors": errors, "instructions": instructions});
-    std::fs::write(&idl, text.to_string()).expect("a file");
-    let localnet = start(&directory.path().join("net"), &["--bpf-program", &address(2), &elf]);
-    let explain = |words: &[&str]| run(&localnet.beside(&[&["explain", "--idl", &idl], words].concat()));
-    let send = |payer: &Keypair, instruction: Instruction, skips| {
-        let (params, signature) = signed(&localnet, 1, payer, &[instruction], skips);
-        assert_eq!(call(&localnet, 1, "sendTransaction", params).is_ok(), skips);
-        until("it is listed", || explain(&[]).stdout.contains(&signature));
-        explain(&[&signature]).stdout
-    };
-    let payer = faucet(&localnet);
-    let open = Instruction::new_with_bytes(address(2).parse().expect("an address"), &[1], Vec::new());
-    let failed = send(&payer, open.clone(), true);
-    for part in [
-        "failed in slot",
-        "error: instruction 1: Locked (7): Not yet\u{fffd}[2J",
-        "1 vault: open   <-- failed here",
-        "fee: 5000",
-        " -> ",
-        "invoke [1]",
-    ] {
-        assert!(failed.contains(part), "{part}: {failed}");
-    }
-    let too_much = solana_system_interface::instruction::transfer(&payer.pubkey(), &Keypair::new().pubkey(), u64::MAX);
-    let rejected = send(&payer, too_much, false);
-    assert!(
-        rejected.starts_with("rejected by the preflight of node-1") && rejected.contains("ResultWithNegativeLamports"),
-        "{rejected}"
-    );
-    let dropped = send(&Keypair::new(), open, true);
-    assert!(dropped.starts_with("dropped: ") && dropped.contains("no record of a prior credit"), "{dropped}");
-    assert!(explain(&[&payer.sign_message(b"never sent").to_string()]).stderr.contains("no running node knows"));
 }

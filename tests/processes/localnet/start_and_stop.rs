@@ -1,6 +1,6 @@
 //! Starting, stopping and resuming a localnet and its nodes.
 
-use crate::support::{Localnet, advises, run, until};
+use crate::support::{Localnet, advises, run, start, until};
 use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
@@ -8,10 +8,9 @@ use std::{
 };
 
 #[test]
-fn a_localnet_starts_loses_a_node_gets_it_back_and_starts_again_where_it_ended() {
+fn a_new_localnet_has_three_healthy_nodes_that_know_each_other() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = Localnet::start(directory.path(), &["--fast"]);
-    localnet.wait_until_ready();
+    let mut localnet = start(directory.path(), &[]);
 
     let mut status = Value::Null;
     until("every node is healthy and has two peers", || {
@@ -23,20 +22,36 @@ fn a_localnet_starts_loses_a_node_gets_it_back_and_starts_again_where_it_ended()
     for node in nodes {
         assert!(node["confirmed"].as_u64() > Some(0) && node["memory_mib"].as_f64() > Some(1.0), "{node}");
     }
+    localnet.down();
+}
+
+#[test]
+fn a_second_localnet_in_the_same_directory_is_refused() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = start(directory.path(), &[]);
 
     let twice = run(&localnet.arguments(&["--rpc-port", "0"]));
     assert!(!twice.status.success(), "two localnets cannot run in one directory");
     assert!(twice.stderr.contains("running in") && advises(&twice.stderr, "localnet stop"), "{}", twice.stderr);
+    localnet.down();
+}
 
+#[test]
+fn a_killed_node_restarts_on_its_ports_catches_up_and_votes_again() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = start(directory.path(), &[]);
+    until("node 2 confirms a block", || localnet.slot(2, "confirmed") > 0);
     let ports = |localnet: &Localnet| {
         let bound = localnet.bound(2);
         let clients = [bound.rpc, bound.websocket, bound.metrics];
         bound.between_nodes().into_iter().chain(clients).map(|address| address.port()).collect::<Vec<u16>>()
     };
     let had = ports(&localnet);
+
     localnet.ask(&["kill", "2"]);
     let before = localnet.slot(0, "finalized");
     until("the other two finalize on", || localnet.slot(1, "finalized") > before + 40);
+
     localnet.ask(&["restart", "2"]);
     assert_eq!(ports(&localnet), had, "nobody took its ports");
     let behind = localnet.slot(0, "finalized");
@@ -49,9 +64,17 @@ fn a_localnet_starts_loses_a_node_gets_it_back_and_starts_again_where_it_ended()
         let identity = localnet.cluster()["nodes"][2]["identity"].clone();
         current.iter().any(|a| a["nodePubkey"] == identity && a["lastVote"].as_u64() > Some(behind))
     });
+    localnet.down();
+}
 
+#[test]
+fn a_stopped_localnet_resumes_where_it_ended_and_only_with_its_genesis() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = start(directory.path(), &[]);
+    until("every node finalizes", || (0..3).all(|node| localnet.slot(node, "finalized") > 20));
     let ended = localnet.slot(0, "finalized");
     localnet.down();
+
     let refused = run(&localnet.arguments(&["--rpc-port", "0", "--slot-ms", "200"]));
     assert!(!refused.status.success(), "the directory belongs to another genesis");
     assert!(refused.stderr.contains("a different genesis") && refused.stderr.contains("--reset"), "{}", refused.stderr);

@@ -295,7 +295,7 @@ fn imports_impersonation_stake_and_resets_keep_bank_hashes_equal_under_faults() 
 }
 
 #[test]
-fn a_large_state_is_exported_whole_and_a_cheat_that_the_faucet_cannot_pay_for_fails() {
+fn a_large_state_is_exported_whole() {
     let directory = tempfile::tempdir().expect("a directory");
     let [loaded, exported] = ["loaded.json", "exported.json"].map(|name| directory.path().join(name));
     let entry = json!({"lamports": SOL, "owner": address(99), "executable": false, "data": "AAAA".repeat(2 << 20)});
@@ -313,6 +313,13 @@ fn a_large_state_is_exported_whole_and_a_cheat_that_the_faucet_cannot_pay_for_fa
     let exported: Value = serde_json::from_slice(&std::fs::read(exported).expect("a file")).expect("JSON");
     assert!((10..14).all(|number| exported[address(number)]["data"] == entry["data"]));
     assert!(exported[address(14)]["data"] == BASE64_STANDARD.encode(&noise));
+}
+
+#[test]
+fn a_cheat_that_the_faucet_cannot_pay_for_fails() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let localnet = start(directory.path(), &["--validators", "1", "--faucet-sol", "10"]);
+    let app = App::of(&localnet, 0);
 
     let left = app.balance(&faucet(&localnet).pubkey().to_string());
     app.call("requestAirdrop", json!([address(1), left - 5_000]));

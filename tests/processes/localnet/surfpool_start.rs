@@ -4,7 +4,7 @@ use crate::support::{
     fork_source::{mock_source, owned_by_program},
     integer, program,
     rpc::{SOL, address},
-    start, until,
+    until,
 };
 use serde_json::{Value, json};
 use solana_keypair::Keypair;

@@ -58,11 +58,14 @@ fn a_signal_stops_a_search_with_its_totals_and_where_to_continue() {
 }
 
 #[test]
-fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_one_is() {
+fn a_search_that_breaks_no_rule_exits_with_0() {
     let held = chaos("--nodes 5 --seeds 0..3");
     assert_eq!(held.status.code(), Some(0), "{}", held.stderr);
     assert!(held.stdout.starts_with("3 seeds  ") && !held.stderr.contains("error: "), "{}{}", held.stdout, held.stderr);
+}
 
+#[test]
+fn a_search_that_breaks_a_rule_exits_with_1_and_a_seed_that_reproduces_it() {
     // Nodes that skip a check break a rule.
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("shrunk.toml").display().to_string();
@@ -85,6 +88,11 @@ fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_o
     let json: serde_json::Value = serde_json::from_str(&again.stdout).expect("it prints JSON");
     assert_eq!(json["seed"].to_string(), seed, "{json}");
     assert_eq!(chaos(&format!("--nodes 5 --seed {seed}")).status.code(), Some(0));
+}
+
+#[test]
+fn a_search_keeps_failing_variations_as_files() {
+    let dir = tempfile::tempdir().expect("a directory");
 
     // No seed plays a variation again, so those that fail are kept as files.
     let all = chaos(&format!(
@@ -95,7 +103,10 @@ fn a_search_for_broken_rules_ends_with_0_if_none_is_and_with_1_and_the_seed_if_o
         all.stderr.lines().find_map(|line| line.strip_prefix("`sundog scenario run ")?.strip_suffix("` reproduces it"));
     let played = run(&["scenario", "run", kept.expect(&all.stderr)].map(str::to_owned));
     assert!(played.stderr.contains("breaks `no "), "{}", played.stderr);
+}
 
+#[test]
+fn a_search_with_wrong_flags_exits_with_2() {
     for wrong in ["--seeds 9..3", "--without luck", "--whole --without lockout"] {
         let refused = chaos(wrong);
         assert_eq!(refused.status.code(), Some(2), "{wrong}: {}", refused.stdout);

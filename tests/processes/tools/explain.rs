@@ -1,14 +1,16 @@
-//! `sundog explain` names accounts and amounts, and keeps the real reason after a blockhash expires.
+//! `sundog explain` names errors, accounts and amounts, and keeps the real reason after a blockhash expires.
 
 use crate::support::{
     Localnet,
-    rpc::{call, faucet},
-    run, until,
+    rpc::{address, call, faucet, signed},
+    run, start, until,
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
+use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
+use sundog_tests::programs::sbpf_v3;
 use sundog_types::{Hash, Pubkey, payments, transaction::encode_transaction};
 
 const PAYEE: Pubkey = Pubkey::new_from_array([8; 32]);
@@ -69,4 +71,46 @@ fn errors_about_funds_name_account_and_amount_even_after_the_blockhash_expires()
     let story = explain(&[&failed]);
     assert!(story.contains(&below_rent(80)) && story.contains("\nfee: 5000"), "{story}");
     localnet.down();
+}
+
+#[test]
+fn explain_names_the_error_of_a_failed_a_rejected_and_a_dropped_transaction() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let [elf, idl] = ["vault.so", "vault.json"].map(|name| directory.path().join(name).to_string_lossy().into_owned());
+    std::fs::write(&elf, sbpf_v3(7)).expect("a file");
+    let errors = json!([{"code": 7, "name": "Locked", "msg": "Not yet\u{1b}[2J"}]);
+    let instructions = json!([{"name": "open", "discriminator": [1]}]);
+    let text =
+        json!({"address": address(2), "metadata": {"name": "vault"}, "errors": errors, "instructions": instructions});
+    std::fs::write(&idl, text.to_string()).expect("a file");
+    let localnet = start(&directory.path().join("net"), &["--bpf-program", &address(2), &elf]);
+    let explain = |words: &[&str]| run(&localnet.beside(&[&["explain", "--idl", &idl], words].concat()));
+    let send = |payer: &Keypair, instruction: Instruction, skips| {
+        let (params, signature) = signed(&localnet, 1, payer, &[instruction], skips);
+        assert_eq!(call(&localnet, 1, "sendTransaction", params).is_ok(), skips);
+        until("it is listed", || explain(&[]).stdout.contains(&signature));
+        explain(&[&signature]).stdout
+    };
+    let payer = faucet(&localnet);
+    let open = Instruction::new_with_bytes(address(2).parse().expect("an address"), &[1], Vec::new());
+    let failed = send(&payer, open.clone(), true);
+    for part in [
+        "failed in slot",
+        "error: instruction 1: Locked (7): Not yet\u{fffd}[2J",
+        "1 vault: open   <-- failed here",
+        "fee: 5000",
+        " -> ",
+        "invoke [1]",
+    ] {
+        assert!(failed.contains(part), "{part}: {failed}");
+    }
+    let too_much = solana_system_interface::instruction::transfer(&payer.pubkey(), &Keypair::new().pubkey(), u64::MAX);
+    let rejected = send(&payer, too_much, false);
+    assert!(
+        rejected.starts_with("rejected by the preflight of node-1") && rejected.contains("ResultWithNegativeLamports"),
+        "{rejected}"
+    );
+    let dropped = send(&Keypair::new(), open, true);
+    assert!(dropped.starts_with("dropped: ") && dropped.contains("no record of a prior credit"), "{dropped}");
+    assert!(explain(&[&payer.sign_message(b"never sent").to_string()]).stderr.contains("no running node knows"));
 }

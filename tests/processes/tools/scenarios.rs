@@ -35,8 +35,12 @@ fn the_fault_and_agave_scenarios_pass_on_processes() {
     passes(&format!("run --on localnet {}", ON_PROCESSES[1]));
 }
 
+fn library() -> Vec<Value> {
+    serde_json::from_str(&scenario("list --json", &[]).stdout).expect("JSON")
+}
+
 #[test]
-fn every_scenario_has_a_lesson_and_a_mutant_and_a_third_run_on_processes() {
+fn every_scenario_has_a_mutant_that_fits_the_code() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mutants: toml::Table = include_str!("../../mutants/mutants.toml").parse().expect("TOML");
     let mut guarded = Vec::new();
@@ -51,12 +55,23 @@ fn every_scenario_has_a_lesson_and_a_mutant_and_a_third_run_on_processes() {
             mutant.get("breaks").and_then(toml::Value::as_array).into_iter().flatten().map(toml::Value::as_str),
         );
     }
-    let listed: Vec<Value> = serde_json::from_str(&scenario("list --json", &[]).stdout).expect("JSON");
+
+    let listed = library();
     guarded.sort_unstable();
     assert_eq!(guarded, listed.iter().map(|one| one["name"].as_str()).collect::<Vec<_>>());
+}
+
+#[test]
+fn every_scenario_has_a_lesson_for_apps() {
+    let listed = library();
     assert!(
         listed.iter().all(|one| one["about"].as_str().is_some_and(|about| about.contains("\n\nLesson for apps: ")))
     );
+}
+
+#[test]
+fn a_third_of_the_scenarios_run_on_processes() {
+    let listed = library();
     assert!(ON_PROCESSES.join(" ").split(' ').count() * 3 >= listed.len());
 }
 
@@ -111,7 +126,10 @@ step = [{ do = "spoil 1", expect = "node-0 reports dead_slot" }]"#;
 
     let group = scenario("run sent-twice", &[&file]).stdout;
     assert!(group.contains("\n        The same transaction is sent twice\n") && !group.contains("Lesson"), "{group}");
+}
 
+#[test]
+fn the_library_is_listed_by_group() {
     let list = scenario("list", &[]).stdout;
     let mut groups: Vec<&str> =
         list.lines().filter(|line| !line.starts_with(' ')).filter_map(|name| name.split('/').next()).collect();

@@ -104,9 +104,13 @@ fn a_balance_rule_holds_or_says_what_the_balance_is_and_a_dead_node_proves_nothi
 }
 
 #[test]
-fn the_simulator_refuses_a_command_and_the_settings_of_single_nodes() {
+fn the_simulator_refuses_to_run_a_command() {
     let command = play("", "tower", "[[step]]\ndo = 'run app'").1.broken.expect("it is refused");
     assert_eq!(command.why, "the simulator cannot run your command; use a localnet");
+}
+
+#[test]
+fn the_simulator_refuses_settings_of_single_nodes() {
     let settings = play("[cluster.settings.node-1]\nworkers = 1", "tower", "[[step]]\nat = 'slot 5'").1.broken;
     assert!(settings.is_some_and(|broken| broken.why.contains("cannot give settings to single nodes")));
 }

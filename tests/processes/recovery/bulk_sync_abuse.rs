@@ -2,7 +2,7 @@
 
 use crate::support::{
     Localnet, Validator,
-    fake_sync_peer::{Last, Stranger, connect, ends, frame},
+    fake_sync_peer::{FakeSyncPeer, Last, connect, ends, frame},
     metric, try_metric, until,
 };
 use serde_json::json;
@@ -70,10 +70,10 @@ impl Target {
     }
 
     /// Runs `act` as a stranger, and asserts that the node refuses it for this reason and counts that once.
-    fn refuses(&self, why: Refusal, act: impl FnOnce(&mut Stranger)) {
+    fn refuses(&self, why: Refusal, act: impl FnOnce(&mut FakeSyncPeer)) {
         let name = format!("sundog_sync_refused_total{{reason=\"{why}\"}}");
         let last = self.counts((&name, 1), || {
-            let mut stranger = Stranger::new(self.address).expect("it speaks TLS");
+            let mut stranger = FakeSyncPeer::new(self.address).expect("it speaks TLS");
             act(&mut stranger);
             stranger.last()
         });
@@ -86,8 +86,8 @@ impl Target {
     }
 
     /// A peer that was accepted, and what the node says it holds.
-    fn greeted(&self) -> (Stranger, Held) {
-        let mut peer = Stranger::new(self.address).expect("it speaks TLS");
+    fn greeted(&self) -> (FakeSyncPeer, Held) {
+        let mut peer = FakeSyncPeer::new(self.address).expect("it speaks TLS");
         peer.say(&[Message::Hello(self.hello())]);
         match peer.hear() {
             Some(Message::Hello(hello)) => (peer, hello.held),
@@ -113,12 +113,12 @@ impl Target {
         });
         self.faults(("handshake", 1), || {
             // The connection may end during the handshake, or after it.
-            if let Ok(mut other) = Stranger::speaking(self.address, &[b"h3"]) {
+            if let Ok(mut other) = FakeSyncPeer::speaking(self.address, &[b"h3"]) {
                 assert_eq!(other.last(), Last::End);
             }
         });
         self.faults(("not_identified", 1), || {
-            let mut other = Stranger::speaking(self.address, &[]).expect("TLS lets it pass");
+            let mut other = FakeSyncPeer::speaking(self.address, &[]).expect("TLS lets it pass");
             assert_eq!(other.last(), Last::End);
         });
     }
@@ -126,7 +126,7 @@ impl Target {
     /// Peers with another protocol version or another chain, and one that does not greet first.
     fn greetings(&self) {
         let hello = self.hello();
-        let says = |hello: Hello| move |peer: &mut Stranger| peer.say(&[Message::Hello(hello)]);
+        let says = |hello: Hello| move |peer: &mut FakeSyncPeer| peer.say(&[Message::Hello(hello)]);
         self.refuses(Refusal::OtherProtocol, says(Hello { protocol: PROTOCOL + 1, ..hello }));
         self.refuses(Refusal::OtherGenesis, says(Hello { genesis_hash: Hash::new_from_array([7; 32]), ..hello }));
         self.refuses(Refusal::OtherShredVersion, says(Hello { shred_version: hello.shred_version ^ 1, ..hello }));
@@ -142,7 +142,7 @@ impl Target {
             });
         });
         self.faults(("lost", 1), || {
-            let mut peer = Stranger::new(self.address).expect("it speaks TLS");
+            let mut peer = FakeSyncPeer::new(self.address).expect("it speaks TLS");
             peer.write(&frame(&[0; 100])[..50]).expect("it is connected");
         });
         self.refuses(Refusal::Malformed, |peer| peer.write(&frame(&[0xff; 100])).expect("it is connected"));
@@ -197,7 +197,7 @@ impl Target {
 
     /// Many peers that begin large frames at once and do not finish them.
     fn begins_and_does_not_end(&self) {
-        let mut peers: Vec<Stranger> = (0..40).map(|_| self.greeted().0).collect();
+        let mut peers: Vec<FakeSyncPeer> = (0..40).map(|_| self.greeted().0).collect();
         for peer in &mut peers {
             peer.hurry();
             let _ = peer.write(&10_000_000_u32.to_le_bytes());
@@ -209,9 +209,9 @@ impl Target {
 
 /// An address with too many connections is told so once; further ones are closed before TLS.
 fn crowds(target: &Target) {
-    let mut welcome: Vec<Stranger> = (0..CONNECTIONS).map(|_| target.greeted().0).collect();
+    let mut welcome: Vec<FakeSyncPeer> = (0..CONNECTIONS).map(|_| target.greeted().0).collect();
     let told = target.counts(("sundog_sync_refused_total{reason=\"too_many_connections\"}", 1), || {
-        let mut told = Stranger::new(target.address).expect("it is let in to be told");
+        let mut told = FakeSyncPeer::new(target.address).expect("it is let in to be told");
         assert!(matches!(told.hear(), Some(Message::Refuse { why: Refusal::TooManyConnections, .. })));
         told
     });

@@ -51,11 +51,11 @@ pub fn ends(mut stream: impl io::Read) {
 }
 
 /// An encrypted connection to a node, under a new identity.
-pub struct Stranger {
+pub struct FakeSyncPeer {
     stream: StreamOwned<ClientConnection, TcpStream>,
 }
 
-impl Stranger {
+impl FakeSyncPeer {
     /// Connects as a peer does.
     pub fn new(to: SocketAddr) -> io::Result<Self> {
         Self::speaking(to, &[ALPN_SYNC])

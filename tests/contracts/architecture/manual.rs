@@ -50,9 +50,11 @@ pub fn has_heading(page: &str, anchor: &str) -> bool {
 /// The relative links of `page` that lead to no file, folder or heading.
 fn broken_links(page: &Path) -> Vec<String> {
     let text = std::fs::read_to_string(page).expect("a text");
+    let body = prose(&text).join("\n");
+    let inline = body.split("](").skip(1).map(|rest| rest.split(')').next().unwrap_or_default());
+    let defined = body.lines().filter_map(|line| Some(line.strip_prefix('[')?.split_once("]: ")?.1));
     let mut broken = Vec::new();
-    for rest in prose(&text).join("\n").split("](").skip(1) {
-        let link = rest.split(')').next().unwrap_or_default();
+    for link in inline.chain(defined) {
         if link.contains("://") {
             continue;
         }
@@ -89,7 +91,7 @@ fn a_missing_page_image_or_heading_is_found() {
     let folder = tempfile::tempdir().expect("a directory");
     let page = folder.path().join("a.md");
     let good = "# Own\n[a](#own), [b](b.md#whats-new), [c](https://example.org/c.md)\n```\n[d](code.md)\n```\n";
-    std::fs::write(&page, format!("{good}[e](b.md#comment), [f](c.md), ![g](g.png)")).expect("a file");
+    std::fs::write(&page, format!("{good}[e](b.md#comment), [f](c.md), ![g](g.png)\n\n[h]: h.rs")).expect("a file");
     std::fs::write(folder.path().join("b.md"), "## What's new\n```sh\n# comment\n```\n").expect("a file");
-    assert_eq!(broken_links(&page), ["b.md#comment", "c.md", "g.png"]);
+    assert_eq!(broken_links(&page), ["b.md#comment", "c.md", "g.png", "h.rs"]);
 }

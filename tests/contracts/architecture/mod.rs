@@ -172,8 +172,7 @@ fn the_nightly_workflow_runs_every_part_of_the_slow_tier() {
 
 #[test]
 fn every_crate_says_what_it_is_in_one_sentence() {
-    let lib = |folder: &str| tree::read(&format!("{folder}/src/lib.rs"));
-    holds(&rules::sentences(&tree::manifests(), lib, &tree::read("ARCHITECTURE.md")));
+    holds(&rules::sentences(&tree::manifests(), tree::lib_with_readme, &tree::read("ARCHITECTURE.md")));
 }
 
 #[test]

@@ -237,13 +237,22 @@ pub fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap_or_default()
 }
 
+/// A crate's `lib.rs`, with its README as comments in place of the line that includes it.
+pub fn lib_with_readme(folder: &str) -> String {
+    // A README's sections are one level below its title.
+    let readme = read(&format!("{folder}/README.md")).replace("\n## ", "\n# ");
+    let comments: Vec<String> = readme.lines().map(|line| format!("//! {line}")).collect();
+    read(&format!("{folder}/src/lib.rs")).replace(r#"#![doc = include_str!("../README.md")]"#, &comments.join("\n"))
+}
+
 /// Every page of documentation: its path and its text.
 pub fn pages() -> Vec<(String, String)> {
     let mut paths = Vec::new();
     walk(&root().join("docs"), "md", &mut paths);
     let named = paths.iter().map(|path| path.strip_prefix(root()).expect("below the root").to_string_lossy().into());
     let near = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "tower/ESSAY.md"].map(str::to_owned);
-    named.chain(near).map(|path: String| (path.clone(), read(&path))).collect()
+    let readmes = PROTOCOLS.into_iter().chain(["validator"]).map(|folder| format!("{folder}/README.md"));
+    named.chain(near).chain(readmes).map(|path: String| (path.clone(), read(&path))).collect()
 }
 
 /// The manifests of all crates.

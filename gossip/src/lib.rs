@@ -1,42 +1,21 @@
 //! Gossip: the CRDS table, with push, prune and pull.
 //!
-//! # Design
+// The README links these names to source files. The first definition wins, so rustdoc links them to the items.
+//! [`wire`]: crate::wire
+//! [`Gossip`]: crate::Gossip
+//! [`ActiveSet::receivers`]: crate::push::active::ActiveSet::receivers
+//! [`Received::select_prunes`]: crate::push::received::Received::select_prunes
+//! [`Pull::answer`]: crate::pull::Pull::answer
+//! [`Table::offer`]: crate::table::Table::offer
+//! [`Pings`]: crate::ping::Pings
+//! [`peer_slots`]: crate::peer_slots
+//! [`duplicates`]: crate::duplicates
+//! [`entrypoints`]: crate::pull::entrypoints
+//! [`check()`]: crate::check()
+//! [`held_bytes_max`]: crate::held::held_bytes_max
+//! [`Roster`]: crate::Roster
 //!
-//! Every node publishes signed values about itself: its addresses, its votes and the slots that it has. Gossip
-//! replicates them into every node's CRDS [table], where the newest value for each label wins. The [wire] format is
-//! Agave's, byte for byte.
-//!
-//! ```text
-//!  datagram --> ingress/ ----------------> machine/
-//!               rate limits, signatures       |
-//!                  +---------------+----------+-------+---------------+
-//!                  v               v                  v               v
-//!                push/           pull/              ping/          health/ --> warnings
-//!             push, prune   request, response     ping, pong       clock skew, wrong chain
-//!                  ^               ^                  | verified contact infos
-//!                  v               v                  v
-//!                +--------------------------------------+ --> peers, votes
-//!  publish/ ---> | cluster_info/, which owns the table/ | --> peer_slots.rs --> who has which slots
-//!  our values    +--------------------------------------+ --> duplicates.rs --> duplicate block proofs
-//! ```
-//!
-//! The diagram shows where each part is in `src/`. [`Gossip`] routes between the parts. Each owns its state, and none
-//! can reach the machine. They share only what is in `context.rs`, such as the time and the rate limiter.
-//!
-//! | to see how a node | read | in Agave |
-//! |---|---|---|
-//! | chooses push peers | [`ActiveSet::receivers`](push::active::ActiveSet::receivers) | `PushActiveSet::get_nodes` |
-//! | prunes relayers | [`Received::select_prunes`](push::received::Received::select_prunes) | `ReceivedCache::prune` |
-//! | serves a pull request | [`Pull::answer`](pull::Pull::answer) | `CrdsGossipPull::generate_pull_responses` |
-//! | inserts a value | [`Table::offer`](table::Table::offer) | `Crds::insert` |
-//! | verifies an address | [`Pings`](ping::Pings) | `PingCache` |
-//! | tracks its peers' slots | [`peer_slots`] | `ClusterSlots` |
-//! | assembles duplicate proofs | [`duplicates`] | `DuplicateShredHandler` |
-//!
-//! A new node pulls from its [entrypoints](pull::entrypoints), and falls back on peers from its last run.
-//! [`EntrypointNames`] tells the caller when to resolve an entrypoint's host name again. After a
-//! restart, the cluster still holds its old values, so it continues from their indexes and wallclocks. If it sees a
-//! newer instance with the same identity, it tells its caller to stop.
+#![doc = include_str!("../README.md")]
 //!
 //! # Example
 //! A new node sends a pull request to its entrypoint. The caller owns the socket and the clock.
@@ -61,24 +40,6 @@
 //! assert!(matches!(Protocol::decode(bytes), Ok(Protocol::PullRequest(..))));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
-//!
-//! # Invariants
-//! - Only [`check()`] makes a [`Checked`], so the machine sees only sanitized messages with valid signatures.
-//! - A datagram never makes us send more than its own size to unverified addresses, and a contact info enters the
-//!   table only after its address has answered a ping.
-//! - Input is [rate limited](ingress::rate_limiter) by address, identity and origin, so no peer can crowd out another.
-//! - Verified, pinged and unverified peers have separate budgets. Unstaked callers cannot use up the pull budget.
-//! - A value with our identity enters the table only if this instance published it.
-//! - A node's values are evicted only for a node with more stake.
-//! - Everything that grows with what others send is bounded by named constants, in total by [`held::held_bytes_max`];
-//!   evictions and drops are counted by reason. The optional log of messages has its own capacity.
-//! - Same inputs, same seed: same effects.
-//! - Simulations run the same code as a node, with one exception: [`Roster`].
-//!
-//! # What this crate does not know
-//! Sockets, threads and disks; what a vote means (it only passes votes on); which shreds prove a duplicate slot; which
-//! slots this node has, and what it does with the knowledge of who has them; where stakes come from; where known peers
-//! are stored; TCP, over which a node learns its public address before gossip begins.
 
 pub mod cluster_info;
 mod compat;

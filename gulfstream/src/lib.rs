@@ -1,30 +1,13 @@
 //! Gulf Stream: transaction ingress, deduplication, fee ordering and forwarding to leaders.
 //!
-//! # Design
+// The README links these names to source files. The first definition wins, so rustdoc links them to the items.
+//! [`ForwardingPolicy::select_leaders`]: crate::ForwardingPolicy::select_leaders
+//! [`check()`]: crate::check()
+//! [`Gulfstream`]: crate::Gulfstream
+//! [`price()`]: crate::price()
+//! [`Backlog`]: crate::Backlog
 //!
-//! ```text
-//!                    Check   Checked
-//!                       ^     |                    we lead soon    TransactionContainer,
-//!                       |     v                  +---------------> VoteStorage ----------> take()
-//!  Packets -----------> SigVerify --> UpcomingLeaders
-//!                           ^            ^       +---------------> Forwarding -----------> Forward
-//!  Submit --> RetryPool ----+-- retries -+         others lead first
-//! ```
-//!
-//! Validators share no mempool. The leader schedule is known in advance, so a transaction goes straight to the next two
-//! leaders, which [`ForwardingPolicy::select_leaders`] chooses. [`check`] is the one place where a packet becomes a
-//! [`VerifiedTransaction`]. It is pure, and the caller runs it on a thread pool. [`Gulfstream`] routes between these parts:
-//!
-//! | file | owns | in Agave |
-//! |---|---|---|
-//! | `sigverify/` | rate limits, dedupers and unverified packets | `SigVerifyStage` |
-//! | `leaders.rs` | our position in the leader schedule | `DecisionMaker` |
-//! | `forwarding.rs` | outgoing batches and the relay budget | `ForwardingStage` |
-//! | `container.rs` | transactions for our blocks, by [`price`] | `TransactionStateContainer` |
-//! | `vote_storage.rs` | votes for our blocks, by stake | `VoteStorage` |
-//! | `retry_pool.rs` | transactions from our RPC, until they land | `SendTransactionService` |
-//! | `bundles/` | atomic bundles, and their auction | Jito's block engine |
-//! | `pace.rs` | the load that followers can keep up with | |
+#![doc = include_str!("../README.md")]
 //!
 //! # Example
 //!
@@ -53,17 +36,6 @@
 //! leader.handle(now, Input::Checked { id, results }, &mut effects);
 //! assert_eq!(leader.take(64, usize::MAX)[0].payer(), payer.pubkey());
 //! ```
-//!
-//! # Invariants
-//! - A transaction that RPC accepted is kept until it is confirmed, or is counted as lost with a reason. [`Backlog`] says
-//!   how many more RPC can accept.
-//! - Only verified transactions are held, forwarded, or handed to the leader.
-//! - A transaction that was forwarded to us is never forwarded again.
-//! - Votes have their own queue, verification capacity and storage, so a flood of transactions cannot starve them.
-//! - Every table has a capacity, and says what is evicted or dropped when it is full.
-//!
-//! # What this crate does not know
-//! Banks: whether a blockhash is still valid or a payer can pay. Sockets. Leaders beyond those that it is told.
 
 mod backlog;
 pub mod bundles;

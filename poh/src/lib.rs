@@ -1,27 +1,13 @@
 //! Proof of History: the hash chain, the recorder and entry verification.
 //!
-//! # Design
+// The README links these names to source files. The first definition wins, so rustdoc links them to the items.
+//! [`mixin()`]: crate::mixin()
+//! [`Chain::record`]: crate::Chain::record
+//! [`Recorder`]: crate::Recorder
+//! [`verify_ticks`]: crate::verify_ticks
+//! [`verify_entries`]: crate::verify_entries
 //!
-//! ```text
-//!  Start{hash, since}   +----------+  Tick{height, hash}
-//! --------------------> |          | ---------------------> node: register, shred
-//!  Record{mixins}       | Recorder |  Recorded{entries}
-//! --------------------> |  (Chain) | ---------------------> node: commit, shred
-//!  time                 |          |  Refused{why}
-//! --------------------> +----------+ ---------------------> node: give back
-//!
-//!  entries of a block --> verify_ticks (cheap, first) --> verify_entries (parallel) --> execute
-//! ```
-//!
-//! Each hash is the SHA-256 of the previous one, so the chain must be produced in sequence but can be verified in parallel.
-//!
-//! | step | code | in Agave |
-//! |---|---|---|
-//! | Reduce a batch of transactions to one hash. | [`mixin()`] | `hash_transactions` |
-//! | Mix that hash into the chain. | [`Chain::record`] | `Poh::record` |
-//! | Tick by the clock while we lead, or are about to. | [`Recorder`] | `PohRecorder`, `PohService` |
-//! | Check a block's tick counts, which bound the work of the next step. | [`verify_ticks`] | `verify_ticks` |
-//! | Recompute its hashes. | [`verify_entries`] | `EntrySlice::verify` |
+#![doc = include_str!("../README.md")]
 //!
 //! # Example
 //! A leader records a transaction, and a follower verifies the entry.
@@ -43,15 +29,6 @@
 //! chain.advance(1_000);
 //! assert_eq!(chain.tick().unwrap().num_hashes, 70);
 //! ```
-//!
-//! # Invariants
-//! - The hashes between two ticks add up to `hashes_per_tick`, and the last one is always left for the tick.
-//! - One call of the recorder does a bounded number of hashes and ticks.
-//! - A record is only accepted into the slot and the generation it was meant for.
-//! - Verification never makes more hashes than the block may hold.
-//!
-//! # What this crate does not know
-//! Banks, leaders, shreds; what the transactions do; what time it is.
 
 mod chain;
 mod compat;

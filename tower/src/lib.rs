@@ -1,28 +1,14 @@
 //! Tower BFT: lockouts, fork choice, switch proofs and commitment.
 //!
-//! # Design
+// The README links these names to source files. The first definition wins, so rustdoc links them to the items.
+//! [`consensus`]: crate::consensus
+//! [`ForkChoice::best_overall`]: crate::ForkChoice::best_overall
+//! [`Tower::allows`]: crate::Tower::allows
+//! [`switch::check`]: crate::switch::check
+//! [`threshold::failures`]: crate::threshold::failures
+//! [`Consensus::may_build`]: crate::Consensus::may_build
 //!
-//! ```text
-//!  Frozen ----------> ProgressMap, ForkChoice --+
-//!  Dead, Duplicate -> DuplicateSlotsTracker ----+--> select_vote_and_reset_forks --> Reset, Abstained
-//!  VoteSeen ----+---> LatestGossipVotes --------+       | lockout, switch threshold,
-//!               |                                       v vote threshold, propagation
-//!  Saved -------|------------------------------------> Voting ---------------------> Save, then Vote and Root
-//!               |
-//!               +---> Commitment --> BlockCommitmentCache -------------------------> Confirmed, Finalized
-//! ```
-//!
-//! A vote locks a validator out of other forks for two slots, and every vote on top of it doubles that lockout. After 31
-//! more votes, its block becomes the root. Fork choice says where the cluster is going, and our tower says whether we
-//! may follow. [`consensus`] lists the machine's parts with their counterparts in Agave.
-//!
-//! | rule | code |
-//! |---|---|
-//! | Follow the heaviest subtree. | [`ForkChoice::best_overall`] |
-//! | Lockout: never vote against an unexpired vote. | [`Tower::allows`] |
-//! | Switch threshold: leave a fork only if more than 38% of the stake is locked out of it. | [`switch::check`] |
-//! | Vote threshold: bury a vote eight deep only if more than two thirds of the stake agree. | [`threshold::failures`] |
-//! | Propagation: build on our block only if more than a third of the stake has it. | [`Consensus::may_build`] |
+#![doc = include_str!("../README.md")]
 //!
 //! # Example
 //! A vote for slot 1 locks a validator out of other forks through slot 3.
@@ -40,16 +26,6 @@
 //! assert_eq!(tower.allows(Slot::new(3), is_ancestor), Err(locked_out));
 //! assert_eq!(tower.allows(Slot::new(4), is_ancestor), Ok(()));
 //! ```
-//!
-//! # Invariants
-//! - A vote is never cast on a fork that an unexpired lockout forbids.
-//! - A vote is sent only after the tower that holds it is durable, and the root that it makes takes effect only then.
-//! - The root only moves forward, to a descendant, and only to a block that we have replayed.
-//! - The confirmed, finalized and root slots only rise.
-//!
-//! # What this crate does not know
-//! Sockets, clocks, files, banks, gossip, and the key that signs votes: it says what to vote, and the shell
-//! makes the transaction.
 #![doc = ""]
 #![doc = include_str!("../ESSAY.md")]
 

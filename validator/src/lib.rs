@@ -1,5 +1,7 @@
 //! The `sundog` binary.
 //!
+#![doc = include_str!("../README.md")]
+//!
 //! # Design
 //! The validator is [`node`], [`sundog_shell`] runs it, [`sim`] simulates it, and [`sundog_cli`] has the commands.
 //!

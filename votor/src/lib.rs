@@ -1,16 +1,10 @@
 //! Alpenglow's Votor: votes, certificates, ready parents and timeouts.
 //!
-//! # Design
+// The README links these names to source files. The first definition wins, so rustdoc links them to the items.
+//! [`Votor`]: crate::Votor
+//! [`History`]: crate::History
 //!
-//! ```text
-//!                      +------------------------ Votor ------------------------+
-//!  Vote -------------> | Pool --enough stake--> certificates --> ready parents | --> Send, Ready, Finalized
-//!  Certificate ------> |   |                         |               |         |
-//!  Block, Parent ----> |   +-------> voting rules <--+--- timers <---+         | --> Fetch
-//!                      |                  |                                    |
-//!  Signed, Saved ----> |   vote leaves <--+-- History, durable and signed      | --> Sign, Save
-//!                      +-------------------------------------------------------+
-//! ```
+#![doc = include_str!("../README.md")]
 //!
 //! # Example
 //! A node follows the chain from verified certificates. On the slow path, a block needs two of them to be final.
@@ -31,16 +25,6 @@
 //! }
 //! assert!(effects.contains(&Effect::Finalized { block, fast: false }));
 //! ```
-//!
-//! # Invariants
-//! - A vote leaves only after the history that holds it is durable.
-//! - No vote conflicts with one in the history, and none is cast for a slot that the history has forgotten.
-//! - The finalized slot only rises.
-//! - Every pool is bounded, whatever peers send.
-//!
-//! # What this crate does not know
-//! Sockets, clocks, files, banks and secret keys. It takes only verified votes and certificates, and it does not know
-//! who leads.
 #![doc = ""]
 #![doc = include_str!("../ESSAY.md")]
 

@@ -2,16 +2,26 @@
 
 use std::{error::Error, time::Duration};
 
-const EXPORT: &str = "the export";
+/// Why an export ends without all the blocks that were asked for.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Unfinished {
+    /// Nothing failed, but the destination lacks some of those blocks.
+    #[error("the export is incomplete: {0}")]
+    Incomplete(String),
+    /// The node or the destination failed.
+    #[error(transparent)]
+    Failed(#[from] ExportError),
+}
 
-/// Why an export stops.
+/// A failure of the node or the destination.
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
     /// The node or the destination does not answer. An export that has begun waits for it.
     #[error("{what} is not available: {why}; check that it is running and that the address is correct")]
     Unavailable { what: &'static str, why: String },
     /// Trying again would not help.
-    #[error("{what} {}: {why}", if *.what == EXPORT { "is incomplete" } else { "returned an error" })]
+    #[error("{what} returned an error: {why}")]
     Refused { what: &'static str, why: String },
     /// The destination cannot be read.
     #[error("invalid destination: {0}; use postgres://…, nats://… or ./DIRECTORY for Parquet files")]
@@ -25,11 +35,6 @@ pub enum ExportError {
          cut, export into a new one"
     )]
     OtherChain(u64),
-}
-
-/// The destination lacks blocks that were asked for.
-pub(crate) const fn incomplete(why: String) -> ExportError {
-    ExportError::Refused { what: EXPORT, why }
 }
 
 /// An error with its causes.

@@ -18,6 +18,7 @@
 //! # What this crate does not know
 //! Forks, and the node: it is a client like any other.
 
+mod compat;
 mod continuity;
 mod destination;
 mod error;
@@ -29,5 +30,5 @@ mod rows;
 mod sink;
 
 pub use destination::Destination;
-pub use error::ExportError;
+pub use error::{ExportError, Unfinished};
 pub use follow::{Export, Exported};

@@ -3,7 +3,7 @@
 use crate::query::asked::Asked;
 use anyhow::ensure;
 use clap::Args;
-use sundog_export::{Destination, Export, ExportError, Exported};
+use sundog_export::{Destination, Export, ExportError, Exported, Unfinished};
 use sundog_net::client::host_of;
 use sundog_platform::signals::Signals;
 use sundog_terminal::{invocation::meant, say, say_json};
@@ -51,8 +51,10 @@ pub fn run(ExportArgs { destination, unquoted, from_slot, to_slot, asked, json }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = runtime.block_on(async { Signals::listen() })?;
     let node = host_of(&export.node).to_owned();
-    let done = match runtime.block_on(export.run(Box::pin(signals.next()))) {
-        Err(error @ ExportError::Unavailable { .. }) => anyhow::bail!("cannot export from {node}: {error}"),
+    let done = match runtime.block_on(export.run_until(Box::pin(signals.next()))) {
+        Err(Unfinished::Failed(error @ ExportError::Unavailable { .. })) => {
+            anyhow::bail!("cannot export from {node}: {error}")
+        }
         done => done?,
     };
     let Exported { blocks, transactions, account_writes, slot } = done;

@@ -32,6 +32,7 @@ pub struct Mark {
     tag: u64,
     /// The whole signature, kept only for a step that ends the transaction's way.
     lost: Option<Box<Signature>>,
+    is_expiry: bool,
     pub unix_ms: u64,
     pub step: Step,
 }
@@ -53,6 +54,12 @@ impl Mark {
     #[must_use]
     pub fn lost(&self) -> Option<&Signature> {
         self.lost.as_deref()
+    }
+
+    /// Whether the transaction was lost because its blockhash was too old.
+    #[must_use]
+    pub const fn is_expiry(&self) -> bool {
+        self.is_expiry
     }
 
     /// Whether it is about the transaction with this signature.
@@ -83,9 +90,19 @@ pub struct Trail {
 impl Trail {
     /// Notes a step. A packet without a signature leaves no mark.
     pub fn mark(&mut self, signature: impl Into<Option<Signature>>, step: Step) {
-        if let Some(signature) = signature.into().filter(|_| self.marks.len() < MARKS_MAX) {
+        let is_expiry = step == Step::Dropped(DropReason::Expired);
+        self.push(signature.into(), step, is_expiry);
+    }
+
+    /// Notes a step that lost a transaction because its blockhash was too old, such as the bank's rejection.
+    pub fn mark_expiry(&mut self, signature: impl Into<Option<Signature>>, step: Step) {
+        self.push(signature.into(), step, true);
+    }
+
+    fn push(&mut self, signature: Option<Signature>, step: Step, is_expiry: bool) {
+        if let Some(signature) = signature.filter(|_| self.marks.len() < MARKS_MAX) {
             let lost = step.is_loss().then(|| Box::new(signature));
-            self.marks.push(Mark { tag: tag(&signature), lost, unix_ms: self.unix_ms, step });
+            self.marks.push(Mark { tag: tag(&signature), lost, is_expiry, unix_ms: self.unix_ms, step });
         }
     }
 
@@ -107,6 +124,16 @@ impl Trail {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_mark_is_an_expiry_by_its_cause_and_not_by_its_words() {
+        let (mut trail, signature) = (Trail::default(), Signature::default());
+        trail.mark(signature, Step::Dropped(DropReason::Expired));
+        trail.mark_expiry(signature, Step::Rejected("too old".into()));
+        trail.mark(signature, Step::Dropped(DropReason::Stale));
+        trail.mark(signature, Step::Rejected("Blockhash not found".into()));
+        assert_eq!(Vec::from_iter(trail.take().iter().map(Mark::is_expiry)), [true, true, false, false]);
+    }
 
     #[test]
     fn a_full_trail_makes_no_marks_until_they_are_taken() {

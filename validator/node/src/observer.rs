@@ -7,8 +7,8 @@ use sundog_cheats::Timeline;
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
 use sundog_telemetry::{
-    Cause, Failure, FailureKind, Hold, LEADERS_AT_ONCE, Member, NodeId, Note, NoteKind, State, Totals, Vote,
-    event::Code,
+    Cause, Failure, FailureKind, FailureRecord, Hold, LEADERS_AT_ONCE, Member, NodeId, Note, NoteKind, State, Totals,
+    Vote, event::Code,
 };
 use sundog_types::{
     Hash, Pubkey, Slot, alpenglow,
@@ -58,19 +58,15 @@ impl Observer {
 
     /// The transactions that failed in an effect's block, or that the node has dropped since its last view.
     #[must_use]
-    pub fn failures(unix_ms: u64, effect: &Effect) -> Vec<Failure> {
+    pub fn failure_records(unix_ms: u64, effect: &Effect) -> Vec<FailureRecord> {
         let failure = |signature, kind, slot, why| Failure { at: unix_ms, signature, kind, slot, why, simulated: None };
-        let mut failures: Vec<Failure> = match effect {
+        let mut failures: Vec<FailureRecord> = match effect {
             Effect::Event(Event::BlockComplete { block, .. }) => {
                 let failed = |executed: &ExecutedTransaction| {
                     let error =
                         executed.meta.status.as_ref().err().filter(|_| !is_simple_vote(&executed.transaction))?;
-                    Some(failure(
-                        executed.transaction.signatures[0],
-                        FailureKind::Failed,
-                        Some(block.slot.get()),
-                        error_words(error),
-                    ))
+                    let (signature, slot) = (executed.transaction.signatures[0], Some(block.slot.get()));
+                    Some(FailureRecord::new(failure(signature, FailureKind::Failed, slot, error_words(error)), false))
                 };
                 block.transactions.iter().rev().filter_map(failed).take(FAILURES_MAX).collect()
             }
@@ -82,7 +78,7 @@ impl Observer {
                         Step::Dropped(why) => why.words().to_owned(),
                         _ => return None,
                     };
-                    Some(failure(signature, FailureKind::Dropped, None, why))
+                    Some(FailureRecord::new(failure(signature, FailureKind::Dropped, None, why), mark.is_expiry()))
                 };
                 view.marks.iter().rev().filter_map(dropped).take(FAILURES_MAX).collect()
             }

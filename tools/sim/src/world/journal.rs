@@ -29,7 +29,7 @@ impl JournalWriter {
         for note in self.observers[host].see(now.unix_ms, effect) {
             self.journal.merge(note);
         }
-        for failure in Observer::failures(now.unix_ms, effect) {
+        for failure in Observer::failure_records(now.unix_ms, effect) {
             self.marks.record_failure(host, failure);
         }
         if let Effect::Publish(view) = effect {

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use sundog_gulfstream::Mark;
 use sundog_types::Signature;
-use sundog_watch::{Failure, Failures};
+use sundog_watch::{FailureRecord, Failures};
 
 /// The most steps kept for all nodes together, about 16 MB. The oldest are evicted first.
 const MARKS_MAX: usize = 1 << 18;
@@ -28,8 +28,8 @@ impl Marks {
         }
     }
 
-    pub(super) fn record_failure(&mut self, host: usize, failure: Failure) {
-        self.failures.entry(host).or_default().push(failure);
+    pub(super) fn record_failure(&mut self, host: usize, failure: FailureRecord) {
+        self.failures.entry(host).or_default().record(failure);
     }
 
     /// The transactions that went wrong on one node.

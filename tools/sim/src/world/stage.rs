@@ -18,7 +18,7 @@ use sundog_types::{
     executed::{ExecutedTransaction, StatusMeta},
     transaction::encode_transaction,
 };
-use sundog_watch::{Batch, Failure};
+use sundog_watch::{Batch, Failure, FailureRecord};
 
 /// A world that plays a scenario.
 pub struct SimStage {
@@ -235,7 +235,7 @@ impl Stage for SimStage {
             let failure = Failure::rejected(self.world.engine.now().unix_ms, simulated);
             let error = failure.why.clone();
             if let Some(writer) = &mut self.world.journal_writer {
-                writer.marks.record_failure(node, failure);
+                writer.marks.record_failure(node, FailureRecord::of_preflight(failure));
             }
             refuse!("Transaction simulation failed: {error}");
         }

@@ -62,8 +62,8 @@ impl NoteWriter {
     /// Records an effect. It becomes visible when the node publishes its next view.
     pub fn see(&mut self, unix_ms: u64, effect: &Effect) {
         self.notes.extend(self.observer.see(unix_ms, effect).take(NOTES_MAX - self.notes.len()));
-        for failure in Observer::failures(unix_ms, effect) {
-            self.failures.push(failure);
+        for record in Observer::failure_records(unix_ms, effect) {
+            self.failures.record(record);
         }
 
         let Effect::Publish(view) = effect else { return };

@@ -7,10 +7,11 @@ pub(crate) mod switches;
 pub(crate) mod wait;
 
 use crate::{
-    Effect, Replay, Replayed, Slots, View,
+    Effect, Observer, Replay, Replayed, Slots, View,
     consensus::{Consensus, alpenglow::Votor, tower::Tower},
     node::Node,
 };
+use sundog_telemetry::Failure;
 use sundog_types::{Effects, Now, sign::Verifier};
 
 pub use crate::{BlockTampering as Lie, OnlineStake as Attendance, VoteObserver as Witness};
@@ -26,6 +27,15 @@ impl Node {
     #[must_use]
     pub const fn alpenglow(&self) -> &Votor {
         if let Consensus::Alpenglow(running) = &self.consensus { &running.votor } else { &self.inactive.votor }
+    }
+}
+
+#[doc(hidden)]
+impl Observer {
+    /// The earlier form of `failure_records`.
+    #[must_use]
+    pub fn failures(unix_ms: u64, effect: &Effect) -> Vec<Failure> {
+        Self::failure_records(unix_ms, effect).into_iter().map(|record| record.failure).collect()
     }
 }
 

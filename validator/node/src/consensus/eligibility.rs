@@ -1,9 +1,9 @@
 //! Finds what keeps a validator from leading until its operator acts, under either protocol.
 
-use super::obstacle::{Duty, Obstacle};
+use super::obstacle::Obstacle;
 use crate::config::Config;
 use sundog_runtime::{Bank, LAMPORTS_PER_SIGNATURE};
-use sundog_telemetry::Cause;
+use sundog_telemetry::{Cause, Duty};
 
 /// The identity and the authorized voter both sign a vote transaction.
 const VOTE_FEE_LAMPORTS: u64 = 2 * LAMPORTS_PER_SIGNATURE;

@@ -2,37 +2,37 @@
 
 use crate::OnlineStake;
 use sundog_cheats::Timeline;
-use sundog_telemetry::{Cause, Hold};
+use sundog_telemetry::{Cause, Duty, Hold};
 use sundog_types::RpcSlot;
-
-/// What an obstacle keeps the node from doing.
-#[derive(Clone, Copy)]
-pub(crate) enum Duty {
-    Vote,
-    VoteFor(RpcSlot),
-    Lead,
-    GetLeaderSlots,
-}
 
 #[derive(Clone)]
 pub(crate) struct Obstacle {
     pub(crate) cause: Cause,
     duty: Option<Duty>,
+    /// The slot that the node would have voted for.
+    slot: Option<RpcSlot>,
     why: String,
 }
 
 impl Obstacle {
     pub(super) fn to(duty: Duty, cause: Cause, why: impl Into<String>) -> Self {
-        Self { cause, duty: Some(duty), why: why.into() }
+        Self { cause, duty: Some(duty), slot: None, why: why.into() }
+    }
+
+    pub(super) fn to_vote_for(slot: RpcSlot, cause: Cause, why: impl Into<String>) -> Self {
+        Self { slot: Some(slot), ..Self::to(Duty::Vote, cause, why) }
     }
 
     /// A problem of the cluster. `what` follows the node's name, as in "sees 40 % of the stake offline".
     pub(super) const fn observed(cause: Cause, what: String) -> Self {
-        Self { cause, duty: None, why: what }
+        Self { cause, duty: None, slot: None, why: what }
     }
 
     pub(crate) fn hold(&self) -> Hold {
-        self.worded("does not")
+        match self.duty {
+            Some(duty) => Hold::of_duty(duty, self.cause, &self.after_duty()),
+            None => Hold { cause: self.cause, text: self.why.clone() },
+        }
     }
 
     /// Whether the two need only one line in the log. Most reasons change with every slot, but each problem with the vote
@@ -43,19 +43,18 @@ impl Obstacle {
 
     /// Operators alert on "does not vote", which in the log means a lost tower. So the log says "cannot".
     pub(crate) fn log(&self) {
-        tracing::info!("this node {}", self.worded("cannot"));
+        let cause = self.cause;
+        match self.duty {
+            Some(duty) => tracing::info!("this node cannot {duty}{} ({cause})", self.after_duty()),
+            None => tracing::info!("this node {}", self.hold()),
+        }
     }
 
-    fn worded(&self, negation: &str) -> Hold {
-        let why = &self.why;
-        let text = match self.duty {
-            Some(Duty::Vote) => format!("{negation} vote: {why}"),
-            Some(Duty::VoteFor(slot)) => format!("{negation} vote for {slot}: {why}"),
-            Some(Duty::Lead) => format!("{negation} lead: {why}"),
-            Some(Duty::GetLeaderSlots) => format!("{negation} get new leader slots: {why}"),
-            None => why.clone(),
-        };
-        Hold { cause: self.cause, text }
+    fn after_duty(&self) -> String {
+        match self.slot {
+            Some(slot) => format!(" for {slot}: {}", self.why),
+            None => format!(": {}", self.why),
+        }
     }
 }
 

@@ -175,7 +175,11 @@ impl WorkingBlock {
                     Step::Rejected(problem.flatten().unwrap_or_else(|| error.to_string()).into())
                 }
             };
-            pool.trail.mark(transaction.signature(), step);
+            if *error == TransactionError::BlockhashNotFound {
+                pool.trail.mark_expiry(transaction.signature(), step);
+            } else {
+                pool.trail.mark(transaction.signature(), step);
+            }
         }
         if processed.is_empty() {
             return out.push(Effect::Progress(Progress::Idle));

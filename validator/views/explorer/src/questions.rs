@@ -6,7 +6,10 @@ use std::fmt::Display;
 use sundog_gulfstream::Mark;
 use sundog_ledger::Ledger;
 use sundog_node::View;
-use sundog_queries::{Facts as _, Question, Unanswered, failures::FailureReport};
+use sundog_queries::{
+    Facts as _, Question, Unanswered,
+    failures::{FailureReply, FailureReport},
+};
 use sundog_telemetry::{Failure, Failures};
 use sundog_types::{RpcSlot, Signature};
 
@@ -42,17 +45,15 @@ impl Records<'_> {
         })
     }
 
-    fn failure_reports(&self) -> Vec<FailureReport> {
+    fn failure_reports(&self) -> Vec<FailureReply> {
         let failures = numbers::renumber_failures(lasting_failures(self.failures, self.ledger), self.view);
         let mut reports = Vec::new();
-        for Failure { at, signature, kind, slot, why, .. } in failures {
-            reports.push(FailureReport {
-                at,
-                kind,
-                signature: signature.to_string(),
-                slot: slot.map(RpcSlot::new),
-                why,
-            });
+        for failure in failures {
+            let is_expiry = self.failures.is_expiry(&failure);
+            let Failure { at, signature, kind, slot, why, .. } = failure;
+            let report =
+                FailureReport { at, kind, signature: signature.to_string(), slot: slot.map(RpcSlot::new), why };
+            reports.push(FailureReply::new(report, is_expiry));
         }
         reports
     }

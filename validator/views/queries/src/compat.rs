@@ -1,4 +1,4 @@
-//! Released nodes wrote ledger slots into their sentences, and left it to the reader to renumber them.
+//! Reads the sentences of released nodes, which have ledger slots in them, and are the only sign of an expiry.
 
 use crate::{Numbering, gulfstream::GulfStreamReport};
 use sundog_types::Slot;
@@ -8,6 +8,12 @@ pub use crate::NodeId as Who;
 /// In a node's messages, a number after one of these words is a slot, unless a unit follows it.
 const BEFORE_SLOT: [&str; 9] = ["slot", "block", "for", "on", "from", "until", "at", "rooted", "vote,"];
 const UNITS: [&str; 10] = ["%", "s", "ms", "seconds", "slot", "slots", "of", "lamports", "compute", "nodes"];
+
+/// Whether an older node's reason for a failure says that the transaction's blockhash is too old.
+#[must_use]
+pub fn is_worded_as_expiry(why: &str) -> bool {
+    ["Blockhash not found", "its blockhash expired"].iter().any(|words| why.starts_with(words))
+}
 
 impl Numbering {
     /// Renumbers the slots in a message that an older node wrote. It is not for the text of users or programs.

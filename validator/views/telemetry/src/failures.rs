@@ -1,6 +1,7 @@
 //! The recent transactions that went wrong on one node.
 
 use serde::{Serialize, Serializer};
+use solana_transaction_error::TransactionError;
 use std::{collections::VecDeque, sync::Arc};
 use sundog_queries::failures::FailureKind;
 use sundog_types::{Signature, executed::ExecutedTransaction};
@@ -38,36 +39,73 @@ impl Failure {
     }
 }
 
+/// A failure, with what the released [`Failure`] has no field for.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FailureRecord {
+    pub failure: Failure,
+    /// Whether it only says that the blockhash is too old. Any transaction that is retried for long enough ends that
+    /// way, so an earlier reason says more.
+    pub is_expiry: bool,
+}
+
+impl FailureRecord {
+    /// The record of a failure.
+    #[must_use]
+    pub const fn new(failure: Failure, is_expiry: bool) -> Self {
+        Self { failure, is_expiry }
+    }
+
+    /// The record of a transaction that preflight refused.
+    #[must_use]
+    pub fn of_preflight(failure: Failure) -> Self {
+        let status = failure.simulated.as_ref().map(|simulated| &simulated.meta.status);
+        let is_expiry = status == Some(&Err(TransactionError::BlockhashNotFound));
+        Self { failure, is_expiry }
+    }
+}
+
 /// A node's newest failures, oldest first.
 #[derive(Clone, Debug, Default)]
-pub struct Failures(VecDeque<Failure>);
+pub struct Failures(VecDeque<FailureRecord>);
 
 impl Failures {
-    /// Adds a failure, in place of an earlier one of the same transaction and kind. An [expiry](Failure::is_expiry)
-    /// replaces nothing.
-    pub fn push(&mut self, failure: Failure) {
-        let is_same = |known: &Failure| known.kind == failure.kind && known.signature == failure.signature;
-        if let Some(earlier) = self.0.iter().position(is_same) {
-            if Failure::is_expiry(&failure.why) {
+    /// Adds a failure, in place of an earlier one of the same transaction and kind. An expiry replaces nothing.
+    pub fn record(&mut self, record: FailureRecord) {
+        if let Some(earlier) = self.position(&record.failure) {
+            if record.is_expiry {
                 return;
             }
             self.0.remove(earlier);
         }
-        let mut same_kind = self.0.iter().enumerate().filter(|(_, known)| known.kind == failure.kind).map(|(at, _)| at);
-        if let Some(oldest) = same_kind.next().filter(|_| same_kind.count() + 1 >= KIND_MAX) {
+
+        let is_same_kind = |known: &&FailureRecord| known.failure.kind == record.failure.kind;
+        if self.0.iter().filter(is_same_kind).count() >= KIND_MAX
+            && let Some(oldest) = self.0.iter().position(|known| is_same_kind(&known))
+        {
             self.0.remove(oldest);
         }
-        self.0.push_back(failure);
+        self.0.push_back(record);
     }
 
     /// Moves all of another list to the end of this one.
     pub fn append(&mut self, newer: &mut Self) {
-        newer.0.drain(..).for_each(|failure| self.push(failure));
+        newer.0.drain(..).for_each(|record| self.record(record));
     }
 
     /// All of them, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &Failure> {
-        self.0.iter()
+        self.0.iter().map(|record| &record.failure)
+    }
+
+    /// Whether the failure of this transaction and kind was recorded as an expiry.
+    #[must_use]
+    pub fn is_expiry(&self, failure: &Failure) -> bool {
+        self.position(failure).is_some_and(|index| self.0[index].is_expiry)
+    }
+
+    fn position(&self, failure: &Failure) -> Option<usize> {
+        self.iter().position(|known| known.kind == failure.kind && known.signature == failure.signature)
     }
 }
 
@@ -112,5 +150,25 @@ mod tests {
         assert_eq!(kept(["no funds", "Blockhash not found"]), ["no funds"]);
         assert_eq!(kept(["no funds", "its blockhash expired before it landed"]), ["no funds"]);
         assert_eq!(kept(["Blockhash not found", "no funds"]), ["no funds"]);
+    }
+
+    #[test]
+    fn a_recorded_expiry_is_known_whatever_its_words() {
+        let failure = |why: &str| Failure {
+            at: 0,
+            signature: Signature::default(),
+            kind: FailureKind::Dropped,
+            slot: None,
+            why: why.to_owned(),
+            simulated: None,
+        };
+        let mut failures = Failures::default();
+        failures.record(FailureRecord::new(failure("too old"), true));
+        assert!(failures.is_expiry(&failure("")));
+
+        failures.record(FailureRecord::new(failure("no funds"), false));
+        failures.record(FailureRecord::new(failure("too old"), true));
+        assert_eq!(Vec::from_iter(failures.iter().map(|failure| &failure.why)), ["no funds"]);
+        assert!(!failures.is_expiry(&failure("")));
     }
 }

@@ -55,6 +55,34 @@ impl fmt::Display for Cause {
     }
 }
 
+/// What a [`Hold`] keeps a node from doing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Duty {
+    Vote,
+    Lead,
+    GetLeaderSlots,
+}
+
+impl Duty {
+    pub(crate) const ALL: [Self; 3] = [Self::Vote, Self::Lead, Self::GetLeaderSlots];
+
+    /// Nodes send these names, so they cannot change.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Vote => "vote",
+            Self::Lead => "lead",
+            Self::GetLeaderSlots => "get new leader slots",
+        }
+    }
+}
+
+impl fmt::Display for Duty {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
 /// One reason why a node does not vote or lead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hold {

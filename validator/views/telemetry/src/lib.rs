@@ -34,9 +34,9 @@ pub mod text;
 pub mod trace;
 
 pub use diagnosis::{Condition, Diagnosis, Finding};
-pub use failures::{Failure, Failures};
+pub use failures::{Failure, FailureRecord, Failures};
 pub use glance::{Glance, Row};
-pub use hold::{Cause, Hold, SKIP_WINDOW_SLOTS};
+pub use hold::{Cause, Duty, Hold, SKIP_WINDOW_SLOTS};
 pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Totals};
 pub use network::{Link, Network};

@@ -12,7 +12,7 @@ const OUTCOMES = {
   unknown: { colour: 'grey', title: 'Unknown' },
 };
 
-/** Whether a reason only says that the blockhash is too old, as `Failure::is_expiry` does. An earlier reason says more. */
+/** Whether Agave's error, or an older node's reason, only says that the blockhash is too old. An earlier reason says more. */
 const isExpiry = (why) => /^(Blockhash not found|its blockhash expired)/.test(why);
 
 /** What all nodes know of a transaction, as one story. */
@@ -140,7 +140,7 @@ function transactionStory(context, signature, answers) {
 function failuresOf({ past, moment }, answers) {
   const reports = answers.flatMap(({ facts }) => facts).filter(({ at }) => at <= moment.at || moment.at >= past.last);
   const bySignature = Map.groupBy(reports.sort((a, b) => a.at - b.at), ({ signature }) => signature);
-  const decisive = (same) => same.find(({ kind }) => kind === 'failed') ?? same.findLast(({ why }) => !isExpiry(why)) ?? same.at(-1);
+  const decisive = (same) => same.find(({ kind }) => kind === 'failed') ?? same.findLast((failure) => !(failure.is_expiry ?? isExpiry(failure.why))) ?? same.at(-1);
   return [...bySignature.values()].map(decisive).sort((a, b) => b.at - a.at);
 }
 

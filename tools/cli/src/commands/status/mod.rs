@@ -354,15 +354,15 @@ impl NodeStatus {
 
     /// How to bring the node back, unless the diagnosis says so.
     fn restart_hint(&self) -> String {
-        let command = format!("restart {}", self.name.trim_start_matches("node-"));
-        let mut fixes = self.cluster.iter().flat_map(|diagnosis| &diagnosis.fix);
         if self.host.is_some() {
             return "; its engine must start it".to_owned();
         }
-        if fixes.any(|fix| format!("{fix} ").contains(&format!("{command} "))) {
+
+        let number = self.name.trim_start_matches("node-");
+        if self.cluster.as_ref().zip(number.parse().ok()).is_some_and(|(diagnosis, node)| diagnosis.restarts(node)) {
             return String::new();
         }
-        format!("; `sundog localnet {command}` brings it back")
+        format!("; `sundog localnet restart {number}` brings it back")
     }
 
     /// The details that one word cannot say.

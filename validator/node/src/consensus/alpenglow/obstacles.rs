@@ -4,11 +4,11 @@ use super::{Alpenglow, transport::nearest_ranks};
 use crate::consensus::{
     chain_view::ChainView,
     cluster_votes::Lag,
-    obstacle::{Duty, Obstacle, waiting_for},
+    obstacle::{Obstacle, waiting_for},
 };
 use std::time::Duration;
 use sundog_cheats::Timeline;
-use sundog_telemetry::Cause;
+use sundog_telemetry::{Cause, Duty};
 use sundog_types::{ConsensusKind, Pubkey};
 
 /// A stalled validator repeats its votes every few seconds, so one that is silent for this long is out of reach.

@@ -5,13 +5,13 @@ use crate::{
     consensus::{
         chain_view::ChainView,
         cluster_votes::Lag,
-        obstacle::{Duty, Obstacle, waiting_for},
+        obstacle::{Obstacle, waiting_for},
     },
     replay::slots::Block,
 };
 use std::time::Duration;
 use sundog_cheats::Timeline;
-use sundog_telemetry::Cause;
+use sundog_telemetry::{Cause, Duty};
 use sundog_tower::Verdict;
 use sundog_types::Slot;
 

@@ -2,10 +2,7 @@
 
 pub use sundog_tower::Divergence;
 
-use crate::{
-    consensus::obstacle::{Duty, Obstacle},
-    replay::slots::Slots,
-};
+use crate::{consensus::obstacle::Obstacle, replay::slots::Slots};
 use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_runtime::Bank;
@@ -164,7 +161,7 @@ pub(super) fn abstention(decision: &Decision, clock: Slot, timeline: &Timeline) 
         Abstain::Forgotten { .. } => Cause::LostTower,
         Abstain::Diverged { .. } => Cause::BankHashMismatch,
     };
-    Some(Obstacle::to(Duty::VoteFor(timeline.rpc_slot(best)), cause, reason(&why, timeline)))
+    Some(Obstacle::to_vote_for(timeline.rpc_slot(best), cause, reason(&why, timeline)))
 }
 
 /// Why a block was not voted for, for people.

@@ -20,7 +20,7 @@ use sundog_rpc::peers::PeerList;
 use sundog_rpc::votes::{ForksFacts, TowerFacts};
 use sundog_rpc::{BankView, BlockPrices, Chain, Commitment, History, block_engine::BlockEngine, cheater::Cheater};
 use sundog_storage::snapshots;
-use sundog_telemetry::Failure;
+use sundog_telemetry::{Failure, FailureRecord};
 use sundog_types::executed::{ExecutedTransaction, StatusMeta};
 use sundog_types::{Hash, Pubkey, Signature, Slot, peer::Peer, schedule::Leaders};
 
@@ -112,7 +112,7 @@ impl Chain for NodeChain {
             Some((_, explain_rejection)) => explain_rejection(unix_ms(), simulated, &self.view()),
             None => Failure::rejected(unix_ms(), simulated),
         };
-        lock(&self.node.notes).failures.push(failure);
+        lock(&self.node.notes).failures.record(FailureRecord::of_preflight(failure));
     }
 
     fn metrics_port(&self) -> Option<u16> {

@@ -4,7 +4,7 @@ use crate::trace::steps::BLAME_CERTAIN;
 use std::time::Duration;
 use sundog_backend::NodeChain;
 use sundog_platform::clock::unix_ms;
-use sundog_queries::failures::FailureReport;
+use sundog_queries::failures::{FailureReply, FailureReport};
 use sundog_queries::transaction::{Bundle, BundleStatus, Mark, MarkKind, TransactionReport};
 use sundog_rpc::{
     Chain as _,
@@ -42,22 +42,18 @@ pub(super) fn add_to_trace(chain: &NodeChain, signature: &Signature, report: &mu
 }
 
 /// Adds the transactions of failed bundles, except those that have landed in another way.
-pub(super) fn add_to_failures(chain: &NodeChain, failures: &mut Vec<FailureReport>) {
+pub(super) fn add_to_failures(chain: &NodeChain, failures: &mut Vec<FailureReply>) {
     for (receipt, progress, age) in chain.newest_bundles(SEARCHED_MAX) {
         let Progress::Failed(why) = outcome(chain, &receipt, progress) else { continue };
         for &signature in receipt.signatures.iter().filter(|each| chain.signature_status(each, true).is_none()) {
             let at = arrival_ms(age);
             let why = format!("its bundle failed: {why}");
-            failures.push(FailureReport {
-                at,
-                kind: FailureKind::Dropped,
-                signature: signature.to_string(),
-                slot: None,
-                why,
-            });
+            let signature = signature.to_string();
+            let report = FailureReport { at, kind: FailureKind::Dropped, signature, slot: None, why };
+            failures.push(FailureReply::new(report, false));
         }
     }
-    failures.compact_sort_by_key(|failure| failure.at);
+    failures.compact_sort_by_key(|failure| failure.report.at);
 }
 
 /// Checks the progress that the node reports against the chain.

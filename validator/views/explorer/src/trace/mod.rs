@@ -103,7 +103,7 @@ pub(crate) fn add_failures(report: &mut TransactionReport, signature: &Signature
                 details: instruction_details(simulated),
             });
         } else if failure.kind == FailureKind::Dropped {
-            steps::restore_drop(&mut report.steps, marks, failure);
+            steps::restore_drop(&mut report.steps, marks, failure, failures.is_expiry(failure));
         }
     }
 }

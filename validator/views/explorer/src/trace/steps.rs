@@ -25,7 +25,7 @@ pub(super) fn list(marks: &[Mark], forks: &Forks<'_>) -> Vec<TracedStep> {
 }
 
 /// Adds the step for a drop if it is missing. A busy node evicts its marks sooner than its failures.
-pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure: &Failure) {
+pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure: &Failure, is_expiry: bool) {
     let is_same = |mark: &Mark| match &mark.step {
         Step::Rejected(why) => why[..] == failure.why,
         Step::Dropped(why) => why.words() == failure.why,
@@ -33,7 +33,7 @@ pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure:
     };
     if !marks.iter().any(is_same) {
         let why = failure.why.trim_end_matches('.');
-        let blame = if Failure::is_expiry(why) { BLAME_WEAK } else { BLAME_LIKELY };
+        let blame = if is_expiry { BLAME_WEAK } else { BLAME_LIKELY };
         let words = format!("dropped it: {why}");
         steps.insert(0, TracedStep { at: failure.at, kind: MarkKind::Dropped, words, blame, ..TracedStep::default() });
     }
@@ -65,7 +65,7 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
             TracedStep { slot: Some(number), ..step(MarkKind::Executed, &format!("executed it in slot {number}")) }
         }
         Step::Rejected(why) => {
-            let blame = if Failure::is_expiry(why) { BLAME_LIKELY } else { BLAME_CERTAIN };
+            let blame = if mark.is_expiry() { BLAME_LIKELY } else { BLAME_CERTAIN };
             let words = format!("could not include it in its block: {}", why.trim_end_matches('.'));
             TracedStep { blame, ..step(MarkKind::Dropped, &words) }
         }
@@ -83,7 +83,7 @@ mod tests {
     use super::*;
     use solana_transaction_error::TransactionError;
 
-    /// The released `Failure` has its reason only as text, so rewording one of these would change which reason is shown.
+    /// Released tools tell an expiry by its words, so rewording one of these would change which reason they show.
     #[test]
     fn exactly_the_expiries_are_recognized_by_their_words() {
         assert!(Failure::is_expiry(&TransactionError::BlockhashNotFound.to_string()));

@@ -1,15 +1,18 @@
-//! The released [`State`] and [`What`] have only a string for holds and events, and cannot gain a field. Codes travel
+//! The released [`State`] and [`NoteKind`] have only a string for holds and events, and cannot gain a field. Codes travel
 //! at the end of those strings, and only this module knows how: `text (lost tower)` for a hold, and
-//! `text [fork_switch]` for an event.
+//! `text [fork_switch]` for an event. A hold's duty travels at the start: `does not vote`.
 
 pub(crate) mod names;
 pub(crate) mod untyped;
 
 use crate::{
-    Cause, Failure, Hold, State, What,
+    Cause, Diagnosis, Duty, Failure, FailureRecord, Failures, Hold, NoteKind, State,
     event::{Code, Event},
 };
 use std::fmt;
+
+/// Comes before the name of a hold's [`Duty`].
+const NEGATION: &str = "does not ";
 
 pub(crate) const OVERLOADED: &str = "the machine is overloaded: ";
 pub(crate) const RELIEVED: &str = "the machine is no longer overloaded";
@@ -25,12 +28,12 @@ pub(crate) fn overload_code(text: &str) -> Option<Code> {
 impl Code {
     /// An event of this kind.
     #[must_use]
-    pub fn event(self, text: impl fmt::Display) -> What {
-        What::Event(format!("{text} [{self}]"))
+    pub fn event(self, text: impl fmt::Display) -> NoteKind {
+        NoteKind::Event(format!("{text} [{self}]"))
     }
 }
 
-/// Decodes the string in [`What::Event`].
+/// Decodes the string in [`NoteKind::Event`].
 impl From<&str> for Event {
     fn from(line: &str) -> Self {
         if let Some((text, name)) = line.strip_suffix(']').and_then(|rest| rest.rsplit_once(" ["))
@@ -47,6 +50,19 @@ impl Hold {
     #[must_use]
     pub fn lines(holds: &[Self]) -> Option<String> {
         holds.iter().map(Self::to_string).reduce(|lines, line| format!("{lines}\n{line}"))
+    }
+
+    /// A hold that keeps the node from a duty. `rest` follows the duty's name, as in " for 12: it is locked out".
+    #[must_use]
+    pub fn of_duty(duty: Duty, cause: Cause, rest: &str) -> Self {
+        Self { cause, text: format!("{NEGATION}{duty}{rest}") }
+    }
+
+    /// What it keeps the node from doing. `None` for a problem of the cluster.
+    #[must_use]
+    pub fn duty(&self) -> Option<Duty> {
+        let rest = self.text.strip_prefix(NEGATION)?;
+        Duty::ALL.into_iter().find(|duty| rest.starts_with(duty.name()))
     }
 
     fn decode(line: &str) -> Self {
@@ -66,19 +82,34 @@ impl fmt::Display for Hold {
 }
 
 impl Failure {
-    /// Whether a reason only says that a transaction's blockhash is too old. Any transaction that is retried for long
-    /// enough ends that way, so an earlier reason says more.
+    /// Whether a reason only says that a transaction's blockhash is too old. It goes by the wording, so prefer
+    /// [`Failures::is_expiry`].
     #[must_use]
     pub fn is_expiry(why: &str) -> bool {
-        ["Blockhash not found", "its blockhash expired"].iter().any(|words| why.starts_with(words))
+        sundog_queries::failures::is_worded_as_expiry(why)
+    }
+}
+
+impl Failures {
+    /// Like [`Self::record`], but tells an expiry by its wording.
+    pub fn push(&mut self, failure: Failure) {
+        let is_expiry = Failure::is_expiry(&failure.why);
+        self.record(FailureRecord::new(failure, is_expiry));
+    }
+}
+
+impl Diagnosis {
+    /// Whether the fix restarts a node, for a diagnosis from a released localnet, which has only the commands.
+    pub(crate) fn names_restart_of(&self, node: usize) -> bool {
+        self.fix.iter().any(|command| format!("{command} ").contains(&format!("restart {node} ")))
     }
 }
 
 impl State {
-    /// Whether a hold keeps the node from voting, as opposed to leading. The released [`Hold`] has no field for that.
+    /// Whether a hold keeps the node from voting, as opposed to leading.
     #[must_use]
     pub fn is_abstaining(&self) -> bool {
-        self.holds().any(|hold| hold.text.starts_with("does not vote"))
+        self.holds().any(|hold| hold.duty() == Some(Duty::Vote))
     }
 
     /// Why the node does not vote or lead. Older nodes name no cause.
@@ -109,7 +140,7 @@ mod tests {
     proptest! {
         #[test]
         fn an_event_keeps_its_code_whatever_its_text(text in "\\PC{0,20}( \\[dead_slot\\])?") {
-            let What::Event(line) = Code::ForkSwitch.event(&text) else { unreachable!("it is an event") };
+            let NoteKind::Event(line) = Code::ForkSwitch.event(&text) else { unreachable!("it is an event") };
             prop_assert_eq!(Event::from(line.as_str()), Event { code: Some(Code::ForkSwitch), text });
         }
 
@@ -123,6 +154,16 @@ mod tests {
             let holds = [Cause::Lockout, Cause::BankHashMismatch].map(|cause| Hold { cause, text: text.clone() });
             let state = State { why: Hold::lines(&holds), ..State::default() };
             prop_assert_eq!(state.holds().collect::<Vec<_>>(), holds);
+        }
+
+        #[test]
+        fn a_hold_keeps_its_duty_whatever_its_text(text in "(does not vote)?[a-z ()]{0,20}") {
+            for duty in Duty::ALL {
+                let hold = Hold::of_duty(duty, Cause::Starting, &format!(": {text}"));
+                let state = State { why: Hold::lines(&[hold]), ..State::default() };
+                prop_assert_eq!(Vec::from_iter(state.holds().map(|hold| hold.duty())), [Some(duty)]);
+                prop_assert_eq!(state.is_abstaining(), duty == Duty::Vote);
+            }
         }
 
         #[test]

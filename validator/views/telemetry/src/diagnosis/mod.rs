@@ -46,6 +46,9 @@ pub struct Diagnosis {
     pub causes: Vec<Finding>,
     /// Commands to run in this order. Empty if the cluster may recover by itself, or is no localnet.
     pub fix: Vec<String>,
+    /// The nodes that those commands restart one by one. `None` if there are no commands, or the localnet is older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    restarted_nodes: Option<Vec<usize>>,
     /// Whether the cluster is degraded only because its nodes are starting. People are shown "starting" instead.
     #[serde(default)]
     pub starting: bool,
@@ -59,6 +62,15 @@ impl Diagnosis {
     #[must_use]
     pub fn has(&self, cause: Cause) -> bool {
         self.causes.iter().any(|finding| finding.cause == cause)
+    }
+
+    /// Whether the fix has a command that restarts this node.
+    #[must_use]
+    pub fn restarts(&self, node: usize) -> bool {
+        match &self.restarted_nodes {
+            Some(nodes) => nodes.contains(&node),
+            None => self.names_restart_of(node),
+        }
     }
 
     /// Adds a problem that the nodes cannot see. The cluster is then at best degraded.
@@ -130,6 +142,7 @@ impl Glance {
             since_slot: None,
             causes,
             fix: Vec::new(),
+            restarted_nodes: None,
             starting: false,
             protocol: self.protocol,
         };
@@ -142,7 +155,12 @@ impl Glance {
             let is_normal = |finding: &Finding| matches!(finding.cause, Cause::Starting | Cause::OverloadedMachine);
             diagnosis.starting = !self.has_started && diagnosis.causes.iter().all(is_normal);
         }
-        diagnosis.fix = self.remedy(&diagnosis);
+
+        let remedies = self.remedy(&diagnosis);
+        if !remedies.is_empty() {
+            diagnosis.fix = remedies.iter().map(ToString::to_string).collect();
+            diagnosis.restarted_nodes = Some(remedies.iter().filter_map(|remedy| remedy.restarted_node()).collect());
+        }
         diagnosis
     }
 

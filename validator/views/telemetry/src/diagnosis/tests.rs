@@ -69,6 +69,24 @@ fn a_hard_fork_is_advised_only_when_waiting_cannot_help() {
 }
 
 #[test]
+fn a_diagnosis_says_which_nodes_its_fix_restarts() {
+    let mut glance = localnet();
+    advance(&mut glance, 82, 49, Some(Cause::LostTower));
+    let mut json = serde_json::json!(glance.diagnosis());
+    let restarted = |json: &serde_json::Value| {
+        let diagnosis: Diagnosis = serde_json::from_value(json.clone()).unwrap();
+        [0, 10].map(|node| diagnosis.restarts(node))
+    };
+
+    json["fix"] = serde_json::json!(["sundog localnet restart 10"]);
+    assert_eq!(restarted(&json), [true, false]);
+
+    // An older localnet sends only the commands.
+    json.as_object_mut().unwrap().remove("restarted_nodes");
+    assert_eq!(restarted(&json), [false, true]);
+}
+
+#[test]
 fn late_confirmations_are_no_halt() {
     let mut glance = localnet();
     advance(&mut glance, 150, 50, None);

@@ -54,7 +54,7 @@ impl Calls {
             let used = thread::cpu_time().saturating_sub(started);
             let mut queue = lock(&self.0);
             queue.charge(&client, used);
-            next = queue.pass_on();
+            next = queue.hand_over();
         }
     }
 }

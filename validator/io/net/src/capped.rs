@@ -25,18 +25,18 @@ use tokio::{
 };
 
 /// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// How many connections may be closing at a time, beyond the capacity.
-const LEAVING_MAX: usize = 64;
+const LINGERING_MAX: usize = 64;
 /// How long a closing connection is still read. A system that gets bytes on a closed connection answers with a reset,
 /// which may overtake the answer that was sent.
-const LEAVING: Duration = Duration::from_secs(1);
-/// A client that does not take all that waits for it must take [`TAKEN_BYTES`] within this time.
-const TAKE_WAIT: Duration = Duration::from_secs(10);
-/// What the slowest reader must take in [`TAKE_WAIT`]: 25 KB a second, as a phone with poor reception does.
-const TAKEN_BYTES: usize = 256 << 10;
+const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
+/// A client that does not take all that waits for it must take [`WRITE_BYTES_MIN`] within this time.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
+/// What the slowest reader must take in [`WRITE_TIMEOUT`]: 25 KB a second, as a phone with poor reception does.
+const WRITE_BYTES_MIN: usize = 256 << 10;
 /// After how long without a byte the system checks that the other end is still there, and how often it repeats that.
-const KEPT_ALIVE: [Duration; 2] = [Duration::from_secs(60), Duration::from_secs(15)];
+const KEEP_ALIVE: [Duration; 2] = [Duration::from_secs(60), Duration::from_secs(15)];
 /// The answer to a newcomer when every connection is busy. Stock clients try again.
 const TRY_AGAIN: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\naccess-control-allow-origin: *\r\n\
     content-length: 0\r\nconnection: close\r\n\r\n";
@@ -46,18 +46,18 @@ pub struct Capped {
     listener: TcpListener,
     alias: Option<TcpListener>,
     places: Arc<Places>,
-    leaving: Arc<Semaphore>,
-    silence: Duration,
-    take_wait: Duration,
+    lingering: Arc<Semaphore>,
+    idle_timeout: Duration,
+    write_timeout: Duration,
     traffic: Arc<Traffic>,
 }
 
 impl Capped {
-    /// At most `connections` at a time; one that is silent for `silence` is closed unless its seat is held.
-    pub fn new(listener: TcpListener, connections: usize, silence: Duration, traffic: Arc<Traffic>) -> Self {
-        let leaving = Arc::new(Semaphore::new(LEAVING_MAX));
+    /// At most `connections` at a time; one that is silent for `idle_timeout` is closed unless its seat is held.
+    pub fn new(listener: TcpListener, connections: usize, idle_timeout: Duration, traffic: Arc<Traffic>) -> Self {
+        let lingering = Arc::new(Semaphore::new(LINGERING_MAX));
         let places = Places::new(connections);
-        Self { listener, alias: None, places, leaving, silence, take_wait: TAKE_WAIT, traffic }
+        Self { listener, alias: None, places, lingering, idle_timeout, write_timeout: WRITE_TIMEOUT, traffic }
     }
 
     /// The same with a second port, which shares the capacity.
@@ -91,7 +91,7 @@ impl Capped {
     pub async fn accept(&mut self) -> (Connection, SocketAddr) {
         loop {
             let Ok((stream, from)) = self.next_stream().await else {
-                sleep(PAUSE).await;
+                sleep(ACCEPT_BACKOFF).await;
                 continue;
             };
             // Otherwise a notification that follows another waits up to 40 ms for the client's delayed ACK.
@@ -99,23 +99,23 @@ impl Capped {
             let Some(seat) = self.places.make_room().await else {
                 self.traffic.refuse(Refused::Connection);
                 // Further newcomers wait in the system's queue.
-                if let Ok(place) = Arc::clone(&self.leaving).acquire_owned().await {
-                    tokio::spawn(turn_away(stream, place));
+                if let Ok(permit) = Arc::clone(&self.lingering).acquire_owned().await {
+                    tokio::spawn(refuse(stream, permit));
                 }
                 continue;
             };
-            let [time, interval] = KEPT_ALIVE;
+            let [time, interval] = KEEP_ALIVE;
             let keep_alive = TcpKeepalive::new().with_time(time).with_interval(interval);
             // Without this, a connection whose other end vanished would keep its place for longer.
             let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive);
             let connection = Connection {
                 stream,
                 seat: Arc::new(seat),
-                silence: self.silence,
-                silent_at: Box::pin(sleep(self.silence)),
-                take_wait: self.take_wait,
+                idle_timeout: self.idle_timeout,
+                idle_deadline: Box::pin(sleep(self.idle_timeout)),
+                write_timeout: self.write_timeout,
                 slow: None,
-                leaving: Leaving::No(Arc::clone(&self.leaving)),
+                shutdown: Shutdown::NotStarted(Arc::clone(&self.lingering)),
             };
             return (connection, from);
         }
@@ -123,39 +123,40 @@ impl Capped {
 }
 
 /// Answers the first request of a newcomer for whom there is no place.
-async fn turn_away(mut stream: TcpStream, _place: OwnedSemaphorePermit) {
+async fn refuse(mut stream: TcpStream, _permit: OwnedSemaphorePermit) {
     let mut request = [0; 1_024];
-    let _ = timeout(LEAVING, stream.read(&mut request)).await;
-    let _ = timeout(LEAVING, stream.write_all(TRY_AGAIN)).await;
+    let _ = timeout(LINGER_TIMEOUT, stream.read(&mut request)).await;
+    let _ = timeout(LINGER_TIMEOUT, stream.write_all(TRY_AGAIN)).await;
     let _ = stream.shutdown().await;
-    let _ = timeout(LEAVING, async { while stream.read(&mut request).await.is_ok_and(|read| read > 0) {} }).await;
+    let _ =
+        timeout(LINGER_TIMEOUT, async { while stream.read(&mut request).await.is_ok_and(|read| read > 0) {} }).await;
 }
 
 /// Whether a connection is closing.
-enum Leaving {
-    No(Arc<Semaphore>),
+enum Shutdown {
+    NotStarted(Arc<Semaphore>),
     /// Everything has been sent, and what still arrives is ignored.
-    Since {
+    Lingering {
         until: Pin<Box<Sleep>>,
-        _place: Option<OwnedSemaphorePermit>,
+        _permit: Option<OwnedSemaphorePermit>,
     },
 }
 
 /// A client that does not take what waits for it.
-struct Slow {
+struct SlowReader {
     until: Pin<Box<Sleep>>,
-    taken: usize,
+    written: usize,
 }
 
 /// A connection that takes a place in the listener's capacity, and gives it back when it ends.
 pub struct Connection {
     stream: TcpStream,
     seat: Arc<Seat>,
-    silence: Duration,
-    silent_at: Pin<Box<Sleep>>,
-    take_wait: Duration,
-    slow: Option<Slow>,
-    leaving: Leaving,
+    idle_timeout: Duration,
+    idle_deadline: Pin<Box<Sleep>>,
+    write_timeout: Duration,
+    slow: Option<SlowReader>,
+    shutdown: Shutdown,
 }
 
 impl Connection {
@@ -164,9 +165,9 @@ impl Connection {
         Arc::clone(&self.seat)
     }
 
-    fn reset_silence(&mut self) {
-        let next = Instant::now() + self.silence;
-        self.silent_at.as_mut().reset(next);
+    fn reset_idle_deadline(&mut self) {
+        let next = Instant::now() + self.idle_timeout;
+        self.idle_deadline.as_mut().reset(next);
     }
 
     /// Passes on the result of writing `offered` bytes. Ends the connection if its client takes too little for too
@@ -178,19 +179,19 @@ impl Connection {
         progress: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
         match progress {
-            Poll::Ready(Ok(taken)) => {
-                self.reset_silence();
-                let enough = |slow: &mut Slow| {
-                    slow.taken += taken;
-                    taken >= offered || slow.taken >= TAKEN_BYTES
+            Poll::Ready(Ok(written)) => {
+                self.reset_idle_deadline();
+                let enough = |slow: &mut SlowReader| {
+                    slow.written += written;
+                    written >= offered || slow.written >= WRITE_BYTES_MIN
                 };
                 self.slow.take_if(enough);
                 progress
             }
             Poll::Ready(Err(_)) => progress,
             Poll::Pending => {
-                let wait = self.take_wait;
-                let slow = self.slow.get_or_insert_with(|| Slow { until: Box::pin(sleep(wait)), taken: 0 });
+                let wait = self.write_timeout;
+                let slow = self.slow.get_or_insert_with(|| SlowReader { until: Box::pin(sleep(wait)), written: 0 });
                 slow.until.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
             }
         }
@@ -205,14 +206,14 @@ impl AsyncRead for Connection {
     ) -> Poll<io::Result<()>> {
         let progress = Pin::new(&mut self.stream).poll_read(context, buffer);
         if progress.is_ready() {
-            self.reset_silence();
+            self.reset_idle_deadline();
             return progress;
         }
         // A client that waits for an answer or a notification is silent for a reason.
         if self.seat.is_held() {
             return Poll::Pending;
         }
-        self.silent_at.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
+        self.idle_deadline.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
     }
 }
 
@@ -242,15 +243,15 @@ impl AsyncWrite for Connection {
     /// Closes the sending side, and then reads until the other end has closed its own or the time is up.
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let this = &mut *self;
-        if let Leaving::No(leaving) = &this.leaving {
+        if let Shutdown::NotStarted(lingering) = &this.shutdown {
             ready!(Pin::new(&mut this.stream).poll_shutdown(context))?;
-            let place = Arc::clone(leaving).try_acquire_owned().ok();
-            if place.is_some() {
+            let linger_permit = Arc::clone(lingering).try_acquire_owned().ok();
+            if linger_permit.is_some() {
                 this.seat.leave();
             }
-            this.leaving = Leaving::Since { until: Box::pin(sleep(LEAVING)), _place: place };
+            this.shutdown = Shutdown::Lingering { until: Box::pin(sleep(LINGER_TIMEOUT)), _permit: linger_permit };
         }
-        let Leaving::Since { until, .. } = &mut this.leaving else { return Poll::Ready(Ok(())) };
+        let Shutdown::Lingering { until, .. } = &mut this.shutdown else { return Poll::Ready(Ok(())) };
         loop {
             let mut unread = [0; 1_024];
             let mut unread = ReadBuf::new(&mut unread);
@@ -274,16 +275,16 @@ pub(crate) mod tests {
         (Capped::new(listener, places, Duration::from_secs(60), Arc::default()), address)
     }
 
-    async fn capped(silence: Duration, take_wait: Duration) -> (Connection, TcpStream) {
+    async fn capped(idle_timeout: Duration, write_timeout: Duration) -> (Connection, TcpStream) {
         let (capped, address) = listen(1).await;
-        let mut capped = Capped { silence, take_wait, ..capped };
+        let mut capped = Capped { idle_timeout, write_timeout, ..capped };
         let client = TcpStream::connect(address).await.expect("connects");
         (capped.accept().await.0, client)
     }
 
     #[tokio::test]
     async fn a_silent_connection_is_closed_unless_it_waits_for_something() {
-        let (mut served, _silent) = capped(Duration::from_millis(20), TAKE_WAIT).await;
+        let (mut served, _silent) = capped(Duration::from_millis(20), WRITE_TIMEOUT).await;
         let held = served.seat().hold();
         let waits = timeout(Duration::from_millis(100), served.read(&mut [0; 1])).await;
         assert!(waits.is_err(), "it waits for an answer");
@@ -294,7 +295,7 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn whoever_does_not_take_its_answer_is_closed_and_whoever_does_is_not() {
-        let (mut served, mut client) = capped(TAKE_WAIT, TAKE_WAIT).await;
+        let (mut served, mut client) = capped(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
         let much = vec![7; 32 << 20];
         let reads = tokio::spawn(async move {
             let mut buffer = vec![0; 1 << 20];
@@ -307,7 +308,7 @@ pub(crate) mod tests {
         served.write_all(&much).await.expect("it is read");
         let _client = reads.await.expect("all came");
         // While somebody reads, a busy machine may hold him up for longer than this.
-        served.take_wait = Duration::from_millis(50);
+        served.write_timeout = Duration::from_millis(50);
         // The system's buffers may have grown to hold a whole answer.
         let error = loop {
             if let Err(error) = served.write_all(&much).await {
@@ -319,7 +320,7 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn what_is_said_last_arrives_although_more_was_sent() {
-        let (mut served, mut client) = capped(TAKE_WAIT, TAKE_WAIT).await;
+        let (mut served, mut client) = capped(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
         let sends = tokio::spawn(async move {
             client.write_all(&vec![1; 8 << 20]).await.expect("nobody resets the connection");
             let mut answer = Vec::new();
@@ -338,10 +339,10 @@ pub(crate) mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let alias = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let addresses = [&listener, &alias].map(|each| each.local_addr().expect("bound"));
-        let mut capped = Capped::new(listener, 2, TAKE_WAIT, Arc::default()).with_alias(Some(alias));
+        let mut capped = Capped::new(listener, 2, WRITE_TIMEOUT, Arc::default()).with_alias(Some(alias));
         for address in addresses {
             let client = TcpStream::connect(address).await.expect("it listens");
-            let (_, from) = timeout(TAKE_WAIT, capped.accept()).await.expect("it is accepted");
+            let (_, from) = timeout(WRITE_TIMEOUT, capped.accept()).await.expect("it is accepted");
             assert_eq!(from, client.local_addr().expect("bound"));
         }
     }

@@ -25,7 +25,7 @@ use std::{
 /// The longest head of a request in bytes, and how much a connection buffers.
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 /// How long a request may take from the system to this process, so that one that has already arrived is still answered.
-const UNDER_WAY: Duration = Duration::from_millis(5);
+const IN_FLIGHT_GRACE: Duration = Duration::from_millis(5);
 /// How long a connection that is asked to leave may take to finish sending a request.
 const LAST_REQUEST_WAIT: Duration = Duration::from_secs(5);
 /// How long a request may go without a response after its client has stopped sending, before it is canceled.
@@ -40,12 +40,12 @@ pub async fn serve(
     loop {
         let (connection, from) = listener.accept().await;
         let router = router(from, &connection.seat());
-        tokio::spawn(converse(connection, router, HALF_CLOSE_GRACE));
+        tokio::spawn(serve_connection(connection, router, HALF_CLOSE_GRACE));
     }
 }
 
 /// Answers the requests of one connection, which is not idle from the arrival of a request until its answer is written.
-async fn converse(connection: Connection, router: Router, half_close_grace: Duration) {
+async fn serve_connection(connection: Connection, router: Router, half_close_grace: Duration) {
     let seat = connection.seat();
     let router = TowerToHyperService::new(router);
     let requests = Arc::new(());
@@ -53,7 +53,7 @@ async fn converse(connection: Connection, router: Router, half_close_grace: Dura
     let service = service_fn(|request: Request<Incoming>| {
         let held = (seat.hold(), Arc::clone(&requests));
         let answer = router.call(request);
-        async move { answer.await.map(|response: Response| response.map(|body| Attended { body, _held: held })) }
+        async move { answer.await.map(|response: Response| response.map(|body| GuardedBody { body, _held: held })) }
     });
     let mut http = http1::Builder::new();
     http.header_read_timeout(None).max_buf_size(BUFFER_BYTES_MAX);
@@ -62,7 +62,7 @@ async fn converse(connection: Connection, router: Router, half_close_grace: Dura
         _ = serving.as_mut() => return,
         () = seat.asked_to_leave() => {}
     }
-    if tokio::time::timeout(UNDER_WAY, serving.as_mut()).await.is_ok() {
+    if tokio::time::timeout(IN_FLIGHT_GRACE, serving.as_mut()).await.is_ok() {
         return;
     }
     serving.as_mut().graceful_shutdown();
@@ -70,12 +70,12 @@ async fn converse(connection: Connection, router: Router, half_close_grace: Dura
 }
 
 /// The body of an answer, which keeps its connection from counting as idle.
-struct Attended<B> {
+struct GuardedBody<B> {
     body: B,
     _held: (Held, Arc<()>),
 }
 
-impl<B: Body<Data = Bytes> + Unpin> Body for Attended<B> {
+impl<B: Body<Data = Bytes> + Unpin> Body for GuardedBody<B> {
     type Data = Bytes;
     type Error = B::Error;
 
@@ -155,22 +155,22 @@ mod tests {
     #[tokio::test]
     async fn silent_strangers_give_way_to_whoever_asks() {
         let server = Server::start(3).await;
-        let mut strangers = Vec::new();
+        let mut idle_clients = Vec::new();
         for _ in 0..3 {
-            strangers.push(server.connect().await);
+            idle_clients.push(server.connect().await);
         }
         let mut clients = Vec::new();
-        for stranger in &mut strangers[..2] {
+        for idle_client in &mut idle_clients[..2] {
             let mut client = server.connect().await;
             ask(&mut client, "/").await;
             assert_eq!(answer(&mut client).await, (200, "hello".into()));
-            assert_eq!(stranger.read(&mut [0; 1]).await.expect("no reset"), 0, "the oldest one has gone");
+            assert_eq!(idle_client.read(&mut [0; 1]).await.expect("no reset"), 0, "the oldest one has gone");
             ask(&mut client, "/").await;
             assert_eq!(answer(&mut client).await, (200, "hello".into()), "the connection is kept");
             clients.push(client);
         }
-        ask(&mut strangers[2], "/").await;
-        assert_eq!(answer(&mut strangers[2]).await, (200, "hello".into()), "the youngest is still there");
+        ask(&mut idle_clients[2], "/").await;
+        assert_eq!(answer(&mut idle_clients[2]).await, (200, "hello".into()), "the youngest is still there");
         assert_eq!(server.traffic.refused(Refused::Connection), 0);
     }
 
@@ -208,7 +208,7 @@ mod tests {
             response.await.expect("the test responds")
         };
         let mut client = TcpStream::connect(address).await.expect("connects");
-        tokio::spawn(converse(listener.accept().await.0, Router::new().route("/", get(handler)), grace));
+        tokio::spawn(serve_connection(listener.accept().await.0, Router::new().route("/", get(handler)), grace));
         ask(&mut client, "/").await;
         (client, handlers.recv().await.expect("the handler starts"), listener)
     }

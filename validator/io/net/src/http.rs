@@ -3,10 +3,10 @@
 use crate::{
     calls::Calls,
     capped::Capped,
+    cheat_calls::{self, LARGE_BODIES_MAX, WAITING_MAX},
     host,
     served::{Found, Served},
     turns::{Client, Clients, TURN},
-    waiting::{self, LARGE_BODIES_MAX, WAITING_MAX},
 };
 use axum::{
     Extension, Router,
@@ -118,7 +118,7 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     if let Some(why) = sundog_rpc::searcher_refusal(uri.path()) {
         return (StatusCode::NOT_IMPLEMENTED, [(header::CONNECTION, "close")], why).into_response();
     }
-    let is_foreign = waiting::is_foreign(request.headers());
+    let is_foreign = cheat_calls::is_foreign(request.headers());
     let wants_ledger_view = request.headers().contains_key(crate::client::LEDGER_VIEW);
     let chain = shared.chain.ledger_view().filter(|_| wants_ledger_view).unwrap_or_else(|| Arc::clone(&shared.chain));
     let body = request.into_body();
@@ -149,9 +149,9 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     loop {
         let (rpc, chain, paid_by) = (Arc::clone(&shared.rpc), Arc::clone(&chain), Arc::clone(client));
         let will_wait = matches!(stage, Stage::Waits(_));
-        let run = move || stage.go_on(&rpc, &*chain, &paid_by);
+        let run = move || stage.advance(&rpc, &*chain, &paid_by);
         let next = if will_wait {
-            waiting::on_own_thread(&shared.waiting, run)
+            cheat_calls::on_own_thread(&shared.waiting, run)
                 .await
                 .ok_or_else(|| StatusCode::SERVICE_UNAVAILABLE.into_response())
         } else {
@@ -216,7 +216,7 @@ impl Stage {
     }
 
     /// Works on the request for one turn, or for one call if that takes longer.
-    fn go_on(self, rpc: &Rpc, chain: &dyn Chain, client: &Client) -> Self {
+    fn advance(self, rpc: &Rpc, chain: &dyn Chain, client: &Client) -> Self {
         let until = Instant::now() + TURN;
         let mut work = match self.parse(rpc, client) {
             Self::Begun(work) => work,
@@ -255,7 +255,7 @@ async fn page(shared: &Shared, client: &Arc<Client>, uri: Uri) -> Response {
     let find = move || files.at(uri.path()).map_or_else(|| Err(rest::get(&*chain, uri.path())), Ok);
     match in_turn(shared, client, find).await {
         Ok(Ok(Found::File(length, body))) => ([(header::CONTENT_LENGTH, length)], body).into_response(),
-        Ok(Ok(Found::At(place))) => (StatusCode::SEE_OTHER, [(header::LOCATION, place)]).into_response(),
+        Ok(Ok(Found::At(location))) => (StatusCode::SEE_OTHER, [(header::LOCATION, location)]).into_response(),
         Ok(Err(page)) => {
             let status = StatusCode::from_u16(page.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
             (status, [(header::CONTENT_TYPE, page.media_type())], page.body).into_response()

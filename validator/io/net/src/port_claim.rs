@@ -21,8 +21,8 @@ use std::{
 
 /// Ports in a claim: more than a validator has sockets.
 pub const PORTS: u16 = 12;
-/// Each claim has a stretch of this many ports, of which the last stays bound.
-const STRETCH: u16 = PORTS + 1;
+/// Each claim has a block of this many ports, of which the last stays bound.
+const BLOCK_PORTS: u16 = PORTS + 1;
 /// Lower ports are left to programs that use theirs by convention, this one among them.
 const LOWEST: u16 = 10_000;
 /// Where the range of outgoing sockets begins on Linux, unless the machine is configured otherwise.
@@ -34,12 +34,12 @@ const OUTGOING_FILE: &str = "/proc/sys/net/ipv4/ip_local_port_range";
 #[derive(Debug)]
 pub struct PortClaim {
     first: u16,
-    /// Stays bound, so that another claim of this stretch fails, in whichever process.
+    /// Stays bound, so that another claim of this block fails, in whichever process.
     _held: UdpSocket,
 }
 
 impl PortClaim {
-    /// Claims ports that are free for UDP and TCP, the first from a place on that `start` picks.
+    /// Claims ports that are free for UDP and TCP, the first at a position that `start` picks.
     ///
     /// # Errors
     /// If there are none.
@@ -56,22 +56,22 @@ impl PortClaim {
         Self::within(LOWEST..outgoing(&file), start, claims)
     }
 
-    /// The port at a place in the claim.
+    /// The port at an index in the claim.
     ///
     /// # Panics
-    /// If the place is not below [`PORTS`].
+    /// If the index is not below [`PORTS`].
     #[must_use]
-    pub fn port(&self, place: u16) -> u16 {
-        assert!(place < PORTS, "a claim has {PORTS} ports");
-        self.first + place
+    pub fn port(&self, index: u16) -> u16 {
+        assert!(index < PORTS, "a claim has {PORTS} ports");
+        self.first + index
     }
 
-    /// The first free stretches in the range, searched from the one that `start` picks, and wrapping around.
+    /// The first free blocks in the range, searched from the one that `start` picks, and wrapping around.
     fn within(range: Range<u16>, start: u16, claims: usize) -> anyhow::Result<Vec<Self>> {
-        let stretches = range.end.saturating_sub(range.start) / STRETCH;
-        for tried in 0..stretches {
-            let first = (start % stretches + tried) % stretches;
-            let row = (first..stretches).take(claims).map(|stretch| Self::stretch(range.start + stretch * STRETCH));
+        let blocks = range.end.saturating_sub(range.start) / BLOCK_PORTS;
+        for tried in 0..blocks {
+            let first = (start % blocks + tried) % blocks;
+            let row = (first..blocks).take(claims).map(|block| Self::claim_block(range.start + block * BLOCK_PORTS));
             if let Ok(row) = row.collect::<std::io::Result<Vec<_>>>()
                 && row.len() == claims
             {
@@ -79,14 +79,14 @@ impl PortClaim {
             }
         }
         bail!(
-            "no {STRETCH} consecutive ports between {} and {} are free for UDP and TCP; stop the programs using them",
+            "no {BLOCK_PORTS} consecutive ports between {} and {} are free for UDP and TCP; stop the programs using them",
             range.start,
             range.end
         )
     }
 
-    fn stretch(first: u16) -> std::io::Result<Self> {
-        // The port that stays bound comes first: from then on, no other claim tries the rest of the stretch.
+    fn claim_block(first: u16) -> std::io::Result<Self> {
+        // The port that stays bound comes first: from then on, no other claim tries the rest of the block.
         let held = UdpSocket::bind((Ipv4Addr::LOCALHOST, first + PORTS))?;
         for port in first..first + PORTS {
             UdpSocket::bind((Ipv4Addr::LOCALHOST, port))?;
@@ -100,7 +100,7 @@ impl PortClaim {
 /// and the usual ones are as good as any.
 fn outgoing(file: &str) -> u16 {
     let low = file.split_whitespace().next().and_then(|low| low.parse().ok());
-    low.filter(|low| *low >= LOWEST + 100 * STRETCH).unwrap_or(OUTGOING)
+    low.filter(|low| *low >= LOWEST + 100 * BLOCK_PORTS).unwrap_or(OUTGOING)
 }
 
 #[cfg(test)]
@@ -109,7 +109,7 @@ mod tests {
     use std::{collections::BTreeSet, net::TcpListener};
 
     fn ports(claim: &PortClaim) -> Vec<u16> {
-        (0..PORTS).map(|place| claim.port(place)).collect()
+        (0..PORTS).map(|index| claim.port(index)).collect()
     }
 
     /// One claim within a range.
@@ -117,11 +117,11 @@ mod tests {
         PortClaim::within(range, chance, 1).map(|mut row| row.remove(0))
     }
 
-    /// A free stretch, which only the test of this number claims.
-    fn free_stretch(test: u16) -> Range<u16> {
+    /// A free block, which only the test of this number claims.
+    fn free_block(test: u16) -> Range<u16> {
         let from = LOWEST - 1_500 * (test + 1);
         let first = within(from..from + 1_000, rand::random()).expect("free ports").port(0);
-        first..first + STRETCH
+        first..first + BLOCK_PORTS
     }
 
     #[test]
@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn a_claim_is_kept_by_who_holds_it_though_nothing_listens_there() {
-        let range = free_stretch(1);
+        let range = free_block(1);
         let claim = within(range.clone(), 0).expect("free ports");
         within(range.clone(), 0).expect_err("it is claimed");
         drop(claim);
@@ -150,17 +150,18 @@ mod tests {
     fn claims_in_a_row_are_adjacent_and_all_or_none() {
         let row = PortClaim::take_row(9, 3).expect("free ports");
         let firsts: Vec<u16> = row.iter().map(|claim| claim.port(0)).collect();
-        assert_eq!(firsts, [firsts[0], firsts[0] + STRETCH, firsts[0] + 2 * STRETCH]);
-        let range = firsts[0]..firsts[0] + 3 * STRETCH;
+        assert_eq!(firsts, [firsts[0], firsts[0] + BLOCK_PORTS, firsts[0] + 2 * BLOCK_PORTS]);
+        let range = firsts[0]..firsts[0] + 3 * BLOCK_PORTS;
         drop(row);
-        let middle = PortClaim::within(range.start + STRETCH..range.start + 2 * STRETCH, 0, 1).expect("it is free");
+        let middle =
+            PortClaim::within(range.start + BLOCK_PORTS..range.start + 2 * BLOCK_PORTS, 0, 1).expect("it is free");
         assert!(PortClaim::within(range, 0, 3).is_err());
         drop(middle);
     }
 
     #[test]
     fn a_stretch_with_a_taken_port_is_passed_over_whichever_it_is() {
-        let range = free_stretch(2);
+        let range = free_block(2);
         let wide = range.start..range.start + 900;
         for port in [range.start, range.end - 2, range.end - 1] {
             let taken = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).expect("a free port");
@@ -175,7 +176,7 @@ mod tests {
 
     #[test]
     fn where_none_is_free_the_range_is_named() {
-        let range = free_stretch(3);
+        let range = free_block(3);
         let _taken = UdpSocket::bind((Ipv4Addr::LOCALHOST, range.start + 3)).expect("a free port");
         for chance in [0, 1, u16::MAX] {
             let error = within(range.clone(), chance).expect_err("one is taken").to_string();

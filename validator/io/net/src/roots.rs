@@ -8,8 +8,9 @@ use sundog_light::{HeaderPage, wire};
 use sundog_runtime::snapshot::PART_BYTES_MAX;
 use sundog_types::Slot;
 
-/// How long connecting may take, and a whole answer.
-const PATIENCE: [Duration; 2] = [Duration::from_secs(15), Duration::from_secs(60)];
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
+/// How long a request may take, up to the last byte of its response.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const LIST_BYTES_MAX: u64 = 4_096;
 
 /// A client of one node.
@@ -23,9 +24,11 @@ impl Roots {
     /// That of the node that serves JSON-RPC at a URL.
     #[must_use]
     pub fn new(url: &str) -> Self {
-        let [begin, end] = PATIENCE.map(Some);
         // A peer must not be able to send this node elsewhere.
-        let config = crate::proxy::agent_config(url).max_redirects(0).timeout_connect(begin).timeout_global(end);
+        let config = crate::proxy::agent_config(url)
+            .max_redirects(0)
+            .timeout_connect(Some(CONNECT_TIMEOUT))
+            .timeout_global(Some(REQUEST_TIMEOUT));
         Self { agent: config.build().into(), url: format!("{}/roots", url.trim_end_matches('/')) }
     }
 

@@ -14,7 +14,7 @@ const BUFFER_BYTES: usize = 4 << 20;
 /// The setting that caps them.
 const BUFFER_SYSCTL: &str = if cfg!(target_os = "macos") { "kern.ipc.maxsockbuf" } else { "net.core.rmem_max" };
 /// How many UDP ports offered by the system are tried for TCP, too.
-const TWINS_TRIED: usize = 64;
+const PORT_ATTEMPTS_MAX: usize = 64;
 /// How long a local server may take to accept a connection, when a port is checked.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(200);
 
@@ -245,7 +245,7 @@ impl Service {
             Transport::Udp => self.udp.insert(udp(at, self.key)?).local_addr(),
             Transport::Tcp => self.tcp.insert(tcp(at, self.key)?).local_addr(),
             Transport::Both => {
-                let (socket, listener) = twins(at, self.key)?;
+                let (socket, listener) = udp_and_tcp(at, self.key)?;
                 self.tcp = Some(listener);
                 self.udp.insert(socket).local_addr()
             }
@@ -344,14 +344,14 @@ fn is_served(mut at: SocketAddr) -> bool {
 }
 
 /// A UDP socket and a TCP listener with the same port number.
-fn twins(at: SocketAddr, key: &str) -> anyhow::Result<(UdpSocket, TcpListener)> {
+fn udp_and_tcp(at: SocketAddr, key: &str) -> anyhow::Result<(UdpSocket, TcpListener)> {
     if at.port() != 0 {
         return Ok((udp(at, key)?, tcp(at, key)?));
     }
-    for _ in 0..TWINS_TRIED {
+    for _ in 0..PORT_ATTEMPTS_MAX {
         let chosen = udp(at, key)?;
-        if let Ok(twin) = tcp(chosen.local_addr()?, key) {
-            return Ok((chosen, twin));
+        if let Ok(listener) = tcp(chosen.local_addr()?, key) {
+            return Ok((chosen, listener));
         }
     }
     bail!("the OS found no port that is free for both UDP and TCP; choose a free one with --{key}")
@@ -389,7 +389,7 @@ mod tests {
 
     #[test]
     fn a_tcp_port_that_is_taken_is_named() {
-        let (udp, tcp) = twins((IP, 0).into(), "serve-repair-port").expect("a free port");
+        let (udp, tcp) = udp_and_tcp((IP, 0).into(), "serve-repair-port").expect("a free port");
         let port = tcp.local_addr().expect("bound").port();
         drop(udp);
         let ports = Ports { serve_repair: Some(port), ..Ports::default() };

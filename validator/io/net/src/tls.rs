@@ -158,8 +158,8 @@ pub fn hmac_sha256(key: &[u8], message: &[u8]) -> [u8; 32] {
 fn provider() -> Arc<CryptoProvider> {
     let mut provider = rustls::crypto::ring::default_provider();
     let all = provider.signature_verification_algorithms.mapping;
-    let place = all.iter().position(|(scheme, _)| *scheme == SignatureScheme::ED25519).expect("ring knows Ed25519");
-    let mapping = &all[place..=place];
+    let index = all.iter().position(|(scheme, _)| *scheme == SignatureScheme::ED25519).expect("ring knows Ed25519");
+    let mapping = &all[index..=index];
     provider.signature_verification_algorithms = WebPkiSupportedAlgorithms { all: mapping[0].1, mapping };
     Arc::new(provider)
 }
@@ -184,12 +184,12 @@ pub fn tcp_identity(connection: &rustls::CommonState, alpn: &[u8]) -> Option<Pub
 /// a trap.
 #[must_use]
 pub fn identity_of(certificate: &[u8]) -> Option<Pubkey> {
-    let mut places = certificate.windows(SPKI_PREFIX.len()).enumerate().filter(|(_, w)| *w == SPKI_PREFIX);
-    let (place, _) = places.next()?;
-    if places.next().is_some() {
+    let mut matches = certificate.windows(SPKI_PREFIX.len()).enumerate().filter(|(_, w)| *w == SPKI_PREFIX);
+    let (index, _) = matches.next()?;
+    if matches.next().is_some() {
         return None;
     }
-    let start = place + SPKI_PREFIX.len();
+    let start = index + SPKI_PREFIX.len();
     let key: [u8; 32] = certificate.get(start..start + 32)?.try_into().ok()?;
     Some(Pubkey::new_from_array(key))
 }

@@ -123,7 +123,7 @@ impl<T> FairQueue<T> {
     }
 
     /// Ends a turn, and returns the request that gets it next.
-    pub(crate) fn pass_on(&mut self) -> Option<(Arc<Client>, T)> {
+    pub(crate) fn hand_over(&mut self) -> Option<(Arc<Client>, T)> {
         let Some(((clock, _), next)) = self.waiting.pop_first() else {
             self.free += 1;
             return None;
@@ -166,9 +166,9 @@ impl Turns {
     }
 
     /// Passes a turn that ended on to the next client.
-    fn pass_on(self: &Arc<Self>) {
+    fn hand_over(self: &Arc<Self>) {
         loop {
-            let Some((client, give)) = lock(&self.0).pass_on() else { return };
+            let Some((client, give)) = lock(&self.0).hand_over() else { return };
             let Err(mut unused) = give.send(self.turn(client)) else { return };
             // The client has disconnected.
             unused.turns = None;
@@ -180,7 +180,7 @@ impl Drop for Turn {
     fn drop(&mut self) {
         let Some(turns) = self.turns.take() else { return };
         lock(&turns.0).charge(&self.client, self.since.elapsed());
-        turns.pass_on();
+        turns.hand_over();
     }
 }
 
@@ -267,7 +267,7 @@ mod tests {
         for _ in 0..40 {
             assert!(queue.enter(&Client::new(&budget), "new").is_err());
             queue.charge(&running, TURN);
-            let (client, name) = queue.pass_on().expect("somebody waits");
+            let (client, name) = queue.hand_over().expect("somebody waits");
             running = client;
             served.push(name);
         }

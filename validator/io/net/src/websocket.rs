@@ -58,9 +58,9 @@ const MESSAGE_BYTES_MAX: usize = 50 * 1024;
 /// memory counts towards the budget.
 const UNSENT_MAX: usize = 65_536;
 /// Why a WebSocket is closed, as its client is told.
-const UNREAD: &str = "too many notifications are queued for this client; read faster or use fewer subscriptions";
+const QUEUE_FULL: &str = "too many notifications are queued for this client; read faster or use fewer subscriptions";
 pub const NO_ROOM: &str = "the node has no capacity for this client or its notifications; try again";
-const NEEDED: &str = "this client's unread notifications use memory that other clients need";
+const MEMORY_NEEDED: &str = "this client's unread notifications use memory that other clients need";
 /// A longer message is split into frames of this many bytes, each made when the socket has taken the one before.
 const FRAME_BYTES: usize = 32 * 1024;
 /// The read buffer of every WebSocket, in bytes: requests are short.
@@ -68,7 +68,7 @@ const READ_BUFFER_BYTES: usize = 8 * 1024;
 /// Unsent bytes of a WebSocket: a frame, and the pongs for a client that pings without reading.
 const WRITE_BUFFER_BYTES_MAX: usize = 2 * FRAME_BYTES;
 /// How long the closing handshake may take.
-const GOODBYE: Duration = Duration::from_secs(2);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Inputs that may wait for the subscriptions' thread. Each WebSocket has at most one message among them.
 const INPUTS_MAX: usize = 16_384;
 /// A client that has taken no message for this long, in milliseconds, is closed when others need the memory.
@@ -97,7 +97,7 @@ struct SocketState {
     /// Notified when the last message has been answered.
     answered: Notify,
     /// Notified when the WebSocket is to be closed at once.
-    cut: Notify,
+    disconnect: Notify,
     /// Why it is to be closed.
     why: OnceLock<&'static str>,
     /// Since when a message has been waiting, in milliseconds on the clock; 0 if none is.
@@ -106,7 +106,7 @@ struct SocketState {
 
 impl Sockets {
     /// Hands in an input that must not be lost: a WebSocket whose end went unnoticed would keep its place for ever.
-    async fn tell(&self, mut input: SubscriptionInput) {
+    async fn submit(&self, mut input: SubscriptionInput) {
         while let Err(TrySendError::Full(again)) = self.inputs.try_send(input) {
             input = again;
             tokio::time::sleep(Duration::from_millis(10)).await;
@@ -117,10 +117,10 @@ impl Sockets {
         1 + self.clock.now().mono_us / 1_000
     }
 
-    fn cut(&self, connection: u64, why: &'static str) {
+    fn disconnect(&self, connection: u64, why: &'static str) {
         if let Some((_, open)) = self.open.remove(&connection) {
             let _ = open.state.why.set(why);
-            open.state.cut.notify_one();
+            open.state.disconnect.notify_one();
         }
     }
 
@@ -130,22 +130,22 @@ impl Sockets {
         let _ = open.state.behind_ms.compare_exchange(0, self.now_ms(), Ordering::Relaxed, Ordering::Relaxed);
         drop(open);
         if sent.is_err() {
-            self.cut(connection, UNREAD);
+            self.disconnect(connection, QUEUE_FULL);
         }
     }
 
     /// Closes the client that has taken nothing for longest, because others need the memory that is held for it.
-    fn cut_slowest(&self) {
+    fn disconnect_slowest(&self) {
         let behind = |open: &Open| open.state.behind_ms.load(Ordering::Relaxed);
         let slowest = self.open.iter().map(|open| (behind(&open), *open.key())).filter(|(since, _)| *since > 0).min();
         if let Some((_, slowest)) = slowest.filter(|(since, _)| since + BEHIND_MS <= self.now_ms()) {
             tracing::info!("closed a slow WebSocket client to free the memory held by its unread messages");
-            self.cut(slowest, NEEDED);
+            self.disconnect(slowest, MEMORY_NEEDED);
         }
     }
 
     /// Keeps WebSockets with subscriptions from counting as idle, however little there is to tell.
-    fn settle(&self, subscriptions: &Subscriptions) {
+    fn update_busy(&self, subscriptions: &Subscriptions) {
         for mut open in self.open.iter_mut() {
             let subscribed = subscriptions.of_connection(*open.key()) > 0;
             if subscribed != open.held.is_some() {
@@ -205,7 +205,7 @@ async fn listen(mut news: broadcast::Receiver<impl Clone + Into<Notice>>, socket
             Ok(Notice::HangUp) => {
                 let open: Vec<u64> = sockets.open.iter().map(|open| *open.key()).collect();
                 open.into_iter()
-                    .for_each(|connection| sockets.cut(connection, "the hang-up fault is active on this node"));
+                    .for_each(|connection| sockets.disconnect(connection, "the hang-up fault is active on this node"));
                 continue;
             }
             Err(broadcast::error::RecvError::Lagged(_)) => continue,
@@ -222,17 +222,17 @@ fn notify(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>
     let mut out = Vec::new();
     for input in inputs {
         let asked = if let SubscriptionInput::Text { connection, .. } = &input { Some(*connection) } else { None };
-        let settles = asked.is_some() || matches!(input, SubscriptionInput::Event(ChainEvent::Moved));
+        let may_change_busy = asked.is_some() || matches!(input, SubscriptionInput::Event(ChainEvent::Moved));
         subscriptions.handle(sockets.clock.now(), input, &mut out);
         // This comes before the response, or a newcomer could evict a client that has just been told its subscription id.
-        if settles {
-            sockets.settle(&subscriptions);
+        if may_change_busy {
+            sockets.update_busy(&subscriptions);
         }
         for effect in out.drain(..) {
             match effect {
                 SubscriptionEffect::Send { connection, text } => sockets.send(connection, text),
-                SubscriptionEffect::Close { connection } => sockets.cut(connection, NO_ROOM),
-                SubscriptionEffect::Full => sockets.cut_slowest(),
+                SubscriptionEffect::Close { connection } => sockets.disconnect(connection, NO_ROOM),
+                SubscriptionEffect::Full => sockets.disconnect_slowest(),
             }
         }
         if let Some(open) = asked.and_then(|connection| sockets.open.get(&connection)) {
@@ -254,13 +254,13 @@ async fn upgrade(
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
         if let Ok(upgraded) = upgraded.await {
-            converse(upgraded, seat, &sockets).await;
+            serve_connection(upgraded, seat, &sockets).await;
         }
     });
     response
 }
 
-async fn converse(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets) {
+async fn serve_connection(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets) {
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0)
@@ -273,10 +273,10 @@ async fn converse(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets) {
     let state = Arc::<SocketState>::default();
     let open = Open { outgoing, seat: Arc::clone(&seat), held: None, state: Arc::clone(&state) };
     sockets.open.insert(connection, open);
-    sockets.tell(SubscriptionInput::Opened(connection)).await;
+    sockets.submit(SubscriptionInput::Opened(connection)).await;
     let (mut sink, mut stream) = socket.split();
-    let farewell = tokio::select! {
-        () = state.cut.notified() => state.why.get().map(|why| close_frame(CloseCode::Again, why)),
+    let last_frame = tokio::select! {
+        () = state.disconnect.notified() => state.why.get().map(|why| close_frame(CloseCode::Again, why)),
         () = seat.asked_to_leave() => Some(if seat.is_server_closing() {
             close_frame(CloseCode::Away, "the node is shutting down")
         } else {
@@ -286,17 +286,17 @@ async fn converse(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets) {
         Err(error) = write(&mut sink, texts, &state, sockets) => close_frame_for(&error),
     };
     sockets.open.remove(&connection);
-    sockets.tell(SubscriptionInput::Closed(connection)).await;
+    sockets.submit(SubscriptionInput::Closed(connection)).await;
     let Ok(mut socket) = sink.reunite(stream) else { return };
-    let goodbye = async {
-        if farewell.is_some() {
-            let _ = socket.close(farewell).await;
+    let close = async {
+        if last_frame.is_some() {
+            let _ = socket.close(last_frame).await;
         }
         // The library queues its reply to a client's close frame, and only a flush sends it.
         let _ = socket.flush().await;
         let _ = socket.get_mut().shutdown().await;
     };
-    let _ = timeout(GOODBYE, goodbye).await;
+    let _ = timeout(CLOSE_TIMEOUT, close).await;
 }
 
 fn close_frame(code: CloseCode, reason: &str) -> CloseFrame {
@@ -335,7 +335,7 @@ async fn read(
             Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
             Message::Close(_) => break,
         };
-        sockets.tell(SubscriptionInput::Text { connection, text }).await;
+        sockets.submit(SubscriptionInput::Text { connection, text }).await;
         state.answered.notified().await;
     }
     Ok(())

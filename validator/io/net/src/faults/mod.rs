@@ -17,7 +17,7 @@
 //! - Both directions can be blocked. Everything else applies only to what is sent: loss, delay, duplicates, a rate.
 //! - Faults act on packets, below QUIC: QUIC sees a network that loses them.
 
-mod late;
+mod delay_queue;
 mod orders;
 mod quic;
 mod table;
@@ -28,7 +28,7 @@ pub use sundog_faults::{Conduct, Flow, LINE_BYTES_MAX, PeerRules, Rules, RulesEr
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use late::{Exit, Late};
+use delay_queue::{DelayedPacket, Egress};
 use std::{
     net::SocketAddr,
     sync::{
@@ -68,14 +68,14 @@ const DIVERSIONS_MAX: usize = 4_096;
 
 /// A node's fault point. All clones share it.
 #[derive(Clone, Default)]
-pub struct Faults(Option<Arc<Point>>);
+pub struct Faults(Option<Arc<Injector>>);
 
-struct Point {
+struct Injector {
     table: ArcSwap<Table>,
     conduct: ArcSwap<Conduct>,
     diversions: Mutex<Vec<Diversion>>,
     changed: watch::Sender<u64>,
-    late: mpsc::Sender<Late>,
+    delay_queue: mpsc::Sender<DelayedPacket>,
     done: [AtomicU64; Done::COUNT],
 }
 
@@ -110,13 +110,13 @@ impl Faults {
     pub fn on(rules: &Rules) -> Result<Self, RulesError> {
         let table = Table::new(rules)?;
         let (changed, _) = watch::channel(rules.order);
-        let (late, conduct) = (late::start(), ArcSwap::from_pointee(rules.conduct.clone()));
-        Ok(Self(Some(Arc::new(Point {
+        let (delay_queue, conduct) = (delay_queue::start(), ArcSwap::from_pointee(rules.conduct.clone()));
+        Ok(Self(Some(Arc::new(Injector {
             table: ArcSwap::from_pointee(table),
             conduct,
             diversions: Mutex::default(),
             changed,
-            late,
+            delay_queue,
             done: Default::default(),
         }))))
     }
@@ -126,31 +126,33 @@ impl Faults {
     /// # Errors
     /// If they cannot be followed, or faults are off; the old ones then stay in force.
     pub fn set(&self, rules: &Rules) -> Result<(), RulesError> {
-        let point = self.0.as_ref().ok_or(RulesError::Off)?;
+        let injector = self.0.as_ref().ok_or(RulesError::Off)?;
         let table = Table::new(rules)?;
         // First, since the table says that the rules are in force.
-        point.conduct.store(Arc::new(rules.conduct.clone()));
-        point.table.store(Arc::new(table));
-        point.changed.send_replace(rules.order);
+        injector.conduct.store(Arc::new(rules.conduct.clone()));
+        injector.table.store(Arc::new(table));
+        injector.changed.send_replace(rules.order);
         Ok(())
     }
 
     /// The number of the rules in force; `None` if faults are off.
     #[must_use]
     pub fn order(&self) -> Option<u64> {
-        self.0.as_ref().map(|point| point.table.load().order())
+        self.0.as_ref().map(|injector| injector.table.load().order())
     }
 
     /// Whether the rules in force do anything.
     #[must_use]
     pub fn are_active(&self) -> bool {
-        self.0.as_ref().is_some_and(|point| point.table.load().has_peers() || !point.conduct.load().faults.is_empty())
+        self.0
+            .as_ref()
+            .is_some_and(|injector| injector.table.load().has_peers() || !injector.conduct.load().faults.is_empty())
     }
 
     /// What the node itself does wrong; `None` if faults are off.
     #[must_use]
     pub fn conduct(&self) -> Option<Arc<Conduct>> {
-        self.0.as_ref().map(|point| point.conduct.load_full())
+        self.0.as_ref().map(|injector| injector.conduct.load_full())
     }
 
     /// Queues a diversion for the node's thread.
@@ -166,22 +168,22 @@ impl Faults {
     /// The diversions that were ordered since the last call, oldest first.
     #[must_use]
     pub fn take_diversions(&self) -> Vec<Diversion> {
-        self.0.as_ref().map(|point| std::mem::take(&mut *lock(&point.diversions))).unwrap_or_default()
+        self.0.as_ref().map(|injector| std::mem::take(&mut *lock(&injector.diversions))).unwrap_or_default()
     }
 
     /// How often something was done.
     #[must_use]
     pub fn done(&self, what: Done) -> u64 {
-        self.0.as_ref().map_or(0, |point| point.done[what as usize].load(Ordering::Relaxed))
+        self.0.as_ref().map_or(0, |injector| injector.done[what as usize].load(Ordering::Relaxed))
     }
 
     /// Whether a packet that has arrived is heard.
     #[must_use]
     pub fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
-        let Some(point) = &self.0 else { return true };
-        let hears = point.table.load().hears(flow, from);
+        let Some(injector) = &self.0 else { return true };
+        let hears = injector.table.load().hears(flow, from);
         if !hears {
-            point.count(Done::Unheard);
+            injector.count(Done::Unheard);
         }
         hears
     }
@@ -189,22 +191,22 @@ impl Faults {
     /// What happens to a packet that is to be sent.
     #[must_use]
     pub fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize) -> Fate {
-        let Some(point) = &self.0 else { return Fate::Now };
-        let (fate, done) = point.table.load().fate(flow, to, bytes, Instant::now());
-        done.into_iter().flatten().for_each(|what| point.count(what));
+        let Some(injector) = &self.0 else { return Fate::Now };
+        let (fate, done) = injector.table.load().fate(flow, to, bytes, Instant::now());
+        done.into_iter().flatten().for_each(|what| injector.count(what));
         fate
     }
 
     /// Sends a datagram after some time.
     pub fn send_later(&self, after: Duration, socket: &Arc<std::net::UdpSocket>, to: SocketAddr, bytes: &[u8]) {
-        self.later(after, to, Bytes::copy_from_slice(bytes), Exit::Udp(Arc::clone(socket)));
+        self.later(after, to, Bytes::copy_from_slice(bytes), Egress::Udp(Arc::clone(socket)));
     }
 
-    fn later(&self, after: Duration, to: SocketAddr, bytes: Bytes, exit: Exit) {
-        let Some(point) = &self.0 else { return };
-        let late = Late { due: Instant::now() + after, to, bytes, exit };
-        if point.late.try_send(late).is_err() {
-            point.count(Done::Overflowed);
+    fn later(&self, after: Duration, to: SocketAddr, bytes: Bytes, egress: Egress) {
+        let Some(injector) = &self.0 else { return };
+        let packet = DelayedPacket { due: Instant::now() + after, to, bytes, egress };
+        if injector.delay_queue.try_send(packet).is_err() {
+            injector.count(Done::Overflowed);
         }
     }
 
@@ -222,18 +224,18 @@ impl Faults {
     }
 
     fn refuses(&self, cuts: impl Fn(&Table) -> bool) -> bool {
-        let Some(point) = &self.0 else { return false };
-        let refused = cuts(&point.table.load());
+        let Some(injector) = &self.0 else { return false };
+        let refused = cuts(&injector.table.load());
         if refused {
-            point.count(Done::Cut);
+            injector.count(Done::Cut);
         }
         refused
     }
 
     /// Waits until connections over TCP with this identity are refused; for ever if faults are off.
     pub async fn cut(&self, flow: Flow, peer: &Pubkey) {
-        let Some(point) = &self.0 else { return std::future::pending().await };
-        let mut changed = point.changed.subscribe();
+        let Some(injector) = &self.0 else { return std::future::pending().await };
+        let mut changed = injector.changed.subscribe();
         while !self.refuses_identity(flow, peer) {
             if changed.changed().await.is_err() {
                 return std::future::pending().await;
@@ -242,7 +244,7 @@ impl Faults {
     }
 }
 
-impl Point {
+impl Injector {
     fn count(&self, what: Done) {
         self.done[what as usize].fetch_add(1, Ordering::Relaxed);
     }

@@ -1,6 +1,6 @@
 //! The fault point below QUIC: the library's socket, wrapped in rules.
 
-use super::{Fate, Faults, Flow, late::Exit};
+use super::{Fate, Faults, Flow, delay_queue::Egress};
 use bytes::Bytes;
 use quinn::{
     AsyncUdpSocket, Runtime as _, UdpPoller,
@@ -68,9 +68,9 @@ impl AsyncUdpSocket for Faulty {
             Fate::Later(first, second) => {
                 let bytes = Bytes::copy_from_slice(transmit.contents);
                 for after in [Some(first), second].into_iter().flatten() {
-                    let exit =
-                        Exit::Quic { socket: Arc::clone(&self.inner), ecn: transmit.ecn, source: transmit.src_ip };
-                    self.faults.later(after, transmit.destination, bytes.clone(), exit);
+                    let egress =
+                        Egress::Quic { socket: Arc::clone(&self.inner), ecn: transmit.ecn, source: transmit.src_ip };
+                    self.faults.later(after, transmit.destination, bytes.clone(), egress);
                 }
                 Ok(())
             }

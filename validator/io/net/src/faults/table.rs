@@ -62,10 +62,10 @@ impl Table {
     pub fn new(rules: &Rules) -> Result<Self, RulesError> {
         rules.validate()?;
         let (mut by_address, mut by_identity, mut peers) = (HashMap::new(), HashMap::new(), Vec::new());
-        for (place, peer) in rules.peers.iter().enumerate() {
+        for (index, peer) in rules.peers.iter().enumerate() {
             let identity: Pubkey = peer.identity.parse().map_err(|_| RulesError::Identity(peer.identity.clone()))?;
-            by_identity.insert(identity, place);
-            by_address.extend(peer.addresses.iter().map(|address| (canonical(*address), place)));
+            by_identity.insert(identity, index);
+            by_address.extend(peer.addresses.iter().map(|address| (canonical(*address), index)));
             peers.push(Peer {
                 unheard: Flow::ALL.map(|flow| peer.unheard.contains(&flow)),
                 outbound: Flow::ALL.map(|flow| peer.outbound.get(&flow).copied()),
@@ -96,7 +96,7 @@ impl Table {
     }
 
     pub fn cuts_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
-        self.by_identity.get(peer).is_some_and(|place| self.peers[*place].cut(flow))
+        self.by_identity.get(peer).is_some_and(|index| self.peers[*index].cut(flow))
     }
 
     /// What happens to a packet, and what is to be counted for it.

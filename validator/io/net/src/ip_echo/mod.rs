@@ -90,10 +90,10 @@ mod tests {
         let expected = [0, 0, 0, 0, 0x40, 0x1F, 0, 0, 0, 0, 0, 0, 1, 0, 2, 0, 3, 0, 0x41, 0x1F, b'\n'];
         assert_eq!(bytes, expected);
         assert_eq!(Request::decode(&bytes), Some(request));
-        for (place, value) in [(0, b'G'), (3, 1), (20, 0)] {
+        for (index, value) in [(0, b'G'), (3, 1), (20, 0)] {
             let mut bad = bytes;
-            bad[place] = value;
-            assert_eq!(Request::decode(&bad), None, "byte {place}");
+            bad[index] = value;
+            assert_eq!(Request::decode(&bad), None, "byte {index}");
         }
     }
 
@@ -118,10 +118,10 @@ mod tests {
         for length in 0..15 {
             assert_eq!(Answer::decode(&whole[..length]), None, "{length} bytes");
         }
-        for place in 0..whole.len() {
+        for index in 0..whole.len() {
             for value in [1, 2, 0x7F, 0xFF] {
                 let mut bad = whole;
-                bad[place] = value;
+                bad[index] = value;
                 let _ = Answer::decode(&bad);
             }
         }

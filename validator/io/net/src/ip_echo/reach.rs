@@ -10,9 +10,9 @@ use std::{
 /// How often a port is tried, since a datagram may get lost.
 const TRIES: usize = 3;
 /// How long a byte may still be under way after the answer came.
-const UNDER_WAY: Duration = Duration::from_secs(1);
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a socket is checked.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Ports whose reachability is checked, each with the setting that chooses it.
 #[derive(Debug)]
@@ -45,13 +45,13 @@ impl fmt::Display for Unreached {
 /// If that node gives no answer at all.
 pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreached>, EchoError> {
     // First without ports: if the node does not answer even then, a missing answer later would say nothing about ports.
-    patiently(address, &[], &[])?;
+    ask_with_retries(address, &[], &[])?;
     let mut silent = Vec::new();
     for group in ports.udp.chunks(PORTS_MAX) {
         silent.extend(silent_udp(address, group)?);
     }
     for (key, port) in ports.tcp {
-        if patiently(address, &[*port], &[]).is_err() {
+        if ask_with_retries(address, &[*port], &[]).is_err() {
             silent.push(Unreached { protocol: "TCP", port: *port, key });
         }
     }
@@ -59,7 +59,7 @@ pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreach
 }
 
 /// Asks until there is an answer: the other node may be busy with a neighbour of ours.
-fn patiently(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<(), EchoError> {
+fn ask_with_retries(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<(), EchoError> {
     let mut last = Ok(());
     for _ in 0..TRIES {
         last = ask(address, tcp, udp).map(|_| ());
@@ -76,11 +76,11 @@ fn silent_udp(address: SocketAddr, sockets: &[(&'static str, &UdpSocket)]) -> Re
     let mut waiting: Vec<_> = sockets.to_vec();
     for _ in 0..TRIES {
         let ports: Vec<u16> = waiting.iter().map(|(_, socket)| port(socket)).collect();
-        patiently(address, &[], &ports)?;
-        let deadline = Instant::now() + UNDER_WAY;
+        ask_with_retries(address, &[], &ports)?;
+        let deadline = Instant::now() + DELIVERY_TIMEOUT;
         while !waiting.is_empty() && Instant::now() < deadline {
             waiting.retain(|(_, socket)| !received(socket, address));
-            std::thread::sleep(LOOK_EVERY);
+            std::thread::sleep(POLL_INTERVAL);
         }
         if waiting.is_empty() {
             break;

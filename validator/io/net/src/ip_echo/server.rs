@@ -21,7 +21,7 @@ use tokio::{
 pub const CONNECTIONS_MAX: usize = 2_048;
 
 /// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// How many bytes are read from a web client before its connection is closed.
 const WEB_BYTES_MAX: u64 = 8_192;
@@ -31,25 +31,25 @@ const NO_WEB_SERVER: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/pl
 
 /// Addresses that have a question open. Each may have one, except loopback, where many nodes may run.
 #[derive(Clone, Default)]
-struct Busy(Arc<Mutex<BTreeSet<IpAddr>>>);
+struct ActiveAddresses(Arc<Mutex<BTreeSet<IpAddr>>>);
 
 /// The open question of an address, which may ask another when this is dropped.
-struct Turn {
-    busy: Busy,
+struct AddressPermit {
+    active: ActiveAddresses,
     ip: IpAddr,
 }
 
-impl Busy {
+impl ActiveAddresses {
     /// At most [`CONNECTIONS_MAX`] addresses are listed: each has a connection.
-    fn turn(&self, ip: IpAddr) -> Option<Turn> {
+    fn try_acquire(&self, ip: IpAddr) -> Option<AddressPermit> {
         let free = ip.is_loopback() || lock(&self.0).insert(ip);
-        free.then(|| Turn { busy: self.clone(), ip })
+        free.then(|| AddressPermit { active: self.clone(), ip })
     }
 }
 
-impl Drop for Turn {
+impl Drop for AddressPermit {
     fn drop(&mut self) {
-        lock(&self.busy.0).remove(&self.ip);
+        lock(&self.active.0).remove(&self.ip);
     }
 }
 
@@ -64,18 +64,18 @@ async fn serve_at_most(
     shred_version: u16,
     traffic: Arc<Traffic>,
 ) -> io::Result<()> {
-    let places = Arc::new(Semaphore::new(connections));
-    let busy = Busy::default();
+    let permits = Arc::new(Semaphore::new(connections));
+    let active = ActiveAddresses::default();
     loop {
         let Ok((stream, from)) = listener.accept().await else {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };
-        let Ok(place) = Arc::clone(&places).try_acquire_owned() else {
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else {
             traffic.refuse(Refused::Connection);
             continue;
         };
-        let Some(turn) = busy.turn(from.ip().to_canonical()) else {
+        let Some(address_permit) = active.try_acquire(from.ip().to_canonical()) else {
             traffic.refuse(Refused::ConnectionOfAddress);
             continue;
         };
@@ -85,7 +85,7 @@ async fn serve_at_most(
             if !matches!(answered, Ok(Ok(()))) {
                 traffic.refuse(Refused::Stream);
             }
-            drop((place, turn));
+            drop((permit, address_permit));
         });
     }
 }
@@ -219,15 +219,15 @@ mod tests {
 
     #[test]
     fn an_address_has_one_turn_at_a_time_but_loopback_many() {
-        let busy = Busy::default();
+        let active = ActiveAddresses::default();
         let far = IpAddr::from([203, 0, 113, 9]);
-        let turn = busy.turn(far).expect("the first");
-        assert!(busy.turn(far).is_none());
-        assert!(busy.turn([203, 0, 113, 8].into()).is_some());
-        drop(turn);
-        assert!(busy.turn(far).is_some());
+        let address_permit = active.try_acquire(far).expect("the first");
+        assert!(active.try_acquire(far).is_none());
+        assert!(active.try_acquire([203, 0, 113, 8].into()).is_some());
+        drop(address_permit);
+        assert!(active.try_acquire(far).is_some());
         let here = IpAddr::from([127, 0, 0, 1]);
-        let turns: Vec<_> = (0..CONNECTIONS_MAX + 1).filter_map(|_| busy.turn(here)).collect();
-        assert_eq!(turns.len(), CONNECTIONS_MAX + 1, "the capacity of all is the semaphore's");
+        let permits: Vec<_> = (0..CONNECTIONS_MAX + 1).filter_map(|_| active.try_acquire(here)).collect();
+        assert_eq!(permits.len(), CONNECTIONS_MAX + 1, "the capacity of all is the semaphore's");
     }
 }

@@ -8,9 +8,9 @@ use sundog_queries::Gathered;
 use sundog_telemetry::{Batch, Diagnosis, Numbering};
 
 /// How long notes and answers may take.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// How long an order may take: a restarted node opens its ledger first.
-const ORDER_PATIENCE: Duration = Duration::from_secs(70);
+const ORDER_TIMEOUT: Duration = Duration::from_secs(70);
 
 /// The server of a page.
 #[derive(Clone)]
@@ -29,13 +29,13 @@ impl Remote {
         let (url, rest) = link.split_once('#').unwrap_or((link, ""));
         let url = url.trim_end_matches('/').trim_end_matches("/metrics").to_owned();
         let token = rest.split('&').find_map(|part| part.strip_prefix("token=")).map(str::to_owned);
-        Self { client: Client::patient(&url, PATIENCE), url, token, next: 0, numbering: Numbering::default() }
+        Self { client: Client::patient(&url, TIMEOUT), url, token, next: 0, numbering: Numbering::default() }
     }
 
     /// The same for a localnet's dashboard, which responds only after it has waited for its own silent nodes.
     #[must_use]
     pub fn relaying(self) -> Self {
-        Self { client: Client::patient(&self.url, 3 * PATIENCE), ..self }
+        Self { client: Client::patient(&self.url, 3 * TIMEOUT), ..self }
     }
 
     /// The link to the page. A browser does not send what follows the `#`, so the token gets into no log.
@@ -104,7 +104,7 @@ impl Remote {
         let request = ureq::post(format!("{}/watch/act", self.url))
             .header(TOKEN_HEADER, self.token.as_deref().unwrap_or_default());
         let request =
-            request.config().timeout_global(Some(ORDER_PATIENCE)).http_status_as_error(false).proxy(None).build();
+            request.config().timeout_global(Some(ORDER_TIMEOUT)).http_status_as_error(false).proxy(None).build();
         let text = request.send_json(order).and_then(|mut answer| answer.body_mut().read_to_string());
         let message = text.unwrap_or_else(|error| format!("the localnet is not responding: {error}"));
         serde_json::from_str(&message).unwrap_or(Outcome { ok: false, message })

@@ -2,7 +2,7 @@
 
 use super::{
     Closing, Dialer, Port, Protocol,
-    guests::{Evicted, Guests, OverLimit, SharedBucket},
+    connection_table::{ConnectionTable, Evicted, OverLimit, SharedBucket},
     throttle::Throttle,
     transport::TRANSACTION_BYTES_MAX,
 };
@@ -39,7 +39,7 @@ pub struct Acceptor {
     inbox: Arc<dyn Inbox>,
     stake_of: Arc<PeerStakeOf>,
     dialer: Arc<Dialer>,
-    guests: Mutex<Guests<Connection>>,
+    table: Mutex<ConnectionTable<Connection>>,
     clients: Throttle,
 }
 
@@ -51,8 +51,8 @@ impl Acceptor {
             Protocol::Turbine | Protocol::Votes => OverLimit::Replace,
             Protocol::Tpu => OverLimit::Refuse,
         };
-        let guests = Mutex::new(Guests::new(port.limits, over_limit));
-        Arc::new(Self { port, clock: Clock::start(), inbox, stake_of, dialer, guests, clients: Throttle::new() })
+        let table = Mutex::new(ConnectionTable::new(port.limits, over_limit));
+        Arc::new(Self { port, clock: Clock::start(), inbox, stake_of, dialer, table, clients: Throttle::new() })
     }
 
     /// Accepts until the endpoint is closed.
@@ -73,7 +73,7 @@ impl Acceptor {
                     },
                     _ => acceptor.port.traffic.refuse(Refused::Handshake),
                 }
-                lock(&acceptor.guests).leave(number);
+                lock(&acceptor.table).leave(number);
             });
         }
     }
@@ -87,7 +87,7 @@ impl Acceptor {
             return None;
         }
         let address = incoming.remote_address().ip().to_canonical();
-        let greeted = lock(&self.guests).greet(address);
+        let greeted = lock(&self.table).greet(address);
         match greeted {
             Ok((number, leaves)) => {
                 self.dismiss(leaves);
@@ -118,7 +118,7 @@ impl Acceptor {
             return;
         };
         let staked = (self.stake_of)(&peer).stake > 0;
-        let entered = lock(&self.guests).enter(number, peer, staked, connection.clone());
+        let entered = lock(&self.table).enter(number, peer, staked, connection.clone());
         let bucket = match entered {
             Ok((bucket, leaves)) => {
                 self.dismiss(leaves);
@@ -163,7 +163,7 @@ impl Acceptor {
             }
             if is_due {
                 since = now;
-                lock(&self.guests).sends(number, false);
+                lock(&self.table).sends(number, false);
                 if let Some(registry) = self.port.turbine_registry() {
                     registry.mark_heard(registry.now(), &peer);
                 }
@@ -195,7 +195,7 @@ impl Acceptor {
     async fn streams(&self, connection: &Connection, peer: Pubkey, number: u64) {
         let mut packets = Vec::new();
         while let Ok(stream) = connection.accept_uni().await {
-            lock(&self.guests).sends(number, true);
+            lock(&self.table).sends(number, true);
             let (mut next, mut read) = (Some(stream), 0);
             while let Some(stream) = next {
                 if !self.read_in(stream, peer, &mut packets).await {
@@ -209,7 +209,7 @@ impl Acceptor {
                 next = more.then(|| connection.accept_uni().now_or_never()).flatten().and_then(Result::ok);
             }
             self.hand_in(peer, &mut packets);
-            lock(&self.guests).sends(number, false);
+            lock(&self.table).sends(number, false);
             if !(self.stake_of)(&peer).known {
                 self.clients.pay(read, || self.inbox.client_interval()).await;
             }

@@ -2,7 +2,7 @@
 
 use super::{
     Closing, Port, Protocol,
-    links::{Dial, Key, Links, Sending},
+    connection_cache::{ConnectionCache, Dial, Key, Sending},
     mtu,
     transport::SEND_BUFFER_BYTES,
 };
@@ -36,7 +36,7 @@ const STREAMS_WAITING_MAX: usize = 16_384;
 /// peer that leaves its buffer full for long is disconnected.
 pub struct Dialer {
     port: Port,
-    links: Mutex<Links<Connection>>,
+    cache: Mutex<ConnectionCache<Connection>>,
     streams: Arc<Semaphore>,
     /// For each connection on which transactions wait, the turn to send. So there are no more than these.
     turns: Mutex<HashMap<usize, Arc<Semaphore>>>,
@@ -47,14 +47,15 @@ impl Dialer {
     /// A dialer with no connections. It must be made inside a Tokio runtime.
     #[must_use]
     pub fn new(port: Port) -> Arc<Self> {
-        let (links, streams) = (Mutex::new(Links::new(port.limits)), Arc::new(Semaphore::new(STREAMS_WAITING_MAX)));
-        Arc::new(Self { port, links, streams, turns: Mutex::default(), runtime: tokio::runtime::Handle::current() })
+        let (cache, streams) =
+            (Mutex::new(ConnectionCache::new(port.limits)), Arc::new(Semaphore::new(STREAMS_WAITING_MAX)));
+        Arc::new(Self { port, cache, streams, turns: Mutex::default(), runtime: tokio::runtime::Handle::current() })
     }
 
     /// Links of every state: open, being opened, and failed ones that are remembered for their back-off.
     #[must_use]
     pub fn links_kept(&self) -> usize {
-        lock(&self.links).len()
+        lock(&self.cache).len()
     }
 
     /// Keeps connections to those of these peers that have the most stake, but not to `myself`, and closes connections
@@ -74,7 +75,7 @@ impl Dialer {
             chosen.truncate(most);
         }
         let chosen: HashMap<_, _> = chosen.into_iter().map(|(_, identity, to)| (identity, to)).collect();
-        let warming = lock(&self.links).warm(Instant::now(), &chosen);
+        let warming = lock(&self.cache).warm(Instant::now(), &chosen);
         self.port.traffic.lose(Unsent::Unreachable, warming.lost);
         for connection in warming.pruned {
             self.prune(&connection);
@@ -86,7 +87,7 @@ impl Dialer {
 
     /// An identity connected to this node: if the connection to it was down, it is tried again at once.
     pub fn alive(self: &Arc<Self>, identity: &Pubkey) {
-        let dials = lock(&self.links).alive(Instant::now(), identity);
+        let dials = lock(&self.cache).alive(Instant::now(), identity);
         for dial in dials {
             self.start(dial);
         }
@@ -104,7 +105,7 @@ impl Dialer {
     pub fn send_all(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, transactions: Vec<Bytes>) {
         let mut rest = transactions.into_iter();
         while let Some(bytes) = rest.next() {
-            let sending = lock(&self.links).send(Instant::now(), Key { to, expect }, (bytes, true));
+            let sending = lock(&self.cache).send(Instant::now(), Key { to, expect }, (bytes, true));
             if let Sending::Now { connection, bytes, .. } = sending {
                 return self.put_streams(&connection, std::iter::once(bytes).chain(rest).collect());
             }
@@ -133,7 +134,7 @@ impl Dialer {
             return Err(Unsent::LinksFull);
         }
 
-        let sending = lock(&self.links).send(Instant::now(), key, (bytes, waits));
+        let sending = lock(&self.cache).send(Instant::now(), key, (bytes, waits));
         self.carry_out(sending, waits)
     }
 
@@ -141,7 +142,7 @@ impl Dialer {
         match sending {
             Sending::Now { connection, dial, bytes, was_full } => {
                 if was_full && connection.datagram_send_buffer_space() >= SEND_BUFFER_BYTES / 2 {
-                    lock(&self.links).drained(&dial);
+                    lock(&self.cache).drained(&dial);
                 }
                 self.put(&connection, &dial, bytes);
             }
@@ -188,11 +189,11 @@ impl Dialer {
         let dialer = dialer.upgrade()?;
         let now = Instant::now();
         let Some(connection) = connected else {
-            let lost = lock(&dialer.links).failed(now, dial);
+            let lost = lock(&dialer.cache).failed(now, dial);
             dialer.port.traffic.lose(Unsent::Unreachable, lost);
             return None;
         };
-        let waited = lock(&dialer.links).opened(now, dial, connection.clone());
+        let waited = lock(&dialer.cache).opened(now, dial, connection.clone());
         let Some(waited) = waited else {
             dialer.prune(&connection);
             return None;
@@ -212,7 +213,7 @@ impl Dialer {
         if let Some(why) = counted {
             self.port.traffic.end(why);
         }
-        let again = lock(&self.links).ended(Instant::now(), dial, *why == ConnectionError::Reset);
+        let again = lock(&self.cache).ended(Instant::now(), dial, *why == ConnectionError::Reset);
         if let Some(dial) = again {
             self.start(dial);
         }
@@ -236,7 +237,7 @@ impl Dialer {
             Some(Err(_)) => self.port.traffic.lose(Unsent::Unreachable, 1),
             None => {
                 self.port.traffic.lose(Unsent::SlowPeer, 1);
-                if lock(&self.links).full(Instant::now(), dial) {
+                if lock(&self.cache).full(Instant::now(), dial) {
                     self.port.traffic.end(Ended::SlowPeer);
                     Closing::Slow.close(self.port.protocol, connection);
                 }
@@ -281,7 +282,7 @@ impl Dialer {
 impl Drop for Dialer {
     fn drop(&mut self) {
         let protocol = self.port.protocol;
-        for connection in lock(&self.links).connections() {
+        for connection in lock(&self.cache).connections() {
             Closing::Shutdown.close(protocol, connection);
         }
     }

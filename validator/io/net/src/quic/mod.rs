@@ -9,10 +9,10 @@
 //! ```
 
 mod acceptor;
+mod connection_cache;
+mod connection_table;
 mod dialer;
-mod guests;
 mod limits;
-mod links;
 mod mtu;
 mod throttle;
 mod transport;

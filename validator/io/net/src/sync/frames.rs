@@ -15,11 +15,11 @@ pub const LENGTH_BYTES: usize = 4;
 const STEP_BYTES: usize = 64 << 10;
 /// Steps of all accepted links together, beyond the first one of each: 32 MB. Peers that ask for blocks send little;
 /// those that send more wait their turn.
-pub const ROOM_UNITS: usize = (32 << 20) / STEP_BYTES;
+pub const SHARED_STEPS_MAX: usize = (32 << 20) / STEP_BYTES;
 /// How long a peer may be silent. Keep-alives come far more often.
-pub const IDLE: Duration = Duration::from_secs(60);
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a frame may take from its length to its last byte.
-pub const WHOLE: Duration = Duration::from_secs(60);
+pub const FRAME_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What came instead of a frame.
 #[derive(Debug, PartialEq, Eq)]
@@ -36,32 +36,32 @@ pub enum NoFrame {
 pub struct Frames<'a, R> {
     pub stream: R,
     pub bytes_max: usize,
-    /// See [`IDLE`].
-    pub idle: Duration,
-    /// See [`WHOLE`].
-    pub whole: Duration,
+    /// See [`IDLE_TIMEOUT`].
+    pub idle_timeout: Duration,
+    /// See [`FRAME_TIMEOUT`].
+    pub frame_timeout: Duration,
     /// Room that large frames share with those of other links. `None` if this link does not share it.
-    pub room: Option<&'a Arc<Semaphore>>,
+    pub frame_memory: Option<&'a Arc<Semaphore>>,
 }
 
 /// The room that a frame takes up until it is handed on.
-pub type Held = Option<OwnedSemaphorePermit>;
+pub type MemoryPermit = Option<OwnedSemaphorePermit>;
 
 impl<R: AsyncRead + Unpin> Frames<'_, R> {
     /// The next frame's body, and the room to give back once it is handed on.
-    pub async fn next(&mut self) -> Result<(Bytes, Held), NoFrame> {
+    pub async fn next(&mut self) -> Result<(Bytes, MemoryPermit), NoFrame> {
         let mut length = [0; LENGTH_BYTES];
-        let first = timeout(self.idle, self.stream.read(&mut length)).await;
+        let first = timeout(self.idle_timeout, self.stream.read(&mut length)).await;
         let got = match first.map_err(|_| NoFrame::Fault(Fault::Silent))? {
             Ok(0) => return Err(NoFrame::End),
             Ok(got) => got,
             Err(_) => return Err(NoFrame::Fault(Fault::Lost)),
         };
-        let whole = self.whole;
-        timeout(whole, self.rest(length, got)).await.unwrap_or(Err(NoFrame::Fault(Fault::Stalled)))
+        let frame_timeout = self.frame_timeout;
+        timeout(frame_timeout, self.rest(length, got)).await.unwrap_or(Err(NoFrame::Fault(Fault::Stalled)))
     }
 
-    async fn rest(&mut self, mut length: [u8; LENGTH_BYTES], got: usize) -> Result<(Bytes, Held), NoFrame> {
+    async fn rest(&mut self, mut length: [u8; LENGTH_BYTES], got: usize) -> Result<(Bytes, MemoryPermit), NoFrame> {
         let lost = |_| NoFrame::Fault(Fault::Lost);
         self.stream.read_exact(&mut length[got..]).await.map_err(lost)?;
         let claimed = u32::from_le_bytes(length);
@@ -69,11 +69,11 @@ impl<R: AsyncRead + Unpin> Frames<'_, R> {
         if length > self.bytes_max {
             return Err(NoFrame::Oversized(claimed.into()));
         }
-        let (mut body, mut held) = (BytesMut::new(), None);
+        let (mut body, mut permit) = (BytesMut::new(), None);
         while body.len() < length {
             let step = (length - body.len()).min(STEP_BYTES);
             if !body.is_empty() {
-                self.hold(&mut held).await;
+                self.reserve_step(&mut permit).await;
             }
             body.reserve(step);
             let end = body.len() + step;
@@ -85,16 +85,16 @@ impl<R: AsyncRead + Unpin> Frames<'_, R> {
                 }
             }
         }
-        Ok((body.freeze(), held))
+        Ok((body.freeze(), permit))
     }
 
     /// Waits for room for one more step.
-    async fn hold(&self, held: &mut Held) {
-        let Some(room) = self.room else { return };
-        let more = Arc::clone(room).acquire_owned().await.expect("it is never closed");
-        match held {
-            Some(held) => held.merge(more),
-            None => *held = Some(more),
+    async fn reserve_step(&self, permit: &mut MemoryPermit) {
+        let Some(frame_memory) = self.frame_memory else { return };
+        let more = Arc::clone(frame_memory).acquire_owned().await.expect("it is never closed");
+        match permit {
+            Some(permit) => permit.merge(more),
+            None => *permit = Some(more),
         }
     }
 }
@@ -108,7 +108,7 @@ mod tests {
     const LONG: Duration = Duration::from_secs(60);
 
     fn frames<R>(stream: R) -> Frames<'static, R> {
-        Frames { stream, bytes_max: 1 << 20, idle: LONG, whole: LONG, room: None }
+        Frames { stream, bytes_max: 1 << 20, idle_timeout: LONG, frame_timeout: LONG, frame_memory: None }
     }
 
     async fn all(bytes: &[u8]) -> (Vec<usize>, NoFrame) {
@@ -151,24 +151,24 @@ mod tests {
     #[tokio::test]
     async fn a_silent_peer_and_one_that_stops_within_a_frame_are_given_up() {
         let (_peer, stream) = tokio::io::duplex(64);
-        let mut silent = Frames { idle: SHORT, ..frames(stream) };
+        let mut silent = Frames { idle_timeout: SHORT, ..frames(stream) };
         assert_eq!(silent.next().await.err(), Some(NoFrame::Fault(Fault::Silent)));
         let (mut peer, stream) = tokio::io::duplex(64);
         peer.write_all(&frame(40)[..30]).await.expect("room");
-        let mut stalled = Frames { whole: SHORT, ..frames(stream) };
+        let mut stalled = Frames { frame_timeout: SHORT, ..frames(stream) };
         assert_eq!(stalled.next().await.err(), Some(NoFrame::Fault(Fault::Stalled)));
     }
 
     #[tokio::test]
     async fn large_frames_share_room_and_small_ones_need_none() {
-        let room = Arc::new(Semaphore::new(2));
+        let frame_memory = Arc::new(Semaphore::new(2));
         let bytes = [frame(3 * STEP_BYTES), frame(STEP_BYTES), frame(STEP_BYTES + 1)].concat();
-        let mut limited = Frames { whole: SHORT, room: Some(&room), ..frames(&bytes[..]) };
+        let mut limited = Frames { frame_timeout: SHORT, frame_memory: Some(&frame_memory), ..frames(&bytes[..]) };
         let large = limited.next().await.expect("there is room for it");
-        assert_eq!(room.available_permits(), 0);
+        assert_eq!(frame_memory.available_permits(), 0);
         assert!(limited.next().await.is_ok(), "a small frame always has room");
         assert_eq!(limited.next().await.err(), Some(NoFrame::Fault(Fault::Stalled)), "a large one waits");
         drop(large);
-        assert_eq!(room.available_permits(), 2);
+        assert_eq!(frame_memory.available_permits(), 2);
     }
 }

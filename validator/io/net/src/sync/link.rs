@@ -2,7 +2,7 @@
 
 use super::{
     Fault, Owner,
-    frames::{Frames, IDLE, LENGTH_BYTES, NoFrame, WHOLE},
+    frames::{FRAME_TIMEOUT, Frames, IDLE_TIMEOUT, LENGTH_BYTES, NoFrame},
 };
 use crate::traffic::TrafficKind;
 use bytes::Bytes;
@@ -27,9 +27,9 @@ const QUEUE_FRAMES_MAX: usize = 256;
 /// with a line of 100 Mbit/s reads in six seconds.
 const QUEUE_BYTES_MAX: usize = 64 << 20;
 /// How long one frame may take to be written.
-const WRITE: Duration = Duration::from_secs(20);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a link that is being closed may take to write its queue and to read to the end of the peer's stream.
-const CLOSE: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The node's handle to a link. When it is dropped, the link is closed once its queue is written.
 pub struct Handle {
@@ -39,7 +39,7 @@ pub struct Handle {
 }
 
 /// What the node asks of a link.
-pub struct Orders {
+pub struct Commands {
     queue: mpsc::Receiver<Queued>,
     cut: watch::Receiver<()>,
 }
@@ -59,10 +59,10 @@ impl Drop for Queued {
 }
 
 /// The two ends between the node and a link.
-pub fn handle() -> (Handle, Orders) {
+pub fn handle() -> (Handle, Commands) {
     let (queue, queue_end) = mpsc::channel(QUEUE_FRAMES_MAX);
     let (cut, cut_end) = watch::channel(());
-    (Handle { queue, queued: Arc::default(), cut }, Orders { queue: queue_end, cut: cut_end })
+    (Handle { queue, queued: Arc::default(), cut }, Commands { queue: queue_end, cut: cut_end })
 }
 
 impl Handle {
@@ -101,11 +101,11 @@ pub struct Link<'a> {
     pub id: LinkId,
     pub owner: &'a Owner,
     pub frame_bytes_max: usize,
-    pub room: Option<&'a Arc<Semaphore>>,
+    pub frame_memory: Option<&'a Arc<Semaphore>>,
 }
 
 /// Why reading and writing side by side came to an end.
-enum First {
+enum Stop {
     /// The link ends at once.
     Ended(Ended),
     /// Nothing more is handed to the node, but what is queued is still written.
@@ -114,58 +114,64 @@ enum First {
 
 impl Link<'_> {
     /// Reads and writes until the link ends.
-    pub async fn run(self, stream: impl AsyncRead + AsyncWrite, orders: Orders) -> Ended {
+    pub async fn run(self, stream: impl AsyncRead + AsyncWrite, commands: Commands) -> Ended {
         let (mut read, write) = tokio::io::split(stream);
-        let mut cut = orders.cut;
-        let mut writing = pin!(self.write(write, orders.queue));
+        let mut cut = commands.cut;
+        let mut writing = pin!(self.write(write, commands.queue));
         let mut written = false;
-        let first = tokio::select! {
-            first = self.read(&mut read) => first,
+        let stop = tokio::select! {
+            stop = self.read(&mut read) => stop,
             ended = &mut writing => {
                 written = true;
-                if ended == Ended::Over { First::Closing(ended) } else { First::Ended(ended) }
+                if ended == Ended::Over { Stop::Closing(ended) } else { Stop::Ended(ended) }
             }
-            order = cut.changed() => match order {
-                Ok(()) => First::Ended(Ended::Over),
-                Err(_) => First::Closing(Ended::Over),
+            command = cut.changed() => match command {
+                Ok(()) => Stop::Ended(Ended::Over),
+                Err(_) => Stop::Closing(Ended::Over),
             },
         };
-        let ended = match first {
-            First::Ended(ended) => return ended,
-            First::Closing(ended) => ended,
+        let ended = match stop {
+            Stop::Ended(ended) => return ended,
+            Stop::Closing(ended) => ended,
         };
         // What still arrives is read and dropped. Unread bytes would make TCP reset the connection, and a refusal on
         // its way to the peer would be lost.
-        let last_words = async {
+        let flush = async {
             if !written {
                 writing.await;
             }
         };
-        let finishing = async { tokio::join!(last_words, forget(read)) };
+        let finishing = async { tokio::join!(flush, discard(read)) };
         tokio::select! {
-            _ = timeout(CLOSE, finishing) => {}
+            _ = timeout(CLOSE_TIMEOUT, finishing) => {}
             Ok(()) = cut.changed() => {}
         }
         ended
     }
 
-    async fn read(&self, stream: impl AsyncRead + Unpin) -> First {
+    async fn read(&self, stream: impl AsyncRead + Unpin) -> Stop {
         let bytes_max = self.frame_bytes_max;
-        let mut frames = Frames { stream, bytes_max, idle: IDLE, whole: WHOLE, room: self.room };
+        let mut frames = Frames {
+            stream,
+            bytes_max,
+            idle_timeout: IDLE_TIMEOUT,
+            frame_timeout: FRAME_TIMEOUT,
+            frame_memory: self.frame_memory,
+        };
         loop {
             let link = self.id;
             match frames.next().await {
-                Ok((bytes, _held)) => {
+                Ok((bytes, _memory)) => {
                     self.owner.traffic.count(TrafficKind::SyncTcpIn, LENGTH_BYTES + bytes.len());
                     if !self.owner.inbox.sync(Input::Frame { link, bytes }).await {
-                        return First::Ended(Ended::Over);
+                        return Stop::Ended(Ended::Over);
                     }
                 }
-                Err(NoFrame::End) => return First::Ended(Ended::Over),
-                Err(NoFrame::Fault(fault)) => return First::Ended(Ended::Fault(fault)),
+                Err(NoFrame::End) => return Stop::Ended(Ended::Over),
+                Err(NoFrame::Fault(fault)) => return Stop::Ended(Ended::Fault(fault)),
                 Err(NoFrame::Oversized(bytes)) => {
                     self.owner.inbox.sync(Input::Oversized { link, bytes }).await;
-                    return First::Closing(Ended::Fault(Fault::Oversized));
+                    return Stop::Closing(Ended::Fault(Fault::Oversized));
                 }
             }
         }
@@ -180,19 +186,19 @@ impl Link<'_> {
                 stream.write_all(bytes).await?;
                 stream.flush().await
             };
-            match timeout(WRITE, writing).await {
+            match timeout(WRITE_TIMEOUT, writing).await {
                 Ok(Ok(())) => self.owner.traffic.count(TrafficKind::SyncTcpOut, LENGTH_BYTES + bytes.len()),
                 Ok(Err(_)) => return Ended::Fault(Fault::Lost),
                 Err(_) => return Ended::Fault(Fault::Slow),
             }
         }
-        let _ = timeout(CLOSE, stream.shutdown()).await;
+        let _ = timeout(CLOSE_TIMEOUT, stream.shutdown()).await;
         Ended::Over
     }
 }
 
 /// Reads and drops everything until the peer ends the stream.
-async fn forget(mut stream: impl AsyncRead + Unpin) {
-    let mut nothing = [0; 4_096];
-    while stream.read(&mut nothing).await.is_ok_and(|read| read > 0) {}
+async fn discard(mut stream: impl AsyncRead + Unpin) {
+    let mut ignored = [0; 4_096];
+    while stream.read(&mut ignored).await.is_ok_and(|read| read > 0) {}
 }

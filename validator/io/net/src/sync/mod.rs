@@ -16,9 +16,9 @@
 //! - Memory grows with what has arrived and what was handed over, within fixed bounds, and never with what a peer
 //!   claims.
 
+mod connection_limit;
 mod frames;
 mod link;
-mod places;
 pub mod tally;
 
 pub use tally::{Fault, Tally};
@@ -30,8 +30,8 @@ use crate::{
     traffic::Traffic,
 };
 use bytes::Bytes;
+use connection_limit::{ConnectionLimit, ConnectionPermit};
 use link::{Ended, Handle, Link};
-use places::{Place, Places};
 use std::{
     collections::BTreeMap,
     net::SocketAddr,
@@ -54,9 +54,9 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream, rustls::pki_types::Serv
 /// The protocol of bulk sync.
 pub const ALPN_SYNC: &[u8] = b"sundog-sync";
 /// How long TCP and TLS may take together until the peer is known.
-const HANDSHAKE: Duration = Duration::from_secs(5);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 /// Bytes that all links together may have queued for sending: four links' worth. Beyond it, the link with the most
 /// queued bytes is cut.
 const QUEUED_BYTES_MAX: usize = 256 << 20;
@@ -105,10 +105,10 @@ pub struct SyncNet {
     connector: Mutex<TlsConnector>,
     links: Mutex<BTreeMap<LinkId, Handle>>,
     next: AtomicU64,
-    places: Arc<Places>,
+    connection_limit: Arc<ConnectionLimit>,
     dials: Arc<Semaphore>,
     /// Room for large frames that arrive on accepted links.
-    room: Arc<Semaphore>,
+    frame_memory: Arc<Semaphore>,
     owner: Owner,
     limits: SyncLimits,
     runtime: tokio::runtime::Handle,
@@ -130,9 +130,9 @@ impl SyncNet {
             connector: Mutex::new(credentials.tls_client(ALPN_SYNC)?.into()),
             links: Mutex::default(),
             next: AtomicU64::new(1),
-            places: Places::new(limits.links_max, limits.per_address_max),
+            connection_limit: ConnectionLimit::new(limits.links_max, limits.per_address_max),
             dials: Arc::new(Semaphore::new(DIALED_MAX)),
-            room: Arc::new(Semaphore::new(frames::ROOM_UNITS)),
+            frame_memory: Arc::new(Semaphore::new(frames::SHARED_STEPS_MAX)),
             owner,
             limits,
             runtime: tokio::runtime::Handle::current(),
@@ -158,7 +158,7 @@ impl SyncNet {
         let net = Arc::clone(self);
         self.runtime.spawn(async move {
             match net.connect(peer, address).await {
-                Ok((stream, _place)) => net.live(stream, peer, Origin { address, dialed: true }).await,
+                Ok((stream, _permit)) => net.run_link(stream, peer, Origin { address, dialed: true }).await,
                 Err(fault) => {
                     net.owner.traffic.sync.count(fault);
                     net.owner.inbox.sync(Input::DialFailed { peer, address }).await;
@@ -179,14 +179,14 @@ impl SyncNet {
             (!handle.queue(frame, &self.owner.traffic.sync.queued)).then_some(Fault::Slow)
         };
         let over = || self.owner.traffic.sync.queued() > QUEUED_BYTES_MAX;
-        let loser = match fault {
+        let victim = match fault {
             Some(fault) => Some((link, fault)),
             None if over() => links.iter().max_by_key(|(_, h)| h.queued()).map(|(id, _)| (*id, Fault::Slow)),
             None => None,
         };
-        if let Some((loser, fault)) = loser {
+        if let Some((victim, fault)) = victim {
             self.owner.traffic.sync.count(fault);
-            links.remove(&loser).into_iter().for_each(Handle::cut);
+            links.remove(&victim).into_iter().for_each(Handle::cut);
         }
     }
 
@@ -198,29 +198,29 @@ impl SyncNet {
     async fn accept(self: Arc<Self>, listener: TcpListener) {
         loop {
             let Ok((stream, address)) = listener.accept().await else {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(ACCEPT_BACKOFF).await;
                 continue;
             };
-            match self.places.take(address.ip()) {
-                Ok(place) => {
-                    tokio::spawn(Arc::clone(&self).accepted(stream, address, place));
+            match self.connection_limit.try_acquire(address.ip()) {
+                Ok(permit) => {
+                    tokio::spawn(Arc::clone(&self).accepted(stream, address, permit));
                 }
                 Err(fault) => self.owner.traffic.sync.count(fault),
             }
         }
     }
 
-    async fn accepted(self: Arc<Self>, stream: TcpStream, address: SocketAddr, _place: Place) {
+    async fn accepted(self: Arc<Self>, stream: TcpStream, address: SocketAddr, _permit: ConnectionPermit) {
         let _ = stream.set_nodelay(true);
         let handshake = lock(&self.acceptor).accept(stream);
-        let Ok(Ok(stream)) = timeout(HANDSHAKE, handshake).await else {
+        let Ok(Ok(stream)) = timeout(HANDSHAKE_TIMEOUT, handshake).await else {
             return self.owner.traffic.sync.count(Fault::Handshake);
         };
         match tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) {
             Some(peer) if self.owner.faults.refuses_identity(Flow::Sync, &peer) => {
                 self.owner.traffic.sync.count(Fault::Cut)
             }
-            Some(peer) => self.live(stream.into(), peer, Origin { address, dialed: false }).await,
+            Some(peer) => self.run_link(stream.into(), peer, Origin { address, dialed: false }).await,
             None => self.owner.traffic.sync.count(Fault::NotIdentified),
         }
     }
@@ -235,7 +235,7 @@ impl SyncNet {
         {
             return Err(Fault::Cut);
         }
-        let place = Arc::clone(&self.dials).try_acquire_owned().map_err(|_| Fault::LinksFull)?;
+        let permit = Arc::clone(&self.dials).try_acquire_owned().map_err(|_| Fault::LinksFull)?;
         let name = ServerName::try_from("localhost").expect("a host's name");
         let connecting = async {
             let stream = TcpStream::connect(address).await.map_err(|_| Fault::Unreachable)?;
@@ -243,9 +243,9 @@ impl SyncNet {
             let handshake = lock(&self.connector).connect(name, stream);
             handshake.await.map_err(|_| Fault::Handshake)
         };
-        let stream = timeout(HANDSHAKE, connecting).await.map_err(|_| Fault::Unreachable)??;
+        let stream = timeout(HANDSHAKE_TIMEOUT, connecting).await.map_err(|_| Fault::Unreachable)??;
         match tls::tcp_identity(stream.get_ref().1, ALPN_SYNC) {
-            Some(peer) if peer == expect => Ok((stream.into(), place)),
+            Some(peer) if peer == expect => Ok((stream.into(), permit)),
             Some(peer) => {
                 tracing::warn!(%address, %peer, %expect, "unexpected identity at a peer's address");
                 Err(Fault::OtherIdentity)
@@ -255,9 +255,9 @@ impl SyncNet {
     }
 
     /// Runs a link whose peer is known, until it ends.
-    async fn live(&self, stream: TlsStream<TcpStream>, peer: Pubkey, origin: Origin) {
+    async fn run_link(&self, stream: TlsStream<TcpStream>, peer: Pubkey, origin: Origin) {
         let id = LinkId::new(self.next.fetch_add(1, Ordering::Relaxed));
-        let (handle, orders) = link::handle();
+        let (handle, commands) = link::handle();
         let Origin { address, dialed } = origin;
         lock(&self.links).insert(id, handle);
         let _open = self.owner.traffic.sync.open(dialed);
@@ -266,10 +266,10 @@ impl SyncNet {
                 id,
                 owner: &self.owner,
                 frame_bytes_max: self.limits.frame_bytes_max,
-                room: (!dialed).then_some(&self.room),
+                frame_memory: (!dialed).then_some(&self.frame_memory),
             };
             let ended = tokio::select! {
-                ended = link.run(stream, orders) => ended,
+                ended = link.run(stream, commands) => ended,
                 () = self.owner.faults.cut(Flow::Sync, &peer) => Ended::Fault(Fault::Cut),
             };
             match ended {

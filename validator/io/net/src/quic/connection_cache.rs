@@ -94,24 +94,24 @@ pub(super) struct Warming<C> {
 }
 
 /// The table.
-pub(super) struct Links<C> {
+pub(super) struct ConnectionCache<C> {
     limits: QuicLimits,
-    table: HashMap<Key, Link<C>>,
+    links: HashMap<Key, Link<C>>,
     /// Messages in all links that are being opened.
     waiting: usize,
     attempts: Attempt,
 }
 
-impl<C: Clone> Links<C> {
+impl<C: Clone> ConnectionCache<C> {
     pub fn new(limits: QuicLimits) -> Self {
-        Self { limits, table: HashMap::new(), waiting: 0, attempts: 0 }
+        Self { limits, links: HashMap::new(), waiting: 0, attempts: 0 }
     }
 
     /// Takes a message for an address. If it cannot go at once, it is kept for the connection if `waits` says so, and
     /// lost otherwise.
     pub fn send(&mut self, now: Instant, key: Key, (bytes, waits): (Bytes, bool)) -> Sending<C> {
         let room = waits && self.waiting < self.limits.waiting_max;
-        let Some(link) = self.table.get_mut(&key) else {
+        let Some(link) = self.links.get_mut(&key) else {
             let Some(pruned) = self.make_place(now) else { return Sending::Lost(Unsent::LinksFull) };
             let dial = self.open(now, key);
             self.wait(key, room.then_some(bytes));
@@ -141,7 +141,7 @@ impl<C: Clone> Links<C> {
     }
 
     fn wait(&mut self, key: Key, bytes: Option<Bytes>) {
-        if let (Some(bytes), Some(Link { state: State::Opening { waiting }, .. })) = (bytes, self.table.get_mut(&key)) {
+        if let (Some(bytes), Some(Link { state: State::Opening { waiting }, .. })) = (bytes, self.links.get_mut(&key)) {
             waiting.push(bytes);
             self.waiting += 1;
         }
@@ -151,11 +151,11 @@ impl<C: Clone> Links<C> {
         self.attempts += 1;
         let attempt = self.attempts;
         let state = State::Opening { waiting: Vec::new() };
-        match self.table.get_mut(&key) {
+        match self.links.get_mut(&key) {
             Some(link) => (link.state, link.attempt) = (state, attempt),
             None => {
                 let link = Link { state, attempt, used: now, warm: false, backoff: Duration::ZERO };
-                self.table.insert(key, link);
+                self.links.insert(key, link);
             }
         }
         Dial { key, attempt }
@@ -164,7 +164,7 @@ impl<C: Clone> Links<C> {
     /// Makes room for one more link, and returns the connection that gave up its place, if one did. `None` if there is
     /// no room.
     fn make_place(&mut self, now: Instant) -> Option<Option<C>> {
-        if self.table.len() < self.limits.links_max {
+        if self.links.len() < self.limits.links_max {
             return Some(None);
         }
         let may_go = |link: &Link<C>| match link.state {
@@ -173,14 +173,14 @@ impl<C: Clone> Links<C> {
             State::Opening { .. } => false,
         };
         let open = |link: &Link<C>| matches!(link.state, State::Open { .. });
-        let candidates = self.table.iter().filter(|(_, link)| may_go(link));
+        let candidates = self.links.iter().filter(|(_, link)| may_go(link));
         let key = candidates.min_by_key(|(_, link)| (open(link), link.used)).map(|(key, _)| *key)?;
         Some(self.forget(&key).0)
     }
 
     /// Removes a link. Returns its connection, and the number of messages that waited for one.
     fn forget(&mut self, key: &Key) -> (Option<C>, usize) {
-        match self.table.remove(key).map(|link| link.state) {
+        match self.links.remove(key).map(|link| link.state) {
             Some(State::Open { connection, .. }) => (Some(connection), 0),
             Some(State::Opening { waiting }) => {
                 self.waiting -= waiting.len();
@@ -191,7 +191,7 @@ impl<C: Clone> Links<C> {
     }
 
     fn of(&mut self, dial: &Dial) -> Option<&mut Link<C>> {
-        self.table.get_mut(&dial.key).filter(|link| link.attempt == dial.attempt)
+        self.links.get_mut(&dial.key).filter(|link| link.attempt == dial.attempt)
     }
 
     /// A connection is open: returns what waited for it. `None` if the connection is not wanted any more.
@@ -263,7 +263,7 @@ impl<C: Clone> Links<C> {
             State::Failed { since } => now.saturating_duration_since(since) >= least,
             State::Open { .. } | State::Opening { .. } => false,
         };
-        let theirs = self.table.iter().filter(|(key, link)| key.expect.as_ref() == Some(identity) && back(link));
+        let theirs = self.links.iter().filter(|(key, link)| key.expect.as_ref() == Some(identity) && back(link));
         let theirs: Vec<Key> = theirs.map(|(key, _)| *key).collect();
         theirs.into_iter().map(|key| self.open(now, key)).collect()
     }
@@ -273,7 +273,7 @@ impl<C: Clone> Links<C> {
     pub fn warm(&mut self, now: Instant, peers: &HashMap<Pubkey, SocketAddr>) -> Warming<C> {
         let mut warming = Warming { dials: Vec::new(), pruned: Vec::new(), lost: 0 };
         let mut gone = Vec::new();
-        for (key, link) in &mut self.table {
+        for (key, link) in &mut self.links {
             let place = key.expect.as_ref().and_then(|identity| peers.get(identity));
             link.warm = place == Some(&key.to);
             let moved = place.is_some() && !link.warm;
@@ -289,7 +289,7 @@ impl<C: Clone> Links<C> {
         }
         for (identity, to) in peers.iter().take(self.limits.warm_max) {
             let key = Key { to: *to, expect: Some(*identity) };
-            let due = self.table.get(&key).map(|link| link.is_over(now));
+            let due = self.links.get(&key).map(|link| link.is_over(now));
             if due == Some(false) {
                 continue;
             }
@@ -298,7 +298,7 @@ impl<C: Clone> Links<C> {
                 warming.pruned.extend(pruned);
             }
             warming.dials.push(self.open(now, key));
-            if let Some(link) = self.table.get_mut(&key) {
+            if let Some(link) = self.links.get_mut(&key) {
                 link.warm = true;
             }
         }
@@ -307,12 +307,12 @@ impl<C: Clone> Links<C> {
 
     /// The number of links, in any state.
     pub fn len(&self) -> usize {
-        self.table.len()
+        self.links.len()
     }
 
     /// Every open connection.
     pub fn connections(&self) -> impl Iterator<Item = &C> {
-        self.table.values().filter_map(|link| match &link.state {
+        self.links.values().filter_map(|link| match &link.state {
             State::Open { connection, .. } => Some(connection),
             State::Opening { .. } | State::Failed { .. } => None,
         })
@@ -333,7 +333,7 @@ mod tests {
     };
 
     /// Connections are numbers here.
-    type Table = Links<u64>;
+    type Cache = ConnectionCache<u64>;
 
     fn to(number: u16) -> SocketAddr {
         SocketAddr::from(([10, 0, 0, 1], number))
@@ -354,17 +354,17 @@ mod tests {
     }
 
     /// Sends and expects that a connection is dialed for it.
-    fn dial(links: &mut Table, now: Instant, number: u16) -> (Dial, Option<u64>) {
-        match links.send(now, key(number), (shred(), true)) {
+    fn dial(cache: &mut Cache, now: Instant, number: u16) -> (Dial, Option<u64>) {
+        match cache.send(now, key(number), (shred(), true)) {
             Sending::Dial { dial, pruned } => (dial, pruned),
             other => panic!("{number}: {other:?}"),
         }
     }
 
     /// Opens a link whose connection has its number.
-    fn open(links: &mut Table, now: Instant, number: u16) -> Dial {
-        let (dial, _) = dial(links, now, number);
-        assert_eq!(links.opened(now, &dial, number.into()), Some(vec![shred()]));
+    fn open(cache: &mut Cache, now: Instant, number: u16) -> Dial {
+        let (dial, _) = dial(cache, now, number);
+        assert_eq!(cache.opened(now, &dial, number.into()), Some(vec![shred()]));
         dial
     }
 
@@ -374,103 +374,103 @@ mod tests {
 
     #[test]
     fn a_full_table_of_links_being_opened_takes_nobody_and_never_grows() {
-        let (now, mut links) = (Instant::now(), Table::new(LIMITS));
+        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         for number in 0..8 {
-            dial(&mut links, now, number);
+            dial(&mut cache, now, number);
         }
         for number in 8..1_000 {
-            assert_eq!(links.send(now, key(number), (shred(), true)), Sending::Lost(Unsent::LinksFull));
+            assert_eq!(cache.send(now, key(number), (shred(), true)), Sending::Lost(Unsent::LinksFull));
         }
-        assert_eq!(links.len(), 8);
+        assert_eq!(cache.len(), 8);
     }
 
     #[test]
     fn a_failed_link_loses_its_place_first_and_then_the_open_one_that_was_idle_for_the_longest() {
-        let (start, mut links) = (Instant::now(), Table::new(LIMITS));
+        let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         for number in 0..8 {
-            open(&mut links, start + seconds(number.into()), number);
+            open(&mut cache, start + seconds(number.into()), number);
         }
         let now = start + seconds(20);
         let (again, _) = {
-            let Sending::Now { dial, .. } = links.send(now, key(5), (shred(), true)) else { panic!("it is open") };
-            (dial, links.ended(now, &dial, false))
+            let Sending::Now { dial, .. } = cache.send(now, key(5), (shred(), true)) else { panic!("it is open") };
+            (dial, cache.ended(now, &dial, false))
         };
         assert_eq!(again.key, key(5));
-        assert_eq!(dial(&mut links, now, 100).1, None, "the failed one had no connection any more");
-        assert_eq!(dial(&mut links, now, 101).1, Some(0), "the connection that was idle for the longest");
+        assert_eq!(dial(&mut cache, now, 100).1, None, "the failed one had no connection any more");
+        assert_eq!(dial(&mut cache, now, 101).1, Some(0), "the connection that was idle for the longest");
         for number in 0..500 {
-            drop(links.send(now, key(200 + number), (shred(), true)));
-            assert!(links.len() <= 8);
+            drop(cache.send(now, key(200 + number), (shred(), true)));
+            assert!(cache.len() <= 8);
         }
     }
 
     #[test]
     fn links_that_are_warm_or_in_use_keep_their_places() {
-        let (start, mut links) = (Instant::now(), Table::new(LIMITS));
+        let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let warm: HashMap<_, _> = (0..4).map(|number| (identity(number), to(number))).collect();
-        for (number, dial) in (0..).zip(links.warm(start, &warm).dials) {
-            assert_eq!(links.opened(start, &dial, number), Some(Vec::new()));
+        for (number, dial) in (0..).zip(cache.warm(start, &warm).dials) {
+            assert_eq!(cache.opened(start, &dial, number), Some(Vec::new()));
         }
         let now = start + seconds(30);
         for number in 4..8 {
-            open(&mut links, now, number);
+            open(&mut cache, now, number);
         }
-        assert_eq!(links.send(now, key(9), (shred(), true)), Sending::Lost(Unsent::LinksFull));
+        assert_eq!(cache.send(now, key(9), (shred(), true)), Sending::Lost(Unsent::LinksFull));
         let later = now + seconds(1);
-        assert!(matches!(dial(&mut links, later, 9).1, Some(4..8)));
+        assert!(matches!(dial(&mut cache, later, 9).1, Some(4..8)));
     }
 
     #[test]
     fn what_waits_is_bounded_for_each_link_and_over_all() {
-        let (now, mut links) = (Instant::now(), Table::new(LIMITS));
-        let dials: Vec<Dial> = (0..5).map(|number| dial(&mut links, now, number).0).collect();
+        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let dials: Vec<Dial> = (0..5).map(|number| dial(&mut cache, now, number).0).collect();
         let more = (0..5).flat_map(|number| [number; 10]);
-        let kept = more.filter(|number| links.send(now, key(*number), (shred(), true)) == Sending::Waits).count();
-        assert_eq!((5 + kept, links.waiting), (10, 10));
-        let lost: usize = dials.iter().map(|dial| links.failed(now, dial)).sum();
-        assert_eq!((lost, links.waiting), (10, 0));
+        let kept = more.filter(|number| cache.send(now, key(*number), (shred(), true)) == Sending::Waits).count();
+        assert_eq!((5 + kept, cache.waiting), (10, 10));
+        let lost: usize = dials.iter().map(|dial| cache.failed(now, dial)).sum();
+        assert_eq!((lost, cache.waiting), (10, 0));
     }
 
     #[test]
     fn the_back_off_doubles_up_to_its_bound_and_begins_anew_after_a_connection_that_lasted() {
-        let (mut now, mut links) = (Instant::now(), Table::new(LIMITS));
+        let (mut now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let mut waits = Vec::new();
         for _ in 0..8 {
-            let (dial, _) = dial(&mut links, now, 1);
-            links.failed(now, &dial);
+            let (dial, _) = dial(&mut cache, now, 1);
+            cache.failed(now, &dial);
             let failed = now;
-            while links.send(now, key(1), (Bytes::new(), true)) == Sending::Lost(Unsent::BackingOff) {
+            while cache.send(now, key(1), (Bytes::new(), true)) == Sending::Lost(Unsent::BackingOff) {
                 now += Duration::from_millis(100);
             }
             waits.push(now.duration_since(failed).as_millis());
-            let attempt = links.table[&key(1)].attempt;
-            links.failed(now, &Dial { key: key(1), attempt });
+            let attempt = cache.links[&key(1)].attempt;
+            cache.failed(now, &Dial { key: key(1), attempt });
             now += LIMITS.backoff.1;
         }
         assert_eq!(waits[0], 100);
         assert!(waits.is_sorted() && waits[7] == 5_000, "{waits:?}");
-        let lasting = open(&mut links, now, 1);
+        let lasting = open(&mut cache, now, 1);
         now += LIMITS.settled;
-        assert_eq!(links.ended(now, &lasting, false), None);
-        dial(&mut links, now + LIMITS.backoff.0, 1);
+        assert_eq!(cache.ended(now, &lasting, false), None);
+        dial(&mut cache, now + LIMITS.backoff.0, 1);
     }
 
     #[test]
     fn in_no_minute_is_a_peer_that_takes_transactions_dialed_more_often_than_agave_allows() {
-        let (start, mut links) = (Instant::now(), Table::new(QuicLimits::TPU));
+        let (start, mut cache) = (Instant::now(), Cache::new(QuicLimits::TPU));
         let mut dials = Vec::new();
         // One kind of peer answers nothing, the other accepts each connection and closes it a little later.
         for (number, lives) in [(1, None), (2, Some(seconds(3)))] {
             dials.clear();
             for tenth in 0..6_000 {
                 let now = start + Duration::from_millis(100) * tenth;
-                if let Sending::Dial { dial, .. } = links.send(now, key(number), (shred(), true)) {
+                if let Sending::Dial { dial, .. } = cache.send(now, key(number), (shred(), true)) {
                     dials.push(now);
                     match lives {
-                        None => drop(links.failed(now, &dial)),
+                        None => drop(cache.failed(now, &dial)),
                         Some(lives) => {
-                            links.opened(now, &dial, 1);
-                            links.ended(now + lives, &dial, false);
+                            cache.opened(now, &dial, 1);
+                            cache.ended(now + lives, &dial, false);
                         }
                     }
                 }
@@ -482,83 +482,83 @@ mod tests {
 
     #[test]
     fn a_message_that_has_another_way_does_not_wait() {
-        let (now, mut links) = (Instant::now(), Table::new(LIMITS));
-        let Sending::Dial { dial, .. } = links.send(now, key(1), (shred(), false)) else { panic!("a new link") };
-        assert_eq!(links.send(now, key(1), (shred(), false)), Sending::Lost(Unsent::Waiting));
-        assert_eq!((links.waiting, links.opened(now, &dial, 1)), (0, Some(Vec::new())));
-        assert!(matches!(links.send(now, key(1), (shred(), false)), Sending::Now { .. }));
+        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let Sending::Dial { dial, .. } = cache.send(now, key(1), (shred(), false)) else { panic!("a new link") };
+        assert_eq!(cache.send(now, key(1), (shred(), false)), Sending::Lost(Unsent::Waiting));
+        assert_eq!((cache.waiting, cache.opened(now, &dial, 1)), (0, Some(Vec::new())));
+        assert!(matches!(cache.send(now, key(1), (shred(), false)), Sending::Now { .. }));
     }
 
     #[test]
     fn a_link_that_a_living_peer_resets_is_opened_again_at_once_but_not_in_a_loop() {
-        let (start, mut links) = (Instant::now(), Table::new(LIMITS));
-        let first = open(&mut links, start, 1);
+        let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let first = open(&mut cache, start, 1);
         let now = start + LIMITS.settled;
-        let second = links.ended(now, &first, true).expect("dialed at once");
+        let second = cache.ended(now, &first, true).expect("dialed at once");
         assert_eq!(second.key, key(1));
-        assert_eq!(links.ended(now, &first, true), None, "that one ended already");
-        links.opened(now, &second, 7).expect("wanted");
-        assert_eq!(links.ended(now, &second, true), None, "it was reset as soon as it was open");
-        assert_eq!(links.send(now, key(1), (shred(), true)), Sending::Lost(Unsent::BackingOff));
+        assert_eq!(cache.ended(now, &first, true), None, "that one ended already");
+        cache.opened(now, &second, 7).expect("wanted");
+        assert_eq!(cache.ended(now, &second, true), None, "it was reset as soon as it was open");
+        assert_eq!(cache.send(now, key(1), (shred(), true)), Sending::Lost(Unsent::BackingOff));
     }
 
     #[test]
     fn a_peer_that_shows_itself_is_tried_again_before_its_back_off_is_over() {
-        let (mut now, mut links) = (Instant::now(), Table::new(LIMITS));
+        let (mut now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         for _ in 0..6 {
-            let (dial, _) = dial(&mut links, now, 1);
-            links.failed(now, &dial);
+            let (dial, _) = dial(&mut cache, now, 1);
+            cache.failed(now, &dial);
             now += LIMITS.backoff.1;
         }
-        let (last, _) = dial(&mut links, now, 1);
-        links.failed(now, &last);
-        assert!(links.alive(now, &identity(1)).is_empty(), "it failed this very moment");
+        let (last, _) = dial(&mut cache, now, 1);
+        cache.failed(now, &last);
+        assert!(cache.alive(now, &identity(1)).is_empty(), "it failed this very moment");
         now += LIMITS.backoff.0;
-        assert!(links.alive(now, &identity(2)).is_empty());
-        assert_eq!(links.alive(now, &identity(1)).len(), 1);
-        assert!(links.alive(now, &identity(1)).is_empty(), "it is being opened");
+        assert!(cache.alive(now, &identity(2)).is_empty());
+        assert_eq!(cache.alive(now, &identity(1)).len(), 1);
+        assert!(cache.alive(now, &identity(1)).is_empty(), "it is being opened");
     }
 
     #[test]
     fn a_peer_that_stays_full_for_long_counts_as_failed() {
-        let (start, mut links) = (Instant::now(), Table::new(LIMITS));
-        let dial = open(&mut links, start, 1);
-        assert!(!links.full(start, &dial));
-        assert!(!links.full(start + seconds(1), &dial));
-        assert!(matches!(links.send(start, key(1), (shred(), true)), Sending::Now { was_full: true, .. }));
-        links.drained(&dial);
-        assert!(!links.full(start + seconds(2), &dial), "the count begins anew");
-        assert!(links.full(start + seconds(4), &dial));
-        assert_eq!(links.send(start + seconds(4), key(1), (shred(), true)), Sending::Lost(Unsent::BackingOff));
+        let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let dial = open(&mut cache, start, 1);
+        assert!(!cache.full(start, &dial));
+        assert!(!cache.full(start + seconds(1), &dial));
+        assert!(matches!(cache.send(start, key(1), (shred(), true)), Sending::Now { was_full: true, .. }));
+        cache.drained(&dial);
+        assert!(!cache.full(start + seconds(2), &dial), "the count begins anew");
+        assert!(cache.full(start + seconds(4), &dial));
+        assert_eq!(cache.send(start + seconds(4), key(1), (shred(), true)), Sending::Lost(Unsent::BackingOff));
     }
 
     #[test]
     fn a_peer_that_moved_is_dialed_where_it_is_now_and_its_old_connection_goes() {
-        let (now, mut links) = (Instant::now(), Table::new(LIMITS));
-        let old = open(&mut links, now, 1);
-        let warming = links.warm(now, &HashMap::from([(identity(1), to(2))]));
+        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        let old = open(&mut cache, now, 1);
+        let warming = cache.warm(now, &HashMap::from([(identity(1), to(2))]));
         assert_eq!(warming.pruned, [1]);
         let dialed: Vec<Key> = warming.dials.iter().map(|dial| dial.key).collect();
         assert_eq!(dialed, [Key { to: to(2), expect: Some(identity(1)) }]);
-        assert_eq!(links.opened(now, &old, 9), None, "nobody wants the old one any more");
+        assert_eq!(cache.opened(now, &old, 9), None, "nobody wants the old one any more");
     }
 
     #[test]
     fn a_peer_that_advertises_anothers_address_does_not_keep_that_one_from_its_shreds() {
-        let (now, mut links) = (Instant::now(), Table::new(LIMITS));
+        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let theirs = Key { to: to(1), expect: Some(identity(66)) };
-        let Sending::Dial { dial, .. } = links.send(now, theirs, (shred(), true)) else { panic!("a new link") };
-        links.failed(now, &dial);
-        open(&mut links, now, 1);
-        assert!(matches!(links.send(now, key(1), (shred(), true)), Sending::Now { .. }));
+        let Sending::Dial { dial, .. } = cache.send(now, theirs, (shred(), true)) else { panic!("a new link") };
+        cache.failed(now, &dial);
+        open(&mut cache, now, 1);
+        assert!(matches!(cache.send(now, key(1), (shred(), true)), Sending::Now { .. }));
     }
 
     #[test]
     fn an_unused_link_is_closed_in_the_end() {
-        let (now, mut links) = (Instant::now(), Table::new(LIMITS));
-        open(&mut links, now, 1);
-        assert!(links.warm(now + seconds(59), &HashMap::new()).pruned.is_empty());
-        assert_eq!(links.warm(now + seconds(60), &HashMap::new()).pruned, [1]);
-        assert_eq!(links.len(), 0);
+        let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
+        open(&mut cache, now, 1);
+        assert!(cache.warm(now + seconds(59), &HashMap::new()).pruned.is_empty());
+        assert_eq!(cache.warm(now + seconds(60), &HashMap::new()).pruned, [1]);
+        assert_eq!(cache.len(), 0);
     }
 }

@@ -14,27 +14,27 @@ use tokio::sync::mpsc;
 pub const WAITING_MAX: usize = 16_384;
 
 /// A packet that is sent later.
-pub struct Late {
+pub struct DelayedPacket {
     pub due: Instant,
     pub to: SocketAddr,
     pub bytes: Bytes,
-    pub exit: Exit,
+    pub egress: Egress,
 }
 
 /// Where a packet leaves.
-pub enum Exit {
+pub enum Egress {
     Udp(Arc<UdpSocket>),
     Quic { socket: Arc<dyn AsyncUdpSocket>, ecn: Option<udp::EcnCodepoint>, source: Option<IpAddr> },
 }
 
-impl Late {
+impl DelayedPacket {
     /// Sends it. A full socket buffer drops it, as the network may.
     fn send(&self) {
-        match &self.exit {
-            Exit::Udp(socket) => {
+        match &self.egress {
+            Egress::Udp(socket) => {
                 let _ = socket.send_to(&self.bytes, self.to);
             }
-            Exit::Quic { socket, ecn, source } => {
+            Egress::Quic { socket, ecn, source } => {
                 let transmit = udp::Transmit {
                     destination: self.to,
                     ecn: *ecn,
@@ -50,18 +50,18 @@ impl Late {
 
 /// The packets that wait, by when they are due, then by order of arrival.
 #[derive(Default)]
-struct Waiting {
-    packets: BTreeMap<(Instant, u64), Late>,
+struct DelayQueue {
+    packets: BTreeMap<(Instant, u64), DelayedPacket>,
     next: u64,
 }
 
-impl Waiting {
+impl DelayQueue {
     /// False if there is no place.
-    fn push(&mut self, late: Late) -> bool {
+    fn push(&mut self, packet: DelayedPacket) -> bool {
         if self.packets.len() >= WAITING_MAX {
             return false;
         }
-        self.packets.insert((late.due, self.next), late);
+        self.packets.insert((packet.due, self.next), packet);
         self.next += 1;
         true
     }
@@ -70,22 +70,22 @@ impl Waiting {
         self.packets.first_key_value().map(|((due, _), _)| *due)
     }
 
-    fn pop_due(&mut self, now: Instant) -> Option<Late> {
+    fn pop_due(&mut self, now: Instant) -> Option<DelayedPacket> {
         self.next_due().filter(|due| *due <= now)?;
-        self.packets.pop_first().map(|(_, late)| late)
+        self.packets.pop_first().map(|(_, packet)| packet)
     }
 }
 
 /// Starts the task that sends them. It ends once the last sender of the channel is dropped.
-pub fn start() -> mpsc::Sender<Late> {
-    let (sender, mut receiver) = mpsc::channel::<Late>(WAITING_MAX);
+pub fn start() -> mpsc::Sender<DelayedPacket> {
+    let (sender, mut receiver) = mpsc::channel::<DelayedPacket>(WAITING_MAX);
     tokio::spawn(async move {
-        let mut waiting = Waiting::default();
+        let mut queue = DelayQueue::default();
         loop {
-            while let Some(late) = waiting.pop_due(Instant::now()) {
-                late.send();
+            while let Some(packet) = queue.pop_due(Instant::now()) {
+                packet.send();
             }
-            let due = waiting.next_due();
+            let due = queue.next_due();
             let sleep = async {
                 match due {
                     Some(due) => tokio::time::sleep_until(due.into()).await,
@@ -93,8 +93,8 @@ pub fn start() -> mpsc::Sender<Late> {
                 }
             };
             tokio::select! {
-                late = receiver.recv() => match late {
-                    Some(late) => { waiting.push(late); }
+                packet = receiver.recv() => match packet {
+                    Some(packet) => { queue.push(packet); }
                     None => return,
                 },
                 () = sleep => {}
@@ -109,31 +109,36 @@ mod tests {
     use super::*;
     use std::time::Duration;
 
-    fn late(due: Instant, byte: u8) -> Late {
+    fn packet(due: Instant, byte: u8) -> DelayedPacket {
         let socket = Arc::new(UdpSocket::bind("127.0.0.1:0").expect("a free port"));
-        Late { due, to: ([127, 0, 0, 1], 9).into(), bytes: vec![byte].into(), exit: Exit::Udp(socket) }
+        DelayedPacket { due, to: ([127, 0, 0, 1], 9).into(), bytes: vec![byte].into(), egress: Egress::Udp(socket) }
     }
 
     #[test]
     fn packets_leave_when_they_are_due_and_not_before() {
-        let (mut waiting, now) = (Waiting::default(), Instant::now());
+        let (mut queue, now) = (DelayQueue::default(), Instant::now());
         for (after, byte) in [(30, 3), (10, 1), (20, 2), (10, 4)] {
-            assert!(waiting.push(late(now + Duration::from_millis(after), byte)));
+            assert!(queue.push(packet(now + Duration::from_millis(after), byte)));
         }
-        assert!(waiting.pop_due(now).is_none());
-        let mut left = |after| waiting.pop_due(now + Duration::from_millis(after)).map(|late| late.bytes[0]);
+        assert!(queue.pop_due(now).is_none());
+        let mut left = |after| queue.pop_due(now + Duration::from_millis(after)).map(|packet| packet.bytes[0]);
         assert_eq!([left(10), left(10), left(10)], [Some(1), Some(4), None]);
         assert_eq!([left(99), left(99), left(99)], [Some(2), Some(3), None]);
     }
 
     #[test]
     fn beyond_the_capacity_a_newcomer_is_lost() {
-        let (mut waiting, now) = (Waiting::default(), Instant::now());
-        let first = late(now, 1);
-        let Exit::Udp(socket) = &first.exit else { panic!("it leaves over UDP") };
-        let again = || Late { due: now, to: first.to, bytes: first.bytes.clone(), exit: Exit::Udp(Arc::clone(socket)) };
-        assert!((0..WAITING_MAX).all(|_| waiting.push(again())));
-        assert!(!waiting.push(again()));
-        assert!(waiting.pop_due(now).is_some() && waiting.push(again()));
+        let (mut queue, now) = (DelayQueue::default(), Instant::now());
+        let first = packet(now, 1);
+        let Egress::Udp(socket) = &first.egress else { panic!("it leaves over UDP") };
+        let again = || DelayedPacket {
+            due: now,
+            to: first.to,
+            bytes: first.bytes.clone(),
+            egress: Egress::Udp(Arc::clone(socket)),
+        };
+        assert!((0..WAITING_MAX).all(|_| queue.push(again())));
+        assert!(!queue.push(again()));
+        assert!(queue.pop_due(now).is_some() && queue.push(again()));
     }
 }

@@ -51,7 +51,7 @@ pub(super) struct Evicted<C> {
 }
 
 /// All peers that are connected.
-pub(super) struct Guests<C> {
+pub(super) struct ConnectionTable<C> {
     limits: QuicLimits,
     over_limit: OverLimit,
     visits: HashMap<u64, Visit<C>>,
@@ -64,7 +64,7 @@ pub(super) struct Guests<C> {
     next: u64,
 }
 
-impl<C> Guests<C> {
+impl<C> ConnectionTable<C> {
     pub fn new(limits: QuicLimits, over_limit: OverLimit) -> Self {
         Self {
             limits,
@@ -212,40 +212,40 @@ mod tests {
 
     /// Connects, and says which connections had to go, by number.
     fn connect(
-        guests: &mut Guests<u64>,
+        table: &mut ConnectionTable<u64>,
         from: u8,
         (identity_of, staked): (u8, bool),
     ) -> Result<(u64, Vec<u64>), Refused> {
-        let (number, first) = guests.greet(address(from))?;
-        let entered = guests.enter(number, identity(identity_of), staked, number);
-        let (_, second) = entered.inspect_err(|_| guests.leave(number))?;
+        let (number, first) = table.greet(address(from))?;
+        let entered = table.enter(number, identity(identity_of), staked, number);
+        let (_, second) = entered.inspect_err(|_| table.leave(number))?;
         Ok((number, first.into_iter().chain(second).map(|leaves| leaves.connection).collect()))
     }
 
     #[test]
     fn the_oldest_idle_connection_of_an_address_gives_way_and_none_that_sends() {
-        let mut guests = Guests::new(LIMITS, OverLimit::Refuse);
-        let mut come = |number| connect(&mut guests, 1, (number, false));
+        let mut table = ConnectionTable::new(LIMITS, OverLimit::Refuse);
+        let mut come = |number| connect(&mut table, 1, (number, false));
         assert_eq!([come(1), come(2), come(3)], [Ok((1, vec![])), Ok((3, vec![])), Ok((5, vec![]))]);
-        guests.sends(1, true);
-        assert_eq!(connect(&mut guests, 1, (4, false)).expect("there is an idle one").1, [3]);
-        assert!(connect(&mut guests, 2, (9, false)).expect("another address").1.is_empty());
-        guests.sends(1, false);
-        assert_eq!(connect(&mut guests, 1, (5, false)).expect("there is an idle one").1, [5], "1 was idle for less");
-        let all: Vec<u64> = guests.idle.values().copied().collect();
-        all.into_iter().for_each(|number| guests.sends(number, true));
-        assert_eq!(connect(&mut guests, 1, (6, false)), Err(Refused::ConnectionOfAddress));
-        guests.leave(1);
-        assert!(connect(&mut guests, 1, (6, false)).expect("a place came back").1.is_empty());
+        table.sends(1, true);
+        assert_eq!(connect(&mut table, 1, (4, false)).expect("there is an idle one").1, [3]);
+        assert!(connect(&mut table, 2, (9, false)).expect("another address").1.is_empty());
+        table.sends(1, false);
+        assert_eq!(connect(&mut table, 1, (5, false)).expect("there is an idle one").1, [5], "1 was idle for less");
+        let all: Vec<u64> = table.idle.values().copied().collect();
+        all.into_iter().for_each(|number| table.sends(number, true));
+        assert_eq!(connect(&mut table, 1, (6, false)), Err(Refused::ConnectionOfAddress));
+        table.leave(1);
+        assert!(connect(&mut table, 1, (6, false)).expect("a place came back").1.is_empty());
     }
 
     #[test]
     fn handshakes_and_nodes_with_stake_do_not_give_way_to_strangers() {
-        let mut guests = Guests::new(LIMITS, OverLimit::Refuse);
-        connect(&mut guests, 1, (1, true)).expect("there is room");
-        connect(&mut guests, 1, (2, true)).expect("there is room");
-        guests.greet(address(1)).expect("there is room");
-        assert_eq!(guests.greet(address(1)).map(|greeted| greeted.0), Err(Refused::ConnectionOfAddress));
+        let mut table = ConnectionTable::new(LIMITS, OverLimit::Refuse);
+        connect(&mut table, 1, (1, true)).expect("there is room");
+        connect(&mut table, 1, (2, true)).expect("there is room");
+        table.greet(address(1)).expect("there is room");
+        assert_eq!(table.greet(address(1)).map(|greeted| greeted.0), Err(Refused::ConnectionOfAddress));
     }
 
     #[test]
@@ -255,29 +255,29 @@ mod tests {
             (OverLimit::Refuse, false, Ok(vec![1])),
             (OverLimit::Replace, true, Ok(vec![1])),
         ] {
-            let mut guests = Guests::new(LIMITS, over_limit);
+            let mut table = ConnectionTable::new(LIMITS, over_limit);
             for from in 1..=2 {
-                let (number, _) = connect(&mut guests, from, (1, true)).expect("there is room");
-                guests.sends(number, busy);
+                let (number, _) = connect(&mut table, from, (1, true)).expect("there is room");
+                table.sends(number, busy);
             }
-            let third = connect(&mut guests, 3, (1, true)).map(|(_, left)| left);
+            let third = connect(&mut table, 3, (1, true)).map(|(_, left)| left);
             assert_eq!(third, expected);
-            assert_eq!(guests.identities[&identity(1)].visits.len(), 2);
+            assert_eq!(table.identities[&identity(1)].visits.len(), 2);
         }
     }
 
     #[test]
     fn identities_without_stake_leave_room_for_those_with_and_nothing_is_left_behind() {
-        let mut guests = Guests::new(LIMITS, OverLimit::Replace);
-        let strangers = (0..100).map(|number| connect(&mut guests, number, (number, false)).expect("the oldest goes"));
+        let mut table = ConnectionTable::new(LIMITS, OverLimit::Replace);
+        let strangers = (0..100).map(|number| connect(&mut table, number, (number, false)).expect("the oldest goes"));
         let left: usize = strangers.map(|(_, left)| left.len()).sum();
-        assert_eq!((left, guests.unstaked, guests.visits.len()), (95, 5, 5));
-        let (staked, left) = connect(&mut guests, 200, (200, true)).expect("there is room for stake");
+        assert_eq!((left, table.unstaked, table.visits.len()), (95, 5, 5));
+        let (staked, left) = connect(&mut table, 200, (200, true)).expect("there is room for stake");
         assert!(left.is_empty());
-        guests.leave(staked);
-        let all: Vec<u64> = guests.visits.keys().copied().collect();
-        all.into_iter().for_each(|number| guests.leave(number));
-        assert!(guests.identities.is_empty() && guests.addresses.is_empty() && guests.idle.is_empty());
-        assert_eq!(guests.unstaked, 0);
+        table.leave(staked);
+        let all: Vec<u64> = table.visits.keys().copied().collect();
+        all.into_iter().for_each(|number| table.leave(number));
+        assert!(table.identities.is_empty() && table.addresses.is_empty() && table.idle.is_empty());
+        assert_eq!(table.unstaked, 0);
     }
 }

@@ -1,0 +1,121 @@
+//! Limits how many connections peers may have, in total and from one address. Checked before a byte is read.
+
+use super::Fault;
+use std::{
+    collections::BTreeMap,
+    net::{IpAddr, Ipv6Addr},
+    sync::{Arc, Mutex},
+};
+use sundog_platform::lock;
+
+/// How many connections beyond an address's limit are let in to be told so. A single peer learns the reason, and a
+/// flood does not.
+const REFUSALS_PER_ADDRESS_MAX: usize = 1;
+/// How many connections beyond the limit for all are let in to be told so.
+const REFUSALS_MAX: usize = 8;
+
+/// The places of accepted connections.
+pub struct ConnectionLimit {
+    all_max: usize,
+    per_address_max: usize,
+    counts: Mutex<Counts>,
+}
+
+#[derive(Default)]
+struct Counts {
+    all: usize,
+    by_address: BTreeMap<IpAddr, usize>,
+}
+
+impl ConnectionLimit {
+    /// As many places as these limits allow, and those for connections that are only told that they are refused.
+    pub fn new(all_max: usize, per_address_max: usize) -> Arc<Self> {
+        let (all_max, per_address_max) = (all_max + REFUSALS_MAX, per_address_max + REFUSALS_PER_ADDRESS_MAX);
+        Arc::new(Self { all_max, per_address_max, counts: Mutex::default() })
+    }
+
+    /// Takes a place for a connection from this address.
+    ///
+    /// # Errors
+    /// If there is none; the error says which limit was reached.
+    pub fn try_acquire(self: &Arc<Self>, address: IpAddr) -> Result<ConnectionPermit, Fault> {
+        let address = network(address);
+        let mut counts = lock(&self.counts);
+        if counts.all >= self.all_max {
+            return Err(Fault::LinksFull);
+        }
+        let from_address = counts.by_address.entry(address).or_insert(0);
+        if *from_address >= self.per_address_max {
+            return Err(Fault::AddressFull);
+        }
+        *from_address += 1;
+        counts.all += 1;
+        Ok(ConnectionPermit { limit: Arc::clone(self), address })
+    }
+}
+
+/// A connection's place, given back when it is dropped.
+pub struct ConnectionPermit {
+    limit: Arc<ConnectionLimit>,
+    address: IpAddr,
+}
+
+impl Drop for ConnectionPermit {
+    fn drop(&mut self) {
+        let mut counts = lock(&self.limit.counts);
+        counts.all -= 1;
+        if let Some(from_address) = counts.by_address.get_mut(&self.address) {
+            *from_address -= 1;
+            if *from_address == 0 {
+                counts.by_address.remove(&self.address);
+            }
+        }
+    }
+}
+
+/// What counts as one address: an IPv6 host usually has a whole /64 to choose from.
+fn network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(v6) => IpAddr::V6(Ipv6Addr::from_bits(v6.to_bits() >> 64 << 64)),
+        v4 => v4,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ip(text: &str) -> IpAddr {
+        text.parse().expect("an address")
+    }
+
+    #[test]
+    fn an_address_has_its_limit_and_gets_a_place_back() {
+        let limit = ConnectionLimit::new(100, 3);
+        let permits: Vec<ConnectionPermit> =
+            (0..4).map(|_| limit.try_acquire(ip("10.0.0.1")).expect("a place")).collect();
+        assert_eq!(limit.try_acquire(ip("10.0.0.1")).err(), Some(Fault::AddressFull));
+        assert_eq!(limit.try_acquire(ip("::ffff:10.0.0.1")).err(), Some(Fault::AddressFull), "the same address");
+        assert!(limit.try_acquire(ip("10.0.0.2")).is_ok());
+        drop(permits);
+        assert!(limit.try_acquire(ip("10.0.0.1")).is_ok());
+        assert!(lock(&limit.counts).by_address.is_empty(), "nothing is remembered of addresses without connections");
+    }
+
+    #[test]
+    fn all_addresses_share_a_limit() {
+        let limit = ConnectionLimit::new(2, 3);
+        let addresses = (0..10u8).map(|n| IpAddr::from([10, 0, 0, n]));
+        let _permits: Vec<ConnectionPermit> =
+            addresses.map(|address| limit.try_acquire(address).expect("a place")).collect();
+        assert_eq!(limit.try_acquire(ip("10.0.1.1")).err(), Some(Fault::LinksFull));
+    }
+
+    #[test]
+    fn a_network_of_ipv6_is_one_address() {
+        let limit = ConnectionLimit::new(100, 0);
+        let _permits = limit.try_acquire(ip("2001:db8::1")).expect("a place");
+        assert_eq!(limit.try_acquire(ip("2001:db8::2")).err(), Some(Fault::AddressFull));
+        assert!(limit.try_acquire(ip("2001:db8:0:1::1")).is_ok());
+    }
+}

@@ -17,7 +17,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_net::{capped::Capped, host, port_claim::PortClaim, sockets::bind_exclusively};
+use sundog_net::{capped::Capped, http_server, port_claim::PortClaim, sockets::bind_exclusively};
 
 /// Connections on each port. When it is full, the longest idle one is closed, or the newcomer gets a 429.
 const CONNECTIONS_MAX: usize = 1_024;
@@ -139,8 +139,9 @@ impl Listeners {
             listener.set_nonblocking(true)?;
             let listener = tokio::net::TcpListener::from_std(listener)?;
             let (capped, router) = (Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()), router.clone());
-            let task =
-                tokio::spawn(host::serve(capped, move |_, seat| router.clone().layer(Extension(Arc::clone(seat)))));
+            let task = tokio::spawn(http_server::serve(capped, move |_, permit| {
+                router.clone().layer(Extension(Arc::clone(permit)))
+            }));
             if let Some(is_closed) = self.is_closed.clone() {
                 tokio::spawn(async move {
                     while !is_closed() {

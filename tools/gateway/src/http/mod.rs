@@ -31,7 +31,7 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
-use sundog_net::places::Seat;
+use sundog_net::connection_limit::ConnectionPermit;
 use tokio::sync::watch;
 
 /// How long a request body may take to arrive.
@@ -41,11 +41,11 @@ const PRICE_WAIT: Duration = Duration::from_secs(2);
 
 pub(crate) async fn respond(
     State(shared): State<Arc<Shared>>,
-    Extension(seat): Extension<Arc<Seat>>,
+    Extension(permit): Extension<Arc<ConnectionPermit>>,
     request: Request,
 ) -> Response {
     if request.headers().get(header::UPGRADE).is_some_and(|to| to.as_bytes().eq_ignore_ascii_case(b"websocket")) {
-        return websocket::upgrade(shared, seat, request).await;
+        return websocket::upgrade(shared, permit, request).await;
     }
     let (mut head, body) = request.into_parts();
     let origin = Origin::take_from_headers(&mut head.headers);

@@ -198,7 +198,7 @@ impl Rig {
             });
             let (address, listener) = bind(&runtime);
             let capped = Capped::new(listener, 64, Duration::from_secs(60), Arc::default());
-            runtime.spawn(sundog_net::host::serve(capped, move |_, _| router.clone()));
+            runtime.spawn(sundog_net::http_server::serve(capped, move |_, _| router.clone()));
             let (rpc, websocket) = (format!("http://{address}"), format!("ws://{}", listen(&runtime, serve_websocket)));
             let (identity, stake) = (identity(number), u64::from(lag == 0));
             nodes.push(Node { identity, rpc, websocket, lag, stake, takes_faults: true });

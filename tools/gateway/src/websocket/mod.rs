@@ -16,7 +16,7 @@ use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use relay::SocketRelay;
 use std::sync::Arc;
-use sundog_net::places::Seat;
+use sundog_net::connection_limit::ConnectionPermit;
 use tokio::{
     io::{AsyncWrite, Join, ReadHalf},
     net::TcpStream,
@@ -37,7 +37,7 @@ type NodeSocket = WebSocketStream<MaybeTlsStream<TcpStream>>;
 type AppSocket = WebSocketStream<Join<ReadHalf<TokioIo<Upgraded>>, Writer>>;
 type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 
-pub(crate) async fn upgrade(shared: Arc<Shared>, seat: Arc<Seat>, mut request: Request) -> Response {
+pub(crate) async fn upgrade(shared: Arc<Shared>, permit: Arc<ConnectionPermit>, mut request: Request) -> Response {
     let Ok(response) = create_response_with_body(&request, Body::empty) else {
         return refusal(StatusCode::BAD_REQUEST);
     };
@@ -51,7 +51,7 @@ pub(crate) async fn upgrade(shared: Arc<Shared>, seat: Arc<Seat>, mut request: R
     tokio::spawn(async move {
         let Ok(upgraded) = upgraded.await else { return };
         // The node closes WebSockets that are idle.
-        let _held = seat.hold();
+        let _busy = permit.mark_busy();
         let config = config.max_message_size(Some(REQUEST_BYTES_MAX)).max_frame_size(Some(REQUEST_BYTES_MAX));
         let (reader, writer) = tokio::io::split(TokioIo::new(upgraded));
         let stream = tokio::io::join(reader, Box::new(writer) as Writer);

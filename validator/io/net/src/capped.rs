@@ -5,7 +5,7 @@
 //! connection replaces the one that has been idle for longest. If none is idle, the newcomer is told to try again.
 
 use crate::{
-    places::{Places, Seat},
+    connection_limit::{ConnectionLimit, ConnectionPermit},
     traffic::{Refused, Traffic},
 };
 use socket2::{SockRef, TcpKeepalive};
@@ -45,7 +45,7 @@ const TRY_AGAIN: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\na
 pub struct Capped {
     listener: TcpListener,
     alias: Option<TcpListener>,
-    places: Arc<Places>,
+    limit: Arc<ConnectionLimit>,
     lingering: Arc<Semaphore>,
     idle_timeout: Duration,
     write_timeout: Duration,
@@ -56,8 +56,8 @@ impl Capped {
     /// At most `connections` at a time; one that is silent for `idle_timeout` is closed unless its seat is held.
     pub fn new(listener: TcpListener, connections: usize, idle_timeout: Duration, traffic: Arc<Traffic>) -> Self {
         let lingering = Arc::new(Semaphore::new(LINGERING_MAX));
-        let places = Places::new(connections);
-        Self { listener, alias: None, places, lingering, idle_timeout, write_timeout: WRITE_TIMEOUT, traffic }
+        let limit = ConnectionLimit::new(connections);
+        Self { listener, alias: None, limit, lingering, idle_timeout, write_timeout: WRITE_TIMEOUT, traffic }
     }
 
     /// The same with a second port, which shares the capacity.
@@ -83,8 +83,8 @@ impl Capped {
     }
 
     /// Its places, through which its connections are closed at shutdown.
-    pub fn places(&self) -> Arc<Places> {
-        Arc::clone(&self.places)
+    pub fn connection_limit(&self) -> Arc<ConnectionLimit> {
+        Arc::clone(&self.limit)
     }
 
     /// The next connection, and where it comes from.
@@ -96,11 +96,11 @@ impl Capped {
             };
             // Otherwise a notification that follows another waits up to 40 ms for the client's delayed ACK.
             let _ = stream.set_nodelay(true);
-            let Some(seat) = self.places.make_room().await else {
+            let Some(permit) = self.limit.acquire_or_evict().await else {
                 self.traffic.refuse(Refused::Connection);
                 // Further newcomers wait in the system's queue.
-                if let Ok(permit) = Arc::clone(&self.lingering).acquire_owned().await {
-                    tokio::spawn(refuse(stream, permit));
+                if let Ok(linger_permit) = Arc::clone(&self.lingering).acquire_owned().await {
+                    tokio::spawn(refuse(stream, linger_permit));
                 }
                 continue;
             };
@@ -110,7 +110,7 @@ impl Capped {
             let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive);
             let connection = Connection {
                 stream,
-                seat: Arc::new(seat),
+                permit: Arc::new(permit),
                 idle_timeout: self.idle_timeout,
                 idle_deadline: Box::pin(sleep(self.idle_timeout)),
                 write_timeout: self.write_timeout,
@@ -151,7 +151,7 @@ struct SlowReader {
 /// A connection that takes a place in the listener's capacity, and gives it back when it ends.
 pub struct Connection {
     stream: TcpStream,
-    seat: Arc<Seat>,
+    permit: Arc<ConnectionPermit>,
     idle_timeout: Duration,
     idle_deadline: Pin<Box<Sleep>>,
     write_timeout: Duration,
@@ -161,8 +161,8 @@ pub struct Connection {
 
 impl Connection {
     /// Its place in the listener's capacity.
-    pub fn seat(&self) -> Arc<Seat> {
-        Arc::clone(&self.seat)
+    pub fn permit(&self) -> Arc<ConnectionPermit> {
+        Arc::clone(&self.permit)
     }
 
     fn reset_idle_deadline(&mut self) {
@@ -210,7 +210,7 @@ impl AsyncRead for Connection {
             return progress;
         }
         // A client that waits for an answer or a notification is silent for a reason.
-        if self.seat.is_held() {
+        if self.permit.is_busy() {
             return Poll::Pending;
         }
         self.idle_deadline.as_mut().poll(context).map(|()| Err(io::ErrorKind::TimedOut.into()))
@@ -247,7 +247,7 @@ impl AsyncWrite for Connection {
             ready!(Pin::new(&mut this.stream).poll_shutdown(context))?;
             let linger_permit = Arc::clone(lingering).try_acquire_owned().ok();
             if linger_permit.is_some() {
-                this.seat.leave();
+                this.permit.release();
             }
             this.shutdown = Shutdown::Lingering { until: Box::pin(sleep(LINGER_TIMEOUT)), _permit: linger_permit };
         }
@@ -269,10 +269,10 @@ pub(crate) mod tests {
     use super::*;
 
     /// A listener on a free port, with this many places.
-    pub async fn listen(places: usize) -> (Capped, SocketAddr) {
+    pub async fn listen(capacity: usize) -> (Capped, SocketAddr) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
-        (Capped::new(listener, places, Duration::from_secs(60), Arc::default()), address)
+        (Capped::new(listener, capacity, Duration::from_secs(60), Arc::default()), address)
     }
 
     async fn capped(idle_timeout: Duration, write_timeout: Duration) -> (Connection, TcpStream) {
@@ -285,10 +285,10 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn a_silent_connection_is_closed_unless_it_waits_for_something() {
         let (mut served, _silent) = capped(Duration::from_millis(20), WRITE_TIMEOUT).await;
-        let held = served.seat().hold();
+        let busy = served.permit().mark_busy();
         let waits = timeout(Duration::from_millis(100), served.read(&mut [0; 1])).await;
         assert!(waits.is_err(), "it waits for an answer");
-        drop(held);
+        drop(busy);
         let error = served.read(&mut [0; 1]).await.expect_err("nothing was said");
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }

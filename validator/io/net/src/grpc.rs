@@ -2,7 +2,7 @@
 
 use crate::{
     capped::Capped,
-    places::Seat,
+    connection_limit::ConnectionPermit,
     turns::{Client, Clients, Turns},
 };
 use futures_util::future::BoxFuture;
@@ -13,7 +13,7 @@ use sundog_rpc::{Budget, Purse};
 
 struct Caller {
     client: Arc<Client>,
-    seat: Arc<Seat>,
+    permit: Arc<ConnectionPermit>,
     turns: Arc<Turns>,
 }
 
@@ -27,19 +27,19 @@ impl Peer for Caller {
     }
 
     fn begin_call(&self) -> Guard {
-        Box::new(self.seat.hold())
+        Box::new(self.permit.mark_busy())
     }
 
     fn is_busy(&self) -> bool {
-        self.seat.is_held()
+        self.permit.is_busy()
     }
 
     fn evicted(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.seat.asked_to_leave())
+        Box::pin(self.permit.evicted())
     }
 
     fn server_closing(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.seat.server_closing())
+        Box::pin(self.permit.server_closing())
     }
 }
 
@@ -50,7 +50,7 @@ pub async fn serve(mut listener: Capped, server: Server, budget: Arc<Budget>) ->
     let turns = Turns::new(Cores::detect().rpc_calls());
     loop {
         let (connection, from) = listener.accept().await;
-        let caller = Caller { client: clients.at(from), seat: connection.seat(), turns: Arc::clone(&turns) };
+        let caller = Caller { client: clients.at(from), permit: connection.permit(), turns: Arc::clone(&turns) };
         tokio::spawn(server.serve_peer(Box::new(connection), Arc::new(caller)));
     }
 }
@@ -118,14 +118,14 @@ mod tests {
     #[tokio::test]
     async fn a_stream_ends_with_unavailable_at_shutdown_and_its_connection_closes() {
         let (listener, address) = listen(2).await;
-        let places = listener.places();
+        let limit = listener.connection_limit();
         let journal = watch::Sender::new(Journal::new(Slot::ZERO));
         let server = Server::start(journal.subscribe(), Arc::new(EmptyLedger), String::new()).await;
         tokio::spawn(serve(listener, server, Budget::new(1 << 20)));
         let mut client = GeyserClient::connect(format!("http://{address}")).await.expect("it connects");
         let requests = stream::iter([proto::SubscribeRequest::default()]);
         let mut updates = client.subscribe(requests).await.expect("a stream").into_inner();
-        places.close();
+        limit.close();
         let status = loop {
             match updates.message().await {
                 Ok(update) => assert!(update.is_some(), "a stream must not end as if it were complete"),
@@ -133,6 +133,6 @@ mod tests {
             }
         };
         assert_eq!((status.code(), status.message()), (Code::Unavailable, "the node is shutting down"));
-        places.emptied().await;
+        limit.drained().await;
     }
 }

@@ -4,7 +4,7 @@ use crate::{
     calls::Calls,
     capped::Capped,
     cheat_calls::{self, LARGE_BODIES_MAX, WAITING_MAX},
-    host,
+    http_server,
     served::{Found, Served},
     turns::{Client, Clients, TURN},
 };
@@ -74,7 +74,7 @@ impl Routes {
 
     /// Serves them until the runtime ends.
     pub async fn serve(self, listener: Capped) -> std::io::Result<()> {
-        host::serve(listener, |from, _| self.for_client(from)).await
+        http_server::serve(listener, |from, _| self.for_client(from)).await
     }
 }
 

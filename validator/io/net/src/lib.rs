@@ -25,18 +25,18 @@ pub mod catching_up;
 mod cheat_calls;
 pub mod client;
 mod compat;
+pub mod connection_limit;
 pub mod faults;
 pub mod fork;
 pub mod grpc;
 mod half_close;
-pub mod host;
 pub mod http;
+pub mod http_server;
 pub mod inbox;
 pub mod ip_echo;
 pub mod node_report;
 pub mod operator;
 pub mod page;
-pub mod places;
 pub mod port_claim;
 pub mod proxy;
 pub mod quic;
@@ -52,3 +52,6 @@ pub mod traffic;
 pub mod turns;
 pub mod udp;
 pub mod websocket;
+
+#[doc(hidden)]
+pub use compat::{host, places};

@@ -2,8 +2,8 @@
 
 use crate::{
     capped::Capped,
-    host,
-    places::{Held, Places, Seat},
+    connection_limit::{BusyGuard, ConnectionLimit, ConnectionPermit},
+    http_server,
 };
 use axum::{
     Extension, Router,
@@ -85,9 +85,9 @@ struct Sockets {
 /// A WebSocket, as the subscriptions' thread sees it.
 struct Open {
     outgoing: mpsc::Sender<Text>,
-    seat: Arc<Seat>,
+    permit: Arc<ConnectionPermit>,
     /// Keeps the seat from being idle as long as there are subscriptions.
-    held: Option<Held>,
+    busy: Option<BusyGuard>,
     state: Arc<SocketState>,
 }
 
@@ -148,8 +148,8 @@ impl Sockets {
     fn update_busy(&self, subscriptions: &Subscriptions) {
         for mut open in self.open.iter_mut() {
             let subscribed = subscriptions.of_connection(*open.key()) > 0;
-            if subscribed != open.held.is_some() {
-                open.held = subscribed.then(|| open.seat.hold());
+            if subscribed != open.busy.is_some() {
+                open.busy = subscribed.then(|| open.permit.mark_busy());
             }
         }
     }
@@ -189,16 +189,20 @@ pub async fn serve(
         sundog_platform::kernel::priority::give_way();
         notify(subscriptions, &received, &owner);
     })?;
-    tokio::spawn(listen(feed.subscribe(), Arc::clone(&sockets), listener.places()));
+    tokio::spawn(listen(feed.subscribe(), Arc::clone(&sockets), listener.connection_limit()));
     let router = Router::new().fallback(upgrade).with_state(sockets);
-    host::serve(listener, |_, seat| router.clone().layer(Extension(Arc::clone(seat)))).await
+    http_server::serve(listener, |_, permit| router.clone().layer(Extension(Arc::clone(permit)))).await
 }
 
 /// Passes the node's news on to the subscriptions.
-async fn listen(mut news: broadcast::Receiver<impl Clone + Into<Notice>>, sockets: Arc<Sockets>, places: Arc<Places>) {
+async fn listen(
+    mut news: broadcast::Receiver<impl Clone + Into<Notice>>,
+    sockets: Arc<Sockets>,
+    limit: Arc<ConnectionLimit>,
+) {
     loop {
         if news.is_empty() {
-            places.nap_while_empty().await;
+            limit.sleep_while_empty().await;
         }
         let events = match news.recv().await.map(Into::into) {
             Ok(Notice::Events(events)) => events,
@@ -243,7 +247,7 @@ fn notify(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>
 
 async fn upgrade(
     State(sockets): State<Arc<Sockets>>,
-    Extension(seat): Extension<Arc<Seat>>,
+    Extension(permit): Extension<Arc<ConnectionPermit>>,
     mut request: Request,
 ) -> Response {
     let Ok(response) = create_response_with_body(&request, Body::empty) else {
@@ -254,13 +258,13 @@ async fn upgrade(
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
         if let Ok(upgraded) = upgraded.await {
-            serve_connection(upgraded, seat, &sockets).await;
+            serve_connection(upgraded, permit, &sockets).await;
         }
     });
     response
 }
 
-async fn serve_connection(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets) {
+async fn serve_connection(upgraded: Upgraded, permit: Arc<ConnectionPermit>, sockets: &Sockets) {
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0)
@@ -271,13 +275,13 @@ async fn serve_connection(upgraded: Upgraded, seat: Arc<Seat>, sockets: &Sockets
     let connection = sockets.next.fetch_add(1, Ordering::Relaxed);
     let (outgoing, texts) = mpsc::channel(UNSENT_MAX);
     let state = Arc::<SocketState>::default();
-    let open = Open { outgoing, seat: Arc::clone(&seat), held: None, state: Arc::clone(&state) };
+    let open = Open { outgoing, permit: Arc::clone(&permit), busy: None, state: Arc::clone(&state) };
     sockets.open.insert(connection, open);
     sockets.submit(SubscriptionInput::Opened(connection)).await;
     let (mut sink, mut stream) = socket.split();
     let last_frame = tokio::select! {
         () = state.disconnect.notified() => state.why.get().map(|why| close_frame(CloseCode::Again, why)),
-        () = seat.asked_to_leave() => Some(if seat.is_server_closing() {
+        () = permit.evicted() => Some(if permit.is_server_closing() {
             close_frame(CloseCode::Away, "the node is shutting down")
         } else {
             close_frame(CloseCode::Again, NO_ROOM)

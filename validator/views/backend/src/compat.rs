@@ -6,7 +6,7 @@ use solana_keypair::Keypair;
 use std::sync::Arc;
 use sundog_handles::{feed::News, shell::Shell};
 use sundog_ledger::Ledger;
-use sundog_net::capped::Capped;
+use sundog_net::{capped::Capped, places::Places};
 use sundog_rpc::{Budget, budget::BUDGET_BYTES};
 use sundog_types::Pubkey;
 use tokio::sync::broadcast::Receiver;
@@ -23,6 +23,11 @@ pub async fn follow(chain: Arc<NodeChain>, mut news: Receiver<News>) {
     while streams::write_journal(&chain, news.recv().await) {
         chain.node.new_view.notify();
     }
+}
+
+/// The earlier name of [`streams::journal_feed`].
+pub async fn follow_feed(chain: Arc<NodeChain>, grpc_clients: Option<Arc<Places>>) {
+    streams::journal_feed(chain, grpc_clients.map(|places| places.limit())).await;
 }
 
 /// Serves gRPC until the runtime shuts down, with a memory budget of its own.

@@ -7,7 +7,7 @@ pub use compat::{Source, fetch, serve};
 use crate::{
     capped::Capped,
     client::{CallError, Client, RequestError},
-    host,
+    http_server,
 };
 use axum::{Router, body::Bytes, routing::post};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -160,7 +160,9 @@ fn listen(listener: TcpListener, token: &str, responder: Arc<Responder>) -> io::
     listener.set_nonblocking(true)?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
     let serving =
-        host::serve(Capped::new(listener, CONNECTIONS_MAX, 2 * TIMEOUT, Arc::default()), move |_, _| router.clone());
+        http_server::serve(Capped::new(listener, CONNECTIONS_MAX, 2 * TIMEOUT, Arc::default()), move |_, _| {
+            router.clone()
+        });
     std::thread::Builder::new().name("fork".into()).spawn(move || runtime.block_on(serving)).map(drop)
 }
 

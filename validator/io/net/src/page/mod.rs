@@ -15,7 +15,7 @@ pub use remote::{Remote, Source};
 pub use stock::Stock;
 pub use sundog_queries::subject::{FeedFilter, FeedOutcome, Subject};
 
-use crate::{capped::Capped, host};
+use crate::{capped::Capped, http_server};
 use axum::{
     Router,
     extract::Request,
@@ -151,7 +151,7 @@ pub fn serve(listener: TcpListener, site: Arc<dyn Site>) -> io::Result<()> {
     listener.set_nonblocking(true)?;
     let listener = runtime.block_on(async { tokio::net::TcpListener::from_std(listener) })?;
     let serving =
-        host::serve(Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()), move |_, _| router.clone());
+        http_server::serve(Capped::new(listener, CONNECTIONS_MAX, SILENCE, Arc::default()), move |_, _| router.clone());
     std::thread::Builder::new().name("page".into()).spawn(move || runtime.block_on(serving)).map(drop)
 }
 

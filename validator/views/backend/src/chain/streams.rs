@@ -10,16 +10,19 @@ use sundog_geyser::{Journal, Server, Source};
 use sundog_handles::feed::{self, News};
 use sundog_net::{
     capped::Capped,
+    connection_limit::{self, ConnectionLimit},
     grpc,
-    places::{self, Places},
 };
 use sundog_rpc::{BankView, Budget, Chain as _, Commitment, History as _, subscriptions::FrozenBlock};
 use sundog_storage::rooted::readable;
 use sundog_types::{Hash, Slot};
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
 
+#[doc(hidden)]
+pub use crate::compat::follow_feed;
+
 /// Copies the node's events into the journal until the node stops. It needs [`NodeChain::with_feed`].
-pub async fn follow_feed(chain: Arc<NodeChain>, grpc_clients: Option<Arc<Places>>) {
+pub async fn journal_feed(chain: Arc<NodeChain>, grpc_clients: Option<Arc<ConnectionLimit>>) {
     let Some(unread) = &chain.unread else { return };
     loop {
         let mut news = unread.lock().await;
@@ -33,13 +36,13 @@ pub async fn follow_feed(chain: Arc<NodeChain>, grpc_clients: Option<Arc<Places>
         // Without a gRPC client, let events pile up, so that an idle node does not wake this thread for each one.
         drop(news);
         match &grpc_clients {
-            Some(places) => places.nap_while_empty().await,
-            None => tokio::time::sleep(places::NAP).await,
+            Some(limit) => limit.sleep_while_empty().await,
+            None => tokio::time::sleep(connection_limit::SLEEP_WHILE_EMPTY).await,
         }
     }
 }
 
-/// Brings the journal up to date, unless [`follow_feed`] is awake and does so itself.
+/// Brings the journal up to date, unless [`journal_feed`] is awake and does so itself.
 pub(super) fn catch_up(chain: &NodeChain) {
     let Some(mut news) = chain.unread.as_ref().and_then(|unread| unread.try_lock().ok()) else { return };
     loop {

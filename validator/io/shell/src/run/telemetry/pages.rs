@@ -14,8 +14,8 @@ use sundog_explorer::{Records, numbers};
 use sundog_handles::readiness;
 use sundog_net::{
     capped::Capped,
-    host,
     http::{Routes, SUPERVISOR_PATH},
+    http_server,
     node_report::{self, NodeReport},
     page::{self, Site},
 };
@@ -58,7 +58,7 @@ pub(crate) async fn serve_site(
         Some(rpc) => router.clone().nest_service(SUPERVISOR_PATH, rpc.for_client(from)),
         None => router.clone(),
     };
-    host::serve(listener, for_client).await
+    http_server::serve(listener, for_client).await
 }
 
 /// OpenMetrics if the client accepts it, otherwise the Prometheus text format.

@@ -30,12 +30,12 @@ use tokio_tungstenite::{
 
 type Client = WebSocketStream<TcpStream>;
 
-/// Subscriptions of a node that knows only its own identity, with this many places.
-async fn served(places: usize) -> (SocketAddr, Feed) {
-    let (capped, address) = listen(places).await;
+/// Subscriptions of a node that knows only its own identity, with this connection limit.
+async fn served(connections: usize) -> (SocketAddr, Feed) {
+    let (capped, address) = listen(connections).await;
     let chain = super::idle_chain(Pubkey::default());
     let feed = Feed::new(Pubkey::default());
-    tokio::spawn(serve(capped, Arc::new(chain), Budget::new(BUDGET_BYTES), feed.clone(), places));
+    tokio::spawn(serve(capped, Arc::new(chain), Budget::new(BUDGET_BYTES), feed.clone(), connections));
     (address, feed)
 }
 
@@ -116,7 +116,7 @@ async fn a_bad_frame_gets_the_close_code_for_its_mistake() {
 #[tokio::test]
 async fn a_subscriber_that_disconnects_is_dropped_and_the_others_hear_of_a_shutdown() {
     let (capped, address) = listen(2).await;
-    let places = capped.places();
+    let limit = capped.connection_limit();
     let chain = Arc::new(super::idle_chain(Pubkey::default()));
     tokio::spawn(serve(capped, chain, Budget::new(BUDGET_BYTES), Feed::new(Pubkey::default()), 2));
     let mut clients = [connect(address).await, connect(address).await];
@@ -127,9 +127,9 @@ async fn a_subscriber_that_disconnects_is_dropped_and_the_others_hear_of_a_shutd
     let [leaves, stays] = &mut clients;
     leaves.get_mut().shutdown().await.expect("it is open");
     assert_eq!(leaves.get_mut().read(&mut [0; 1]).await.expect("no reset"), 0);
-    places.close();
+    limit.close();
     assert_eq!(close_code(stays).await, Some(CloseCode::Away));
-    places.emptied().await;
+    limit.drained().await;
 }
 
 #[tokio::test]

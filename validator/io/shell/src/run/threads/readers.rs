@@ -10,7 +10,8 @@ use sundog_config::Settings;
 use sundog_explorer::{Explorer, failures};
 use sundog_handles::{feed::Feed, policies::Policies};
 use sundog_net::{
-    capped::Capped, http, node_report::NodeReport, places::Places, served::Served, traffic::Traffic, websocket,
+    capped::Capped, connection_limit::ConnectionLimit, http, node_report::NodeReport, served::Served, traffic::Traffic,
+    websocket,
 };
 use sundog_platform::{
     cores::Cores,
@@ -115,15 +116,15 @@ impl Readers {
         let Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc, report } = listeners;
         chain.set_dashboard(metrics.local_addr()?.port(), failures::rejection);
 
-        let mut places = Vec::new();
+        let mut limits = Vec::new();
         if let Some(grpc) = grpc {
             let spare = 2 * connections - websockets - calls;
             let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_IDLE_MAX, &sources.traffic)?;
-            places.push(grpc.places());
+            limits.push(grpc.connection_limit());
             guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
         }
-        let grpc_clients = places.first().cloned();
-        tokio::spawn(streams::follow_feed(Arc::clone(&chain), grpc_clients));
+        let grpc_clients = limits.first().cloned();
+        tokio::spawn(streams::journal_feed(Arc::clone(&chain), grpc_clients));
 
         let explorer = Arc::new(Explorer::new(Arc::new(sources.clone()), Arc::clone(&chain)));
         let chain: Arc<dyn Chain> = Arc::new(chain.for_apps(feed.clone()));
@@ -132,7 +133,7 @@ impl Readers {
         let websocket = capped(websocket, websockets, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
         let websocket = websocket.with_alias(websocket_alias.map(tokio::net::TcpListener::from_std).transpose()?);
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_IDLE_MAX, &sources.traffic)?;
-        places.extend([rpc.places(), websocket.places()]);
+        limits.extend([rpc.connection_limit(), websocket.connection_limit()]);
 
         let budget: Arc<Budget> = Arc::clone(&sources.budget);
         let routes = http::Routes::new(Arc::new(Rpc::new()), Arc::clone(&chain), files, &budget);
@@ -149,29 +150,29 @@ impl Readers {
         });
         guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
         guard(fail, "metrics", pages::serve_site(metrics, sources, explorer, supervisor_rpc, report));
-        Ok(ClientConnections(places))
+        Ok(ClientConnections(limits))
     }
 }
 
 /// The JSON-RPC, WebSocket and gRPC connections of a node.
-pub(crate) struct ClientConnections(Vec<Arc<Places>>);
+pub(crate) struct ClientConnections(Vec<Arc<ConnectionLimit>>);
 
 impl ClientConnections {
     /// Tells every client that the node is shutting down. Requests in flight are still answered.
     pub(crate) fn close(&self) {
-        for places in &self.0 {
-            places.close();
+        for limit in &self.0 {
+            limit.close();
         }
     }
 
     /// Waits briefly for the connections to close.
     pub(crate) async fn closed(&self) {
-        let emptied = async {
-            for places in &self.0 {
-                places.emptied().await;
+        let drained = async {
+            for limit in &self.0 {
+                limit.drained().await;
             }
         };
-        let _ = tokio::time::timeout(DRAIN_TIMEOUT, emptied).await;
+        let _ = tokio::time::timeout(DRAIN_TIMEOUT, drained).await;
     }
 }
 

@@ -3,8 +3,8 @@
 
 use crate::{
     capped::{Capped, Connection},
+    connection_limit::{BusyGuard, ConnectionPermit},
     half_close::HalfClosable,
-    places::{Held, Seat},
 };
 use axum::{Router, body::Bytes, response::Response};
 use hyper::{
@@ -35,44 +35,44 @@ const HALF_CLOSE_GRACE: Duration = Duration::from_secs(2);
 /// place.
 pub async fn serve(
     mut listener: Capped,
-    router: impl Fn(SocketAddr, &Arc<Seat>) -> Router + Send,
+    router: impl Fn(SocketAddr, &Arc<ConnectionPermit>) -> Router + Send,
 ) -> std::io::Result<()> {
     loop {
         let (connection, from) = listener.accept().await;
-        let router = router(from, &connection.seat());
+        let router = router(from, &connection.permit());
         tokio::spawn(serve_connection(connection, router, HALF_CLOSE_GRACE));
     }
 }
 
 /// Answers the requests of one connection, which is not idle from the arrival of a request until its answer is written.
 async fn serve_connection(connection: Connection, router: Router, half_close_grace: Duration) {
-    let seat = connection.seat();
+    let permit = connection.permit();
     let router = TowerToHyperService::new(router);
     let requests = Arc::new(());
     let connection = HalfClosable::new(connection, Arc::downgrade(&requests), half_close_grace);
     let service = service_fn(|request: Request<Incoming>| {
-        let held = (seat.hold(), Arc::clone(&requests));
+        let busy = (permit.mark_busy(), Arc::clone(&requests));
         let answer = router.call(request);
-        async move { answer.await.map(|response: Response| response.map(|body| GuardedBody { body, _held: held })) }
+        async move { answer.await.map(|response: Response| response.map(|body| GuardedBody { body, _busy: busy })) }
     });
     let mut http = http1::Builder::new();
     http.header_read_timeout(None).max_buf_size(BUFFER_BYTES_MAX);
     let mut serving = pin!(http.serve_connection(TokioIo::new(connection), service).with_upgrades());
     tokio::select! {
         _ = serving.as_mut() => return,
-        () = seat.asked_to_leave() => {}
+        () = permit.evicted() => {}
     }
     if tokio::time::timeout(IN_FLIGHT_GRACE, serving.as_mut()).await.is_ok() {
         return;
     }
     serving.as_mut().graceful_shutdown();
-    while tokio::time::timeout(LAST_REQUEST_WAIT, serving.as_mut()).await.is_err() && seat.is_held() {}
+    while tokio::time::timeout(LAST_REQUEST_WAIT, serving.as_mut()).await.is_err() && permit.is_busy() {}
 }
 
 /// The body of an answer, which keeps its connection from counting as idle.
 struct GuardedBody<B> {
     body: B,
-    _held: (Held, Arc<()>),
+    _busy: (BusyGuard, Arc<()>),
 }
 
 impl<B: Body<Data = Bytes> + Unpin> Body for GuardedBody<B> {
@@ -114,11 +114,11 @@ mod tests {
     }
 
     impl Server {
-        async fn start(places: usize) -> Self {
+        async fn start(capacity: usize) -> Self {
             let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
             let address = listener.local_addr().expect("bound");
             let (traffic, permits) = (Arc::<Traffic>::default(), Arc::new(Semaphore::new(0)));
-            let capped = Capped::new(listener, places, Duration::from_secs(60), Arc::clone(&traffic));
+            let capped = Capped::new(listener, capacity, Duration::from_secs(60), Arc::clone(&traffic));
             let waits = Arc::clone(&permits);
             let slow = move || async move {
                 waits.acquire().await.expect("open").forget();
@@ -238,15 +238,15 @@ mod tests {
         let (client, mut respond, listener) = pending_request(Duration::from_millis(1)).await;
         drop(client);
         respond.closed().await;
-        listener.places().emptied().await;
+        listener.connection_limit().drained().await;
     }
 
     #[tokio::test]
     async fn a_request_in_flight_at_shutdown_is_answered_before_its_connection_closes() {
         let (client, respond, listener) = pending_request(HALF_CLOSE_GRACE).await;
-        listener.places().close();
+        listener.connection_limit().close();
         respond.send(b"done".to_vec()).expect("the request was not canceled");
         assert!(read_to_end(client).await.ends_with("done"));
-        listener.places().emptied().await;
+        listener.connection_limit().drained().await;
     }
 }

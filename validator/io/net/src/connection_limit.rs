@@ -1,0 +1,272 @@
+//! The places of a server, and who gives one up when a newcomer needs it: the connection that has been idle for
+//! longest.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
+use sundog_platform::lock;
+use tokio::{
+    sync::{Notify, watch},
+    time::timeout,
+};
+
+/// How long a newcomer waits for a connection that was asked to leave, before the next one is asked.
+const EVICTION_TIMEOUT: Duration = Duration::from_millis(50);
+/// How many connections are asked to leave for one newcomer.
+const EVICTIONS_MAX: usize = 20;
+/// How long a server without clients lets the node's events pile up.
+pub const SLEEP_WHILE_EMPTY: Duration = Duration::from_millis(200);
+
+/// The places of a server.
+pub struct ConnectionLimit {
+    capacity: usize,
+    state: Mutex<State>,
+    released: Notify,
+    acquired: Notify,
+    is_closing: watch::Sender<bool>,
+}
+
+#[derive(Default)]
+struct State {
+    permits: BTreeMap<u64, Entry>,
+    /// Seats by when they became idle.
+    idle: BTreeMap<u64, u64>,
+    /// The last number given to a seat, or to a moment at which one became idle.
+    sequence: u64,
+}
+
+/// A place that is taken.
+struct Entry {
+    /// How many things keep it from being idle.
+    busy_guards: usize,
+    idle_since: Option<u64>,
+    evict: Arc<Notify>,
+}
+
+impl State {
+    fn next_sequence(&mut self) -> u64 {
+        self.sequence += 1;
+        self.sequence
+    }
+
+    /// Enters a seat among the idle ones or takes it out, depending on whether it is held.
+    fn update_idle(&mut self, id: u64) {
+        let since = self.next_sequence();
+        let Some(entry) = self.permits.get_mut(&id) else { return };
+        if let Some(since) = entry.idle_since.take() {
+            self.idle.remove(&since);
+        }
+        if entry.busy_guards == 0 {
+            entry.idle_since = Some(since);
+            self.idle.insert(since, id);
+        }
+    }
+}
+
+impl ConnectionLimit {
+    /// A server's places, all of them free.
+    #[must_use]
+    pub fn new(capacity: usize) -> Arc<Self> {
+        Arc::new(Self {
+            capacity,
+            state: Mutex::default(),
+            released: Notify::new(),
+            acquired: Notify::new(),
+            is_closing: watch::Sender::new(false),
+        })
+    }
+
+    /// A place, if one is free.
+    #[must_use]
+    pub fn try_acquire(self: &Arc<Self>) -> Option<ConnectionPermit> {
+        let mut state = lock(&self.state);
+        if state.permits.len() >= self.capacity {
+            return None;
+        }
+        let (id, evict) = (state.next_sequence(), Arc::<Notify>::default());
+        state.permits.insert(id, Entry { busy_guards: 0, idle_since: None, evict: Arc::clone(&evict) });
+        state.update_idle(id);
+        self.acquired.notify_waiters();
+        Some(ConnectionPermit { limit: Arc::clone(self), id, evict })
+    }
+
+    /// Takes a place, and asks idle connections to leave if none is free. `None` if nobody is idle, or nobody leaves in
+    /// time.
+    pub async fn acquire_or_evict(self: &Arc<Self>) -> Option<ConnectionPermit> {
+        for _ in 0..EVICTIONS_MAX {
+            let released = self.released.notified();
+            if let Some(permit) = self.try_acquire() {
+                return Some(permit);
+            }
+            if !self.evict_longest_idle() {
+                return None;
+            }
+            let _ = timeout(EVICTION_TIMEOUT, released).await;
+        }
+        self.try_acquire()
+    }
+
+    /// Asks every connection to leave, now and from now on, because the server is shutting down.
+    pub fn close(&self) {
+        self.is_closing.send_replace(true);
+    }
+
+    /// Waits a moment if the server has no connection, and only until it gets one. A task that follows the node for
+    /// the server's clients then takes its events in batches, and no single event wakes a thread.
+    pub async fn sleep_while_empty(&self) {
+        let acquired = self.acquired.notified();
+        if lock(&self.state).permits.is_empty() {
+            let _ = timeout(SLEEP_WHILE_EMPTY, acquired).await;
+        }
+    }
+
+    /// Waits until no place is taken.
+    pub async fn drained(&self) {
+        loop {
+            let released = self.released.notified();
+            if lock(&self.state).permits.is_empty() {
+                return;
+            }
+            released.await;
+        }
+    }
+
+    /// Asks the connection that has been idle for longest to leave; false if none is idle.
+    fn evict_longest_idle(&self) -> bool {
+        let mut state = lock(&self.state);
+        let Some((_, id)) = state.idle.pop_first() else { return false };
+        if let Some(entry) = state.permits.get_mut(&id) {
+            entry.idle_since = None;
+            entry.evict.notify_one();
+        }
+        true
+    }
+
+    fn update_busy_guards(&self, id: u64, update: impl FnOnce(usize) -> usize) {
+        let mut state = lock(&self.state);
+        if let Some(entry) = state.permits.get_mut(&id) {
+            entry.busy_guards = update(entry.busy_guards);
+            state.update_idle(id);
+        }
+    }
+}
+
+/// A place, taken until this is dropped.
+pub struct ConnectionPermit {
+    limit: Arc<ConnectionLimit>,
+    id: u64,
+    evict: Arc<Notify>,
+}
+
+impl ConnectionPermit {
+    /// Keeps the seat from being idle until what this returns is dropped.
+    #[must_use]
+    pub fn mark_busy(self: &Arc<Self>) -> BusyGuard {
+        self.limit.update_busy_guards(self.id, |busy_guards| busy_guards + 1);
+        BusyGuard(Arc::clone(self))
+    }
+
+    /// Whether something keeps it from being idle.
+    #[must_use]
+    pub fn is_busy(&self) -> bool {
+        lock(&self.limit.state).permits.get(&self.id).is_some_and(|entry| entry.busy_guards > 0)
+    }
+
+    /// Waits until another connection needs the place, or the server shuts down.
+    pub async fn evicted(&self) {
+        tokio::select! {
+            () = self.evict.notified() => {}
+            () = self.server_closing() => {}
+        }
+    }
+
+    /// Waits until the server shuts down.
+    pub(crate) async fn server_closing(&self) {
+        let _ = self.limit.is_closing.subscribe().wait_for(|is_closing| *is_closing).await;
+    }
+
+    pub(crate) fn is_server_closing(&self) -> bool {
+        *self.limit.is_closing.borrow()
+    }
+
+    /// Gives the place back before this is dropped.
+    pub fn release(&self) {
+        let mut state = lock(&self.limit.state);
+        if let Some(since) = state.permits.remove(&self.id).and_then(|entry| entry.idle_since) {
+            state.idle.remove(&since);
+        }
+        drop(state);
+        // A stored permit would end the next wait in `acquire_or_evict` before the evicted connection has closed.
+        self.limit.released.notify_waiters();
+    }
+}
+
+impl Drop for ConnectionPermit {
+    fn drop(&mut self) {
+        self.release();
+    }
+}
+
+/// Keeps a seat from being idle.
+pub struct BusyGuard(Arc<ConnectionPermit>);
+
+impl Drop for BusyGuard {
+    fn drop(&mut self) {
+        self.0.limit.update_busy_guards(self.0.id, |busy_guards| busy_guards - 1);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures_util::FutureExt as _;
+
+    fn full(capacity: usize) -> (Arc<ConnectionLimit>, Vec<Arc<ConnectionPermit>>) {
+        let limit = ConnectionLimit::new(capacity);
+        let permits = (0..capacity).map(|_| Arc::new(limit.try_acquire().expect("there is room"))).collect();
+        assert!(limit.try_acquire().is_none());
+        (limit, permits)
+    }
+
+    fn evicted(permits: &[Arc<ConnectionPermit>]) -> Vec<usize> {
+        (0..permits.len()).filter(|index| permits[*index].evicted().now_or_never().is_some()).collect()
+    }
+
+    #[test]
+    fn whoever_has_been_idle_for_longest_is_asked_and_nobody_who_is_busy() {
+        let (limit, permits) = full(4);
+        let busy = permits[0].mark_busy();
+        drop(permits[1].mark_busy());
+        assert!(limit.evict_longest_idle());
+        assert_eq!(evicted(&permits), [2], "the first is busy, the second was a moment ago");
+        assert!(limit.evict_longest_idle() && limit.evict_longest_idle());
+        assert_eq!(evicted(&permits), [1, 3]);
+        assert!(!limit.evict_longest_idle(), "the others were asked, and the first is busy");
+        drop(busy);
+        assert!(limit.evict_longest_idle());
+        assert_eq!(evicted(&permits), [0]);
+    }
+
+    #[tokio::test]
+    async fn a_newcomer_gets_the_place_of_an_idle_one_and_none_if_all_are_busy() {
+        let (limit, mut permits) = full(2);
+        let busy: Vec<BusyGuard> = permits.iter().map(ConnectionPermit::mark_busy).collect();
+        assert!(limit.acquire_or_evict().await.is_none());
+        drop(busy);
+        let idle = permits.remove(0);
+        let closes = tokio::spawn(async move { idle.evicted().await });
+        assert!(limit.acquire_or_evict().await.is_some());
+        closes.await.expect("it was asked");
+    }
+
+    #[test]
+    fn a_place_that_is_left_early_is_free_once() {
+        let (limit, mut permits) = full(2);
+        permits[0].release();
+        let _again = limit.try_acquire().expect("it is free");
+        permits.remove(0);
+        assert!(limit.try_acquire().is_none());
+    }
+}

@@ -283,7 +283,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn a_silent_connection_is_closed_unless_it_waits_for_something() {
+    async fn a_silent_connection_times_out_unless_it_is_busy() {
         let (mut served, _silent) = capped(Duration::from_millis(20), WRITE_TIMEOUT).await;
         let busy = served.permit().mark_busy();
         let waits = timeout(Duration::from_millis(100), served.read(&mut [0; 1])).await;
@@ -294,7 +294,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_does_not_take_its_answer_is_closed_and_whoever_does_is_not() {
+    async fn a_write_times_out_only_if_the_client_stops_reading() {
         let (mut served, mut client) = capped(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
         let much = vec![7; 32 << 20];
         let reads = tokio::spawn(async move {
@@ -319,7 +319,7 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_said_last_arrives_although_more_was_sent() {
+    async fn the_last_response_arrives_despite_unread_input() {
         let (mut served, mut client) = capped(WRITE_TIMEOUT, WRITE_TIMEOUT).await;
         let sends = tokio::spawn(async move {
             client.write_all(&vec![1; 8 << 20]).await.expect("nobody resets the connection");

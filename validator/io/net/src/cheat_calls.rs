@@ -44,7 +44,7 @@ mod tests {
     use futures_util::FutureExt as _;
 
     #[test]
-    fn only_pages_of_this_machine_and_programs_are_local() {
+    fn only_localhost_origins_and_requests_without_an_origin_are_local() {
         let from = |origin: &str| is_foreign(&HeaderMap::from_iter([(header::ORIGIN, origin.parse().expect("text"))]));
         assert!(!is_foreign(&HeaderMap::new()));
         assert_eq!(["http://localhost:3000", "https://127.0.0.1", "http://[::1]:80"].map(from), [false; 3]);

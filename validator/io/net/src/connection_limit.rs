@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_has_been_idle_for_longest_is_asked_and_nobody_who_is_busy() {
+    fn eviction_picks_the_longest_idle_connection_and_never_a_busy_one() {
         let (limit, permits) = full(4);
         let busy = permits[0].mark_busy();
         drop(permits[1].mark_busy());
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_newcomer_gets_the_place_of_an_idle_one_and_none_if_all_are_busy() {
+    async fn a_new_connection_evicts_an_idle_one_and_is_refused_if_all_are_busy() {
         let (limit, mut permits) = full(2);
         let busy: Vec<BusyGuard> = permits.iter().map(ConnectionPermit::mark_busy).collect();
         assert!(limit.acquire_or_evict().await.is_none());
@@ -262,7 +262,7 @@ mod tests {
     }
 
     #[test]
-    fn a_place_that_is_left_early_is_free_once() {
+    fn a_permit_released_early_is_not_released_again_on_drop() {
         let (limit, mut permits) = full(2);
         permits[0].release();
         let _again = limit.try_acquire().expect("it is free");

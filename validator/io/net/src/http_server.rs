@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn silent_strangers_give_way_to_whoever_asks() {
+    async fn idle_http_connections_are_evicted_for_new_clients() {
         let server = Server::start(3).await;
         let mut idle_clients = Vec::new();
         for _ in 0..3 {
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn nobody_is_cut_in_the_middle_of_a_request_and_whoever_finds_no_place_is_told() {
+    async fn a_full_server_finishes_its_requests_and_sends_429_to_new_clients() {
         let server = Server::start(2).await;
         let mut busy = [server.connect().await, server.connect().await];
         for client in &mut busy {
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_client_that_closes_its_sending_side_gets_the_whole_response_and_then_the_end() {
+    async fn a_half_closed_client_gets_the_whole_response() {
         for bytes in [0, 5, 16 << 20] {
             let (mut client, respond, _listener) = pending_request(Duration::from_secs(3_600)).await;
             client.shutdown().await.expect("it is open");
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_is_canceled_and_its_place_is_freed_when_its_client_disconnects() {
+    async fn a_disconnect_cancels_the_request_and_releases_the_permit() {
         let (client, mut respond, listener) = pending_request(Duration::from_millis(1)).await;
         drop(client);
         respond.closed().await;

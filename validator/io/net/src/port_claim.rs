@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_is_kept_by_who_holds_it_though_nothing_listens_there() {
+    fn a_claim_stays_reserved_while_nothing_listens_on_its_ports() {
         let range = free_block(1);
         let claim = within(range.clone(), 0).expect("free ports");
         within(range.clone(), 0).expect_err("it is claimed");
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stretch_with_a_taken_port_is_passed_over_whichever_it_is() {
+    fn a_block_with_any_busy_port_is_skipped() {
         let range = free_block(2);
         let wide = range.start..range.start + 900;
         for port in [range.start, range.end - 2, range.end - 1] {
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn where_none_is_free_the_range_is_named() {
+    fn a_failed_claim_names_the_port_range() {
         let range = free_block(3);
         let _taken = UdpSocket::bind((Ipv4Addr::LOCALHOST, range.start + 3)).expect("a free port");
         for chance in [0, 1, u16::MAX] {
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn the_system_says_where_outgoing_sockets_begin_and_else_it_is_the_usual_place() {
+    fn the_ephemeral_port_range_comes_from_the_os_or_a_default() {
         assert_eq!(outgoing("40000\t60999\n"), 40_000);
         assert_eq!(outgoing("15000 60999"), 15_000);
         for unusable in ["", "x y", "1024 65535", "70000 80000"] {

@@ -40,7 +40,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_keeps_its_timeout() {
+    fn a_host_name_lookup_keeps_its_timeout() {
         for url in ["http://localhost:8899", "https://127.0.0.1.example", "/path"] {
             assert!(!has_ip_address(&url.parse().unwrap()), "{url}");
         }

@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn tcp_twins_have_the_port_numbers_of_gossip_and_serve_repair() {
+    fn tcp_listeners_share_the_port_numbers_of_gossip_and_serve_repair() {
         let sockets = Sockets::bind(Ports::default(), IP).expect("free ports");
         let bound = sockets.bound().expect("bound");
         assert_eq!(sockets.sync.local_addr().expect("bound"), bound.serve_repair);
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_of_another_machine_is_named_and_not_the_port() {
+    fn a_bind_error_for_a_foreign_address_blames_the_address_not_the_port() {
         let elsewhere = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
         let error = Sockets::bind(Ports::default(), elsewhere).err().expect("not of this machine").to_string();
         assert!(error.contains("192.0.2.1") && error.contains("--bind-address"), "{error}");

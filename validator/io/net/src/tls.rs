@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_certificate_with_two_keys_names_nobody() {
+    fn a_certificate_with_two_keys_has_no_identity() {
         let identity = Keypair::new_from_array([3; 32]);
         let credentials = Credentials::new(&identity).expect("a certificate");
         let mut twice = credentials.certificate.to_vec();
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_certificate_names_nobody() {
+    fn a_truncated_certificate_has_no_identity() {
         assert_eq!(identity_of(&SPKI_PREFIX), None);
         assert_eq!(identity_of(b"no certificate"), None);
     }

@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_asks_a_lot_waits_for_those_who_ask_little() {
+    fn a_client_with_many_calls_waits_for_a_client_with_few() {
         let (budget, turns) = (Budget::new(1 << 20), Turns::new(1));
         let (greedy, modest) = (Client::new(&budget), Client::new(&budget));
         let turn = turns.take(&greedy).now_or_never().expect("nobody else asks");
@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_turn_is_made_up_for() {
+    fn a_long_turn_delays_the_clients_next_turn() {
         let (budget, turns) = (Budget::new(1 << 20), Turns::new(1));
         let (slow, quick) = (Client::new(&budget), Client::new(&budget));
         let mut turn = turns.take(&slow).now_or_never().expect("nobody else asks");
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_is_one_client_and_on_this_machine_a_connection_is() {
+    fn clients_are_keyed_by_address_except_on_loopback() {
         let clients = Clients::new(&Budget::new(1 << 20));
         let at = |address: [u8; 4], port| clients.at((address, port).into());
         let first = at([10, 0, 0, 1], 1);

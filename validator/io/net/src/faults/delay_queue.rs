@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn beyond_the_capacity_a_newcomer_is_lost() {
+    fn a_full_delay_queue_drops_new_packets() {
         let (mut queue, now) = (DelayQueue::default(), Instant::now());
         let first = packet(now, 1);
         let Egress::Udp(socket) = &first.egress else { panic!("it leaves over UDP") };

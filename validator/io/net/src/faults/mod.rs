@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn without_faults_everything_passes_and_no_rules_are_taken() {
+    fn disabled_fault_injection_passes_all_packets_and_refuses_rules() {
         let (faults, to) = (Faults::off(), SocketAddr::from(([127, 0, 0, 1], 1)));
         assert_eq!(faults.fate(Flow::Gossip, to, 1), Fate::Now);
         assert!(faults.hears(Flow::Gossip, to) && !faults.refuses_address(Flow::Sync, to));
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn rules_that_cannot_be_followed_leave_the_old_ones_in_force() {
+    async fn invalid_fault_rules_leave_the_old_ones_in_force() {
         let to = SocketAddr::from(([127, 0, 0, 1], 1));
         let faults = Faults::on(&rules(1, to, Treatment { block: true, ..Treatment::default() })).expect("good rules");
         assert_eq!((faults.fate(Flow::Votes, to, 1), faults.done(Done::Blocked)), (Fate::Never, 1));

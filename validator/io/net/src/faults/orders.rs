@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn good_lines_are_followed_bad_ones_skipped_and_endless_ones_end_it() {
+    async fn the_rule_reader_skips_invalid_lines_and_stops_at_an_oversized_one() {
         let faults = Faults::on(&Rules::default()).expect("good rules");
         let line = |order| format!("{{\"order\":{order},\"peers\":[]}}\n");
         let text = [&line(1), "nonsense\n", "\n", &line(2)].concat();

@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_is_for_the_named_addresses_protocol_and_way_alone() {
+    fn a_block_applies_only_to_its_addresses_protocol_and_direction() {
         let table = table(&[Flow::Gossip], &[(Flow::Turbine, Treatment { block: true, ..Treatment::default() })]);
         assert!(!table.hears(Flow::Gossip, to(1)) && !table.hears(Flow::Gossip, to(2)));
         assert!(table.hears(Flow::Gossip, to(3)) && table.hears(Flow::Turbine, to(1)));
@@ -163,14 +163,14 @@ mod tests {
     }
 
     #[test]
-    fn an_address_written_as_ipv6_is_the_same() {
+    fn an_ipv4_mapped_address_matches_its_ipv4_rule() {
         let table = table(&[Flow::Gossip], &[]);
         let mapped = SocketAddr::new(std::net::Ipv4Addr::LOCALHOST.to_ipv6_mapped().into(), 1);
         assert!(!table.hears(Flow::Gossip, mapped));
     }
 
     #[test]
-    fn connections_are_cut_by_a_block_of_either_way() {
+    fn a_block_in_either_direction_cuts_tcp_connections() {
         let block = Treatment { block: true, ..Treatment::default() };
         let peer = Pubkey::from([7; 32]);
         for table in [table(&[Flow::Sync], &[]), table(&[], &[(Flow::Sync, block)])] {
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn about_the_given_share_is_lost_and_doubled() {
+    fn loss_and_duplication_match_their_configured_percentages() {
         let share = |treatment, is: fn(&Fate) -> bool| {
             let table = table(&[], &[(Flow::Votes, treatment)]);
             (0..10_000).filter(|_| is(&fate(&table, Flow::Votes, 1))).count()
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_is_as_fast_as_its_rate_and_loses_what_would_wait_too_long() {
+    fn a_rate_limited_link_delays_packets_and_drops_a_long_backlog() {
         let table = table(&[], &[(Flow::Turbine, Treatment { rate_kbit: Some(80), ..Treatment::default() })]);
         let now = Instant::now();
         // 80 kilobits a second are ten packets of 1,000 bytes.

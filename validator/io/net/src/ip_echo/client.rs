@@ -114,19 +114,19 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_in_parts_is_put_together() {
+    fn a_fragmented_response_is_reassembled() {
         let answer = told(b"\0\0\0\0\0\0\0\0\x7F\0\0\x01\x01\x39\x05\0\0\0\0\0\0\0\0\0\0\0\0").expect("an answer");
         assert_eq!(answer, Answer { public_ip: [127, 0, 0, 1].into(), shred_version: Some(1_337) });
     }
 
     #[test]
-    fn a_web_server_is_told_from_a_node_and_the_remedy_named() {
+    fn an_http_response_is_reported_with_its_remedy() {
         let error = told(b"HTTP/1.1 400 Bad Request\r\n\r\n").unwrap_err();
         assert!(matches!(error, EchoError::Http { .. }) && error.to_string().contains("gossip address"), "{error}");
     }
 
     #[test]
-    fn silence_and_nonsense_are_errors_of_their_own() {
+    fn missing_and_invalid_responses_have_distinct_errors() {
         assert!(matches!(told(b"").unwrap_err(), EchoError::NoAnswer { .. }));
         assert!(matches!(told(b"\0\0\0\0\x09\0\0\0").unwrap_err(), EchoError::Foreign { .. }));
         let nobody = TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).expect("a free port");

@@ -84,7 +84,7 @@ mod tests {
     use std::net::Ipv6Addr;
 
     #[test]
-    fn a_request_is_laid_out_as_the_reference_does() {
+    fn the_request_encoding_matches_agave() {
         let request = Request { tcp: [0x1F40, 0, 0, 0], udp: [1, 2, 3, 0x1F41] };
         let bytes = request.encode();
         let expected = [0, 0, 0, 0, 0x40, 0x1F, 0, 0, 0, 0, 0, 0, 1, 0, 2, 0, 3, 0, 0x41, 0x1F, b'\n'];
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_is_laid_out_as_the_reference_does() {
+    fn the_response_encoding_matches_agave() {
         let answer = Answer { public_ip: [10, 1, 2, 3].into(), shred_version: Some(0x1234) };
         let mut expected = vec![0, 0, 0, 0, 0, 0, 0, 0, 10, 1, 2, 3, 1, 0x34, 0x12];
         expected.resize(27, 0);
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_or_mutilated_is_no_answer_and_does_no_harm() {
+    fn truncated_responses_are_rejected_and_corrupt_ones_do_not_panic() {
         let whole = Answer { public_ip: [10, 1, 2, 3].into(), shred_version: Some(7) }.encode();
         for length in 0..15 {
             assert_eq!(Answer::decode(&whole[..length]), None, "{length} bytes");

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-    async fn ports_that_cannot_be_reached_are_told_from_those_that_can() {
+    async fn only_unreachable_ports_are_reported() {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         tokio::spawn(serve(listener, 1, Arc::new(Traffic::default())));

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_asks_learns_its_address_and_the_chain_and_its_ports_are_tried() {
+    async fn ip_echo_returns_the_address_and_shred_version_and_probes_the_ports() {
         let (address, _) = server().await;
         let udp = UdpSocket::bind("127.0.0.1:0").await.expect("a free port");
         let tcp = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_web_client_is_told_what_this_is() {
+    async fn an_http_client_gets_an_explanatory_400() {
         let (address, _) = server().await;
         let mut stream = TcpStream::connect(address).await.expect("connects");
         stream.write_all(b"GET / HTTP/1.1\r\n").await.expect("written");
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_that_is_none_is_closed() {
+    async fn a_malformed_request_closes_the_connection() {
         let (address, traffic) = server().await;
         let mut stream = TcpStream::connect(address).await.expect("connects");
         stream.write_all(&[7; REQUEST_BYTES]).await.expect("written");
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_question_beyond_the_capacity_is_closed_at_once_and_a_place_comes_back() {
+    async fn connections_over_the_limit_are_closed_until_a_permit_is_released() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let (address, traffic) = (listener.local_addr().expect("bound"), Arc::new(Traffic::default()));
         tokio::spawn(serve_at_most(1, listener, 1, Arc::clone(&traffic)));
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_has_one_turn_at_a_time_but_loopback_many() {
+    fn each_address_except_loopback_has_one_request_at_a_time() {
         let active = ActiveAddresses::default();
         let far = IpAddr::from([203, 0, 113, 9]);
         let address_permit = active.try_acquire(far).expect("the first");

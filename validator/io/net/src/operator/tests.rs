@@ -67,7 +67,7 @@ fn is_skipping(faults: &Faults) -> bool {
 }
 
 #[test]
-fn only_the_operator_is_obeyed_and_neither_a_stranger_nor_a_validator() {
+fn the_operator_port_refuses_unknown_keys_and_validator_keys() {
     let operator = Keypair::new();
     let (node, peer) = (Node::start(&operator, true), Node::start(&operator, true));
     for key in [&Keypair::new(), &peer.key, &node.key] {

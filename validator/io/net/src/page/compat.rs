@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idl_decodes_only_its_own_programs_instructions_and_says_when_data_is_too_short() {
+    fn an_idl_decodes_only_its_programs_instructions_and_reports_short_data() {
         let call = |program, failed| json!({"program": program, "failed": failed, "head": [1]});
         let instructions = [call("Other", false), call("Vault", false), call("Vault", true)];
         let details = [&[1, 9][..], &[1, 9], &[1]].map(|data| json!({"data": STANDARD.encode(data)}));
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_of_other_shapes_are_left_alone() {
+    fn idl_decoding_leaves_other_responses_unchanged() {
         for facts in [json!([1]), json!(null), json!({"rows": [1, {"explanation": 2}], "rejection": null})] {
             assert_eq!(decoded(facts.clone()), facts);
         }

@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_table_of_links_being_opened_takes_nobody_and_never_grows() {
+    fn a_cache_full_of_pending_handshakes_refuses_new_peers() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         for number in 0..8 {
             dial(&mut cache, now, number);
@@ -385,7 +385,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_link_loses_its_place_first_and_then_the_open_one_that_was_idle_for_the_longest() {
+    fn eviction_takes_failed_links_first_and_then_the_least_recently_used() {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         for number in 0..8 {
             open(&mut cache, start + seconds(number.into()), number);
@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn links_that_are_warm_or_in_use_keep_their_places() {
+    fn warm_and_recently_used_links_are_not_evicted() {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let warm: HashMap<_, _> = (0..4).map(|number| (identity(number), to(number))).collect();
         for (number, dial) in (0..).zip(cache.warm(start, &warm).dials) {
@@ -421,7 +421,7 @@ mod tests {
     }
 
     #[test]
-    fn what_waits_is_bounded_for_each_link_and_over_all() {
+    fn queued_messages_are_bounded_per_link_and_in_total() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let dials: Vec<Dial> = (0..5).map(|number| dial(&mut cache, now, number).0).collect();
         let more = (0..5).flat_map(|number| [number; 10]);
@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn the_back_off_doubles_up_to_its_bound_and_begins_anew_after_a_connection_that_lasted() {
+    fn the_backoff_doubles_to_its_cap_and_resets_after_a_stable_connection() {
         let (mut now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let mut waits = Vec::new();
         for _ in 0..8 {
@@ -456,7 +456,7 @@ mod tests {
     }
 
     #[test]
-    fn in_no_minute_is_a_peer_that_takes_transactions_dialed_more_often_than_agave_allows() {
+    fn tpu_dials_stay_below_agaves_connection_limit_per_minute() {
         let (start, mut cache) = (Instant::now(), Cache::new(QuicLimits::TPU));
         let mut dials = Vec::new();
         // One kind of peer answers nothing, the other accepts each connection and closes it a little later.
@@ -481,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_that_has_another_way_does_not_wait() {
+    fn a_message_with_a_udp_fallback_is_not_queued() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let Sending::Dial { dial, .. } = cache.send(now, key(1), (shred(), false)) else { panic!("a new link") };
         assert_eq!(cache.send(now, key(1), (shred(), false)), Sending::Lost(Unsent::Waiting));
@@ -490,7 +490,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_that_a_living_peer_resets_is_opened_again_at_once_but_not_in_a_loop() {
+    fn a_stateless_reset_redials_at_once_but_not_in_a_loop() {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let first = open(&mut cache, start, 1);
         let now = start + LIMITS.settled;
@@ -503,7 +503,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_shows_itself_is_tried_again_before_its_back_off_is_over() {
+    fn a_peer_that_connects_to_us_is_redialed_before_its_backoff_ends() {
         let (mut now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         for _ in 0..6 {
             let (dial, _) = dial(&mut cache, now, 1);
@@ -520,7 +520,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_stays_full_for_long_counts_as_failed() {
+    fn a_link_fails_when_its_send_buffer_stays_full() {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let dial = open(&mut cache, start, 1);
         assert!(!cache.full(start, &dial));
@@ -533,7 +533,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_moved_is_dialed_where_it_is_now_and_its_old_connection_goes() {
+    fn a_peer_that_moved_is_redialed_and_its_old_connection_is_closed() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let old = open(&mut cache, now, 1);
         let warming = cache.warm(now, &HashMap::from([(identity(1), to(2))]));
@@ -544,7 +544,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_that_advertises_anothers_address_does_not_keep_that_one_from_its_shreds() {
+    fn a_peer_advertising_another_peers_address_does_not_block_its_link() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let theirs = Key { to: to(1), expect: Some(identity(66)) };
         let Sending::Dial { dial, .. } = cache.send(now, theirs, (shred(), true)) else { panic!("a new link") };
@@ -554,7 +554,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unused_link_is_closed_in_the_end() {
+    fn an_unused_link_is_closed_after_a_minute() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         open(&mut cache, now, 1);
         assert!(cache.warm(now + seconds(59), &HashMap::new()).pruned.is_empty());

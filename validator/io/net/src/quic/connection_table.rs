@@ -223,7 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn the_oldest_idle_connection_of_an_address_gives_way_and_none_that_sends() {
+    fn a_full_address_evicts_its_longest_idle_connection_and_never_a_busy_one() {
         let mut table = ConnectionTable::new(LIMITS, OverLimit::Refuse);
         let mut come = |number| connect(&mut table, 1, (number, false));
         assert_eq!([come(1), come(2), come(3)], [Ok((1, vec![])), Ok((3, vec![])), Ok((5, vec![]))]);
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn handshakes_and_nodes_with_stake_do_not_give_way_to_strangers() {
+    fn a_new_handshake_evicts_neither_handshakes_nor_staked_peers() {
         let mut table = ConnectionTable::new(LIMITS, OverLimit::Refuse);
         connect(&mut table, 1, (1, true)).expect("there is room");
         connect(&mut table, 1, (2, true)).expect("there is room");
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn an_identity_has_so_many_connections_and_the_rule_says_which_one_goes() {
+    fn the_per_identity_limit_evicts_according_to_its_policy() {
         for (over_limit, busy, expected) in [
             (OverLimit::Refuse, true, Err(Refused::ConnectionOfIdentity)),
             (OverLimit::Refuse, false, Ok(vec![1])),
@@ -267,7 +267,7 @@ mod tests {
     }
 
     #[test]
-    fn identities_without_stake_leave_room_for_those_with_and_nothing_is_left_behind() {
+    fn unstaked_peers_leave_capacity_for_staked_ones_and_no_entry_leaks() {
         let mut table = ConnectionTable::new(LIMITS, OverLimit::Replace);
         let strangers = (0..100).map(|number| connect(&mut table, number, (number, false)).expect("the oldest goes"));
         let left: usize = strangers.map(|(_, left)| left.len()).sum();

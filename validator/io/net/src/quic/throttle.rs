@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_debt_is_paid_at_the_current_pace_and_idle_time_earns_only_a_burst() {
+    fn the_throttle_refills_at_the_current_rate_up_to_one_burst() {
         let start = Instant::now();
         let mut balance = Balance { transactions: -64.0, updated: start };
         let mut after = |ms, interval_ms| {

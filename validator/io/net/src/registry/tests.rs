@@ -54,7 +54,7 @@ fn is_revoked(lease: Lease) -> bool {
 }
 
 #[test]
-fn live_facts_outlast_a_new_list_from_gossip_but_not_their_peer() {
+fn a_gossip_update_keeps_the_live_facts_of_remaining_peers() {
     let registry = registry(None);
     let lease = registry.admit(START, &id(2));
     registry.set_latest_slot(&id(2), Slot::new(7));
@@ -89,7 +89,7 @@ fn without_a_limit_every_peer_is_reached_over_quic() {
 }
 
 #[test]
-fn we_dial_the_entrypoint_and_the_most_stake_and_move_on_from_those_that_fail() {
+fn dialing_prefers_entrypoints_and_stake_and_skips_failed_peers() {
     let registry = registry(Some(2));
     assert_eq!(chosen(&registry, START), [1, 5]);
 
@@ -102,7 +102,7 @@ fn we_dial_the_entrypoint_and_the_most_stake_and_move_on_from_those_that_fail() 
 }
 
 #[test]
-fn at_the_limit_only_a_higher_rank_gets_in_and_all_connections_of_the_lowest_close() {
+fn only_a_higher_ranked_peer_evicts_the_lowest_one_at_the_peer_limit() {
     let registry = registry(Some(2));
     let [low, low_again, high] = [3, 3, 5].map(|number| registry.admit(START, &id(number)).expect("there is room"));
     let [tpu, client] = [3, 9].map(|number| registry.follow(&id(number)));

@@ -90,7 +90,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_has_its_limit_and_gets_a_place_back() {
+    fn the_per_address_limit_counts_only_live_permits() {
         let limit = ConnectionLimit::new(100, 3);
         let permits: Vec<ConnectionPermit> =
             (0..4).map(|_| limit.try_acquire(ip("10.0.0.1")).expect("a place")).collect();
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_network_of_ipv6_is_one_address() {
+    fn an_ipv6_64_prefix_counts_as_one_address() {
         let limit = ConnectionLimit::new(100, 0);
         let _permits = limit.try_acquire(ip("2001:db8::1")).expect("a place");
         assert_eq!(limit.try_acquire(ip("2001:db8::2")).err(), Some(Fault::AddressFull));

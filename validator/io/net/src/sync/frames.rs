@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cut_stream_is_no_frame() {
+    async fn a_truncated_frame_is_a_lost_connection() {
         let bytes = frame(100);
         for end in 1..bytes.len() {
             assert_eq!(all(&bytes[..end]).await, (vec![], NoFrame::Fault(Fault::Lost)), "cut after {end} bytes");
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_silent_peer_and_one_that_stops_within_a_frame_are_given_up() {
+    async fn a_silent_peer_and_a_stalled_frame_time_out() {
         let (_peer, stream) = tokio::io::duplex(64);
         let mut silent = Frames { idle_timeout: SHORT, ..frames(stream) };
         assert_eq!(silent.next().await.err(), Some(NoFrame::Fault(Fault::Silent)));
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn large_frames_share_room_and_small_ones_need_none() {
+    async fn only_large_frames_use_the_shared_memory_budget() {
         let frame_memory = Arc::new(Semaphore::new(2));
         let bytes = [frame(3 * STEP_BYTES), frame(STEP_BYTES), frame(STEP_BYTES + 1)].concat();
         let mut limited = Frames { frame_timeout: SHORT, frame_memory: Some(&frame_memory), ..frames(&bytes[..]) };

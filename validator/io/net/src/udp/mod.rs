@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn a_flood_from_one_address_leaves_the_others_alone_whatever_its_ports() {
+    fn a_flood_from_many_ports_of_one_host_does_not_limit_other_hosts() {
         let mut limits = limits();
         assert!((0..10_000).filter(|port| limits.admit(NOW, address(1, *port))).count() < 5_000);
         assert!(limits.admit(NOW, address(2, 1)));
@@ -217,14 +217,14 @@ mod tests {
     }
 
     #[test]
-    fn no_address_alone_fills_a_quarter_of_the_lane_of_gossip() {
+    fn one_host_fills_at_most_a_quarter_of_the_gossip_queue() {
         let mut limits = limits();
         assert_eq!((0..100_000).filter(|_| limits.admit(NOW, address(1, 9))).count(), 1_024);
         assert!(limits.admit(NOW, address(2, 9)));
     }
 
     #[test]
-    fn nodes_on_this_machine_are_told_apart_by_their_ports() {
+    fn loopback_senders_are_rate_limited_per_port() {
         let mut limits = limits();
         let mut admitted = |port| (0..2_000).filter(|_| limits.admit(NOW, ([127, 0, 0, 1], port).into())).count();
         assert_eq!([1, 2].map(&mut admitted), [1_024; 2]);

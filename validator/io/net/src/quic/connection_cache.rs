@@ -1,17 +1,19 @@
-//! The table of outgoing connections: a fixed number of places, and the rules for who gets them.
+//! The cache of outgoing connections. It does no I/O: it tells the dialer what to send, open and close.
+//!
+//! A link is the cache's entry for one peer. It outlives its connections, so that it can remember a backoff.
 //!
 //! ```text
-//!            send, warm             handshake done
-//!  nothing ------------> Opening ------------------> Open
-//!     ^                   ^   |                       |
-//!     |    back-off over, |   | failed                | ended
-//!     |    or reset       |   v                       |
-//!     +---------------- Failed <----------------------+
-//!       place needed
+//!           send, or warm               handshake done
+//!  absent --------------> Connecting ------------------> Open
+//!     ^                     ^    |                        |
+//!     |       backoff over, |    | failed                 | closed
+//!     |       or reset      |    v                        |
+//!     +-------------------- Failed <----------------------+
+//!           evicted
 //! ```
 //!
-//! When the table is full, the failed link that was used least recently gives up its place. If there is none, it is the
-//! open link that is not kept warm and has been idle for longest. A link that is being opened keeps its place.
+//! A full cache evicts its least recently used failed link, or else its least recently used open link that is not warm.
+//! A link that is connecting is never evicted for capacity.
 
 use super::QuicLimits;
 use crate::traffic::Unsent;
@@ -23,286 +25,248 @@ use std::{
 };
 use sundog_types::Pubkey;
 
-/// An open link that was used this recently does not give up its place.
-const BUSY: Duration = Duration::from_secs(1);
-/// A link that was not used for this long and is not kept warm is closed.
-const UNUSED: Duration = Duration::from_secs(60);
+/// An open link can be evicted only after it has been unused for this long.
+const EVICTABLE_AFTER: Duration = Duration::from_secs(1);
+/// A link that is not warm is closed after it has been unused for this long.
+const UNUSED_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Tells one connection to an address from a later one.
-pub(super) type Attempt = u64;
-
-enum State<C> {
-    Open { connection: C, since: Instant, full_since: Option<Instant> },
-    Opening { waiting: Vec<Bytes> },
-    Failed { since: Instant },
-}
-
-struct Link<C> {
-    state: State<C>,
-    attempt: Attempt,
-    used: Instant,
-    warm: bool,
-    backoff: Duration,
-}
-
-impl<C> Link<C> {
-    fn is_over(&self, now: Instant) -> bool {
-        matches!(self.state, State::Failed { since } if now.saturating_duration_since(since) >= self.backoff)
-    }
-
-    fn fail(&mut self, now: Instant, (first, most): (Duration, Duration)) {
-        self.state = State::Failed { since: now };
-        self.backoff = (self.backoff * 2).clamp(first, most);
-    }
-}
-
-/// Where a link leads, and which identity is expected there. The key has both, so that a peer that advertises another
-/// one's address gets links of its own, and cannot take over those of the other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) struct Key {
-    pub to: SocketAddr,
-    pub expect: Option<Pubkey>,
-}
-
-/// A connection to be opened, or opened.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Dial {
-    pub key: Key,
-    pub attempt: Attempt,
-}
-
-/// What becomes of a message.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Sending<C> {
-    /// It is sent at once. `was_full`: the send buffer had no room lately.
-    Now { connection: C, dial: Dial, bytes: Bytes, was_full: bool },
-    /// It waits until the connection is open.
-    Waits,
-    /// It waits, and the caller opens the connection. `pruned` had to give up its place.
-    Dial { dial: Dial, pruned: Option<C> },
-    /// It is lost.
-    Lost(Unsent),
-}
-
-/// What is to be done to keep connections warm.
-#[derive(Debug)]
-pub(super) struct Warming<C> {
-    pub dials: Vec<Dial>,
-    pub pruned: Vec<C>,
-    /// Messages that waited for links that are gone.
-    pub lost: usize,
-}
-
-/// The table.
+/// The outgoing connections of a port. `C` is quinn's connection, except in tests.
 pub(super) struct ConnectionCache<C> {
     limits: QuicLimits,
-    links: HashMap<Key, Link<C>>,
-    /// Messages in all links that are being opened.
-    waiting: usize,
-    attempts: Attempt,
+    links: HashMap<LinkKey, Link<C>>,
+    /// The number of messages in the queues of all links.
+    queued: usize,
+    last_attempt: u64,
+}
+
+/// A link's address, and the identity that is expected there. Both are in the key, so that a peer that advertises
+/// another peer's address cannot take over that peer's link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct LinkKey {
+    pub address: SocketAddr,
+    pub identity: Option<Pubkey>,
+}
+
+/// One connection attempt of a link. Events of an earlier attempt are ignored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Dial {
+    pub key: LinkKey,
+    attempt: u64,
+}
+
+/// What happens to a message whose connection is not open yet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum IfNotOpen {
+    /// It waits for the handshake, if the queues have capacity.
+    Queue,
+    /// It is dropped, because the caller has another transport.
+    Drop,
+}
+
+/// What the dialer must do for a message.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum SendAction<C> {
+    /// Send it now.
+    Transmit {
+        connection: C,
+        dial: Dial,
+        bytes: Bytes,
+        /// The send buffer has been full, and has not been reported as drained since.
+        was_congested: bool,
+    },
+    /// Nothing: it waits for a handshake that has already started.
+    Queued,
+    /// Close `evicted`, and open a connection. The message was queued if it could be.
+    Dial { dial: Dial, evicted: Option<C> },
+    /// Nothing: it was dropped.
+    Dropped(Unsent),
+}
+
+/// What the dialer must do for a new set of warm peers.
+#[derive(Debug)]
+pub(super) struct WarmUpdate<C> {
+    pub dials: Vec<Dial>,
+    pub evicted: Vec<C>,
+    /// The number of messages that were queued on the removed links.
+    pub dropped_messages: usize,
+}
+
+/// Why an open connection ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CloseCause {
+    /// The peer has restarted, so it is probably ready for a new connection.
+    StatelessReset,
+    Other,
+}
+
+/// How long a send buffer has been full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Congestion {
+    Transient,
+    /// For [`QuicLimits::slow_for`] or longer. The link has failed, and the dialer must close its connection.
+    Persistent,
 }
 
 impl<C: Clone> ConnectionCache<C> {
     pub fn new(limits: QuicLimits) -> Self {
-        Self { limits, links: HashMap::new(), waiting: 0, attempts: 0 }
+        Self { limits, links: HashMap::new(), queued: 0, last_attempt: 0 }
     }
 
-    /// Takes a message for an address. If it cannot go at once, it is kept for the connection if `waits` says so, and
-    /// lost otherwise.
-    pub fn send(&mut self, now: Instant, key: Key, (bytes, waits): (Bytes, bool)) -> Sending<C> {
-        let room = waits && self.waiting < self.limits.waiting_max;
-        let Some(link) = self.links.get_mut(&key) else {
-            let Some(pruned) = self.make_place(now) else { return Sending::Lost(Unsent::LinksFull) };
-            let dial = self.open(now, key);
-            self.wait(key, room.then_some(bytes));
-            return Sending::Dial { dial, pruned };
-        };
-        link.used = now;
-        let over = link.is_over(now);
-        match &mut link.state {
-            State::Open { connection, full_since, .. } => Sending::Now {
-                connection: connection.clone(),
-                dial: Dial { key, attempt: link.attempt },
-                bytes,
-                was_full: full_since.is_some(),
-            },
-            State::Opening { waiting } if room && waiting.len() < self.limits.waiting_per_link_max => {
-                self.wait(key, Some(bytes));
-                Sending::Waits
+    /// Decides what happens to a message.
+    pub fn send(&mut self, now: Instant, key: LinkKey, bytes: Bytes, if_not_open: IfNotOpen) -> SendAction<C> {
+        let may_queue = if_not_open == IfNotOpen::Queue && self.queued < self.limits.waiting_max;
+        let mut evicted = None;
+
+        if let Some(link) = self.links.get_mut(&key) {
+            link.last_used = now;
+            let is_backoff_over = link.is_backoff_over(now);
+            match &mut link.state {
+                State::Open { connection, full_since, .. } => {
+                    return SendAction::Transmit {
+                        connection: connection.clone(),
+                        dial: Dial { key, attempt: link.attempt },
+                        bytes,
+                        was_congested: full_since.is_some(),
+                    };
+                }
+                State::Connecting { queue } if may_queue && queue.len() < self.limits.waiting_per_link_max => {
+                    queue.push(bytes);
+                    self.queued += 1;
+                    return SendAction::Queued;
+                }
+                State::Connecting { .. } => return SendAction::Dropped(Unsent::Waiting),
+                State::Failed { .. } if is_backoff_over => {}
+                State::Failed { .. } => return SendAction::Dropped(Unsent::BackingOff),
             }
-            State::Opening { .. } => Sending::Lost(Unsent::Waiting),
-            State::Failed { .. } if over => {
-                let dial = self.open(now, key);
-                self.wait(key, room.then_some(bytes));
-                Sending::Dial { dial, pruned: None }
-            }
-            State::Failed { .. } => Sending::Lost(Unsent::BackingOff),
-        }
-    }
-
-    fn wait(&mut self, key: Key, bytes: Option<Bytes>) {
-        if let (Some(bytes), Some(Link { state: State::Opening { waiting }, .. })) = (bytes, self.links.get_mut(&key)) {
-            waiting.push(bytes);
-            self.waiting += 1;
-        }
-    }
-
-    fn open(&mut self, now: Instant, key: Key) -> Dial {
-        self.attempts += 1;
-        let attempt = self.attempts;
-        let state = State::Opening { waiting: Vec::new() };
-        match self.links.get_mut(&key) {
-            Some(link) => (link.state, link.attempt) = (state, attempt),
-            None => {
-                let link = Link { state, attempt, used: now, warm: false, backoff: Duration::ZERO };
-                self.links.insert(key, link);
+        } else {
+            match self.evict_if_full(now) {
+                Ok(connection) => evicted = connection,
+                Err(CacheFull) => return SendAction::Dropped(Unsent::LinksFull),
             }
         }
-        Dial { key, attempt }
+
+        let queue = if may_queue { vec![bytes] } else { Vec::new() };
+        SendAction::Dial { dial: self.start_dial(now, key, queue), evicted }
     }
 
-    /// Makes room for one more link, and returns the connection that gave up its place, if one did. `None` if there is
-    /// no room.
-    fn make_place(&mut self, now: Instant) -> Option<Option<C>> {
-        if self.links.len() < self.limits.links_max {
-            return Some(None);
-        }
-        let may_go = |link: &Link<C>| match link.state {
-            State::Failed { .. } => true,
-            State::Open { .. } => !link.warm && now.saturating_duration_since(link.used) >= BUSY,
-            State::Opening { .. } => false,
-        };
-        let open = |link: &Link<C>| matches!(link.state, State::Open { .. });
-        let candidates = self.links.iter().filter(|(_, link)| may_go(link));
-        let key = candidates.min_by_key(|(_, link)| (open(link), link.used)).map(|(key, _)| *key)?;
-        Some(self.forget(&key).0)
-    }
+    /// Records a completed handshake, and returns the queued messages. `None` if the connection is no longer wanted.
+    pub fn on_connected(&mut self, now: Instant, dial: &Dial, connection: C) -> Option<Vec<Bytes>> {
+        let link = self.link_of(dial)?;
+        let State::Connecting { queue } = &mut link.state else { return None };
 
-    /// Removes a link. Returns its connection, and the number of messages that waited for one.
-    fn forget(&mut self, key: &Key) -> (Option<C>, usize) {
-        match self.links.remove(key).map(|link| link.state) {
-            Some(State::Open { connection, .. }) => (Some(connection), 0),
-            Some(State::Opening { waiting }) => {
-                self.waiting -= waiting.len();
-                (None, waiting.len())
-            }
-            Some(State::Failed { .. }) | None => (None, 0),
-        }
-    }
-
-    fn of(&mut self, dial: &Dial) -> Option<&mut Link<C>> {
-        self.links.get_mut(&dial.key).filter(|link| link.attempt == dial.attempt)
-    }
-
-    /// A connection is open: returns what waited for it. `None` if the connection is not wanted any more.
-    pub fn opened(&mut self, now: Instant, dial: &Dial, connection: C) -> Option<Vec<Bytes>> {
-        let link = self.of(dial)?;
-        let State::Opening { waiting } = &mut link.state else { return None };
-        let waiting = std::mem::take(waiting);
+        let queue = std::mem::take(queue);
         link.state = State::Open { connection, since: now, full_since: None };
-        self.waiting -= waiting.len();
-        Some(waiting)
+        self.queued -= queue.len();
+        Some(queue)
     }
 
-    /// A connection could not be opened: returns how many messages waited for it.
-    pub fn failed(&mut self, now: Instant, dial: &Dial) -> usize {
-        let backoff = self.limits.backoff;
-        let Some(link) = self.of(dial) else { return 0 };
-        let lost = match &link.state {
-            State::Opening { waiting } => waiting.len(),
-            State::Open { .. } | State::Failed { .. } => 0,
-        };
-        link.fail(now, backoff);
-        self.waiting -= lost;
-        lost
+    /// Records a failed handshake, and returns the number of queued messages that are dropped.
+    pub fn on_dial_failed(&mut self, now: Instant, dial: &Dial) -> usize {
+        let limits = self.limits;
+        let Some(link) = self.link_of(dial) else { return 0 };
+
+        let dropped = link.queue_len();
+        link.fail(now, &limits);
+        self.queued -= dropped;
+        dropped
     }
 
-    /// An open connection ended. If a living peer reset it, it is opened again at once, provided that it is of use and
-    /// did not end as soon as it began.
-    pub fn ended(&mut self, now: Instant, dial: &Dial, reset: bool) -> Option<Dial> {
-        let QuicLimits { backoff, settled, .. } = self.limits;
-        let link = self.of(dial)?;
+    /// Records the end of an open connection. Returns a dial if it must be reopened at once.
+    pub fn on_closed(&mut self, now: Instant, dial: &Dial, cause: CloseCause) -> Option<Dial> {
+        let limits = self.limits;
+        let link = self.link_of(dial)?;
         let State::Open { since, .. } = link.state else { return None };
-        let settled = now.saturating_duration_since(since) >= settled;
-        if settled {
+
+        let was_stable = now.saturating_duration_since(since) >= limits.settled;
+        if was_stable {
             link.backoff = Duration::ZERO;
         }
-        let wanted = link.warm || now.saturating_duration_since(link.used) < UNUSED;
-        if reset && settled && wanted {
-            return Some(self.open(now, dial.key));
+
+        // Only a stable connection skips the backoff, or a peer that resets every connection would cause a loop.
+        let is_wanted = link.is_warm || link.unused_for(now) < UNUSED_TIMEOUT;
+        if cause == CloseCause::StatelessReset && was_stable && is_wanted {
+            return Some(self.start_dial(now, dial.key, Vec::new()));
         }
-        link.fail(now, backoff);
+
+        link.fail(now, &limits);
         None
     }
 
-    /// The send buffer of a connection is full. True if it has been full for too long, and the link now counts as
-    /// failed.
-    pub fn full(&mut self, now: Instant, dial: &Dial) -> bool {
-        let QuicLimits { slow_for, backoff, .. } = self.limits;
-        let Some(link) = self.of(dial) else { return false };
-        let State::Open { full_since, .. } = &mut link.state else { return false };
+    /// Records that a connection's send buffer has refused a datagram.
+    pub fn on_buffer_full(&mut self, now: Instant, dial: &Dial) -> Congestion {
+        let limits = self.limits;
+        let Some(link) = self.link_of(dial) else { return Congestion::Transient };
+        let State::Open { full_since, .. } = &mut link.state else { return Congestion::Transient };
+
         let since = *full_since.get_or_insert(now);
-        let slow = now.saturating_duration_since(since) >= slow_for;
-        if slow {
-            link.fail(now, backoff);
+        if now.saturating_duration_since(since) < limits.slow_for {
+            return Congestion::Transient;
         }
-        slow
+
+        link.fail(now, &limits);
+        Congestion::Persistent
     }
 
-    /// The send buffer of a connection has room again.
-    pub fn drained(&mut self, dial: &Dial) {
-        if let Some(Link { state: State::Open { full_since, .. }, .. }) = self.of(dial) {
+    /// Records that a connection's send buffer has space again.
+    pub fn on_buffer_drained(&mut self, dial: &Dial) {
+        if let Some(Link { state: State::Open { full_since, .. }, .. }) = self.link_of(dial) {
             *full_since = None;
         }
     }
 
-    /// An identity shows that it is alive: returns the links to open again before their back-off is over.
-    pub fn alive(&mut self, now: Instant, identity: &Pubkey) -> Vec<Dial> {
-        let least = self.limits.backoff.0;
-        let back = |link: &Link<C>| match link.state {
-            State::Failed { since } => now.saturating_duration_since(since) >= least,
-            State::Open { .. } | State::Opening { .. } => false,
-        };
-        let theirs = self.links.iter().filter(|(key, link)| key.expect.as_ref() == Some(identity) && back(link));
-        let theirs: Vec<Key> = theirs.map(|(key, _)| *key).collect();
-        theirs.into_iter().map(|key| self.open(now, key)).collect()
+    /// Redials the failed links to a peer that is known to be up. They wait only for the shortest backoff.
+    pub fn on_peer_alive(&mut self, now: Instant, identity: &Pubkey) -> Vec<Dial> {
+        let (backoff_min, _) = self.limits.backoff;
+        let mut due = Vec::new();
+        for (key, link) in &self.links {
+            if key.identity.as_ref() == Some(identity) && link.has_failed_for(now, backoff_min) {
+                due.push(*key);
+            }
+        }
+        due.into_iter().map(|key| self.start_dial(now, key, Vec::new())).collect()
     }
 
-    /// Keeps connections to these peers, which are `warm_max` at most, and drops links that nobody needs: those to
-    /// former addresses of these peers, and unused ones.
-    pub fn warm(&mut self, now: Instant, peers: &HashMap<Pubkey, SocketAddr>) -> Warming<C> {
-        let mut warming = Warming { dials: Vec::new(), pruned: Vec::new(), lost: 0 };
-        let mut gone = Vec::new();
+    /// Keeps links open to at most [`QuicLimits::warm_max`] of these peers, and removes the links that are not needed.
+    pub fn set_warm_peers(&mut self, now: Instant, peers: &HashMap<Pubkey, SocketAddr>) -> WarmUpdate<C> {
+        let mut stale = Vec::new();
         for (key, link) in &mut self.links {
-            let place = key.expect.as_ref().and_then(|identity| peers.get(identity));
-            link.warm = place == Some(&key.to);
-            let moved = place.is_some() && !link.warm;
-            let unused = now.saturating_duration_since(link.used) >= UNUSED;
-            if moved || (unused && !link.warm && !matches!(link.state, State::Opening { .. })) {
-                gone.push(*key);
-            }
-        }
-        for key in gone {
-            let (connection, lost) = self.forget(&key);
-            warming.pruned.extend(connection);
-            warming.lost += lost;
-        }
-        for (identity, to) in peers.iter().take(self.limits.warm_max) {
-            let key = Key { to: *to, expect: Some(*identity) };
-            let due = self.links.get(&key).map(|link| link.is_over(now));
-            if due == Some(false) {
+            let warm_address = key.identity.as_ref().and_then(|identity| peers.get(identity));
+            link.is_warm = warm_address == Some(&key.address);
+            if link.is_warm {
                 continue;
             }
-            if due.is_none() {
-                let Some(pruned) = self.make_place(now) else { continue };
-                warming.pruned.extend(pruned);
-            }
-            warming.dials.push(self.open(now, key));
-            if let Some(link) = self.links.get_mut(&key) {
-                link.warm = true;
+
+            let has_moved = warm_address.is_some();
+            let is_unused = link.unused_for(now) >= UNUSED_TIMEOUT && !matches!(link.state, State::Connecting { .. });
+            if has_moved || is_unused {
+                stale.push(*key);
             }
         }
-        warming
+
+        let mut update = WarmUpdate { dials: Vec::new(), evicted: Vec::new(), dropped_messages: 0 };
+        for key in stale {
+            let Some(link) = self.remove(&key) else { continue };
+            update.dropped_messages += link.queue_len();
+            update.evicted.extend(link.into_connection());
+        }
+
+        for (identity, address) in peers.iter().take(self.limits.warm_max) {
+            let key = LinkKey { address: *address, identity: Some(*identity) };
+            if let Some(link) = self.links.get(&key) {
+                if !link.is_backoff_over(now) {
+                    continue;
+                }
+            } else {
+                let Ok(evicted) = self.evict_if_full(now) else { continue };
+                update.evicted.extend(evicted);
+            }
+
+            update.dials.push(self.start_dial(now, key, Vec::new()));
+            if let Some(link) = self.links.get_mut(&key) {
+                link.is_warm = true;
+            }
+        }
+        update
     }
 
     /// The number of links, in any state.
@@ -310,18 +274,128 @@ impl<C: Clone> ConnectionCache<C> {
         self.links.len()
     }
 
-    /// Every open connection.
+    /// The open connections.
     pub fn connections(&self) -> impl Iterator<Item = &C> {
         self.links.values().filter_map(|link| match &link.state {
             State::Open { connection, .. } => Some(connection),
-            State::Opening { .. } | State::Failed { .. } => None,
+            State::Connecting { .. } | State::Failed { .. } => None,
         })
+    }
+
+    /// The link of a dial, unless it has been removed or dialed again.
+    fn link_of(&mut self, dial: &Dial) -> Option<&mut Link<C>> {
+        self.links.get_mut(&dial.key).filter(|link| link.attempt == dial.attempt)
+    }
+
+    /// Starts the next attempt of a link, which keeps its backoff, or the first attempt of a new link.
+    fn start_dial(&mut self, now: Instant, key: LinkKey, queue: Vec<Bytes>) -> Dial {
+        self.last_attempt += 1;
+        self.queued += queue.len();
+        let attempt = self.last_attempt;
+        let state = State::Connecting { queue };
+
+        if let Some(link) = self.links.get_mut(&key) {
+            link.state = state;
+            link.attempt = attempt;
+        } else {
+            self.links.insert(key, Link { state, attempt, last_used: now, is_warm: false, backoff: Duration::ZERO });
+        }
+        Dial { key, attempt }
+    }
+
+    /// Makes sure that one more link fits. Returns the evicted link's connection, if it had one.
+    fn evict_if_full(&mut self, now: Instant) -> Result<Option<C>, CacheFull> {
+        if self.links.len() < self.limits.links_max {
+            return Ok(None);
+        }
+
+        let candidates = self.links.iter().filter_map(|(key, link)| Some((*key, link.eviction_rank(now)?)));
+        let (victim, _) = candidates.min_by_key(|(_, rank)| *rank).ok_or(CacheFull)?;
+        Ok(self.remove(&victim).and_then(Link::into_connection))
+    }
+
+    fn remove(&mut self, key: &LinkKey) -> Option<Link<C>> {
+        let link = self.links.remove(key)?;
+        self.queued -= link.queue_len();
+        Some(link)
+    }
+}
+
+/// The cache is at its capacity, and no link can be evicted.
+struct CacheFull;
+
+/// The order of eviction: failed links first, and the least recently used within each kind.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum EvictionRank {
+    Failed { last_used: Instant },
+    Idle { last_used: Instant },
+}
+
+struct Link<C> {
+    state: State<C>,
+    attempt: u64,
+    last_used: Instant,
+    /// Whether it is kept open even when unused.
+    is_warm: bool,
+    backoff: Duration,
+}
+
+enum State<C> {
+    Connecting { queue: Vec<Bytes> },
+    Open { connection: C, since: Instant, full_since: Option<Instant> },
+    Failed { since: Instant },
+}
+
+impl<C> Link<C> {
+    /// Starts a backoff twice as long as the last one, within the limits.
+    fn fail(&mut self, now: Instant, limits: &QuicLimits) {
+        let (backoff_min, backoff_max) = limits.backoff;
+        self.state = State::Failed { since: now };
+        self.backoff = (self.backoff * 2).clamp(backoff_min, backoff_max);
+    }
+
+    fn is_backoff_over(&self, now: Instant) -> bool {
+        self.has_failed_for(now, self.backoff)
+    }
+
+    fn has_failed_for(&self, now: Instant, duration: Duration) -> bool {
+        matches!(self.state, State::Failed { since } if now.saturating_duration_since(since) >= duration)
+    }
+
+    fn unused_for(&self, now: Instant) -> Duration {
+        now.saturating_duration_since(self.last_used)
+    }
+
+    /// `None` if the link must not be evicted.
+    fn eviction_rank(&self, now: Instant) -> Option<EvictionRank> {
+        let last_used = self.last_used;
+        match self.state {
+            State::Failed { .. } => Some(EvictionRank::Failed { last_used }),
+            State::Open { .. } if !self.is_warm && self.unused_for(now) >= EVICTABLE_AFTER => {
+                Some(EvictionRank::Idle { last_used })
+            }
+            State::Open { .. } | State::Connecting { .. } => None,
+        }
+    }
+
+    fn queue_len(&self) -> usize {
+        match &self.state {
+            State::Connecting { queue } => queue.len(),
+            State::Open { .. } | State::Failed { .. } => 0,
+        }
+    }
+
+    fn into_connection(self) -> Option<C> {
+        match self.state {
+            State::Open { connection, .. } => Some(connection),
+            State::Connecting { .. } | State::Failed { .. } => None,
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{IfNotOpen::Queue, *};
 
     const LIMITS: QuicLimits = QuicLimits {
         links_max: 8,
@@ -335,7 +409,7 @@ mod tests {
     /// Connections are numbers here.
     type Cache = ConnectionCache<u64>;
 
-    fn to(number: u16) -> SocketAddr {
+    fn address(number: u16) -> SocketAddr {
         SocketAddr::from(([10, 0, 0, 1], number))
     }
 
@@ -345,26 +419,26 @@ mod tests {
         Pubkey::from(bytes)
     }
 
-    fn key(number: u16) -> Key {
-        Key { to: to(number), expect: Some(identity(number)) }
+    fn key(number: u16) -> LinkKey {
+        LinkKey { address: address(number), identity: Some(identity(number)) }
     }
 
     fn shred() -> Bytes {
         Bytes::from_static(b"shred")
     }
 
-    /// Sends and expects that a connection is dialed for it.
+    /// Sends a shred that must start a dial. Returns the dial, and the connection that it evicted.
     fn dial(cache: &mut Cache, now: Instant, number: u16) -> (Dial, Option<u64>) {
-        match cache.send(now, key(number), (shred(), true)) {
-            Sending::Dial { dial, pruned } => (dial, pruned),
+        match cache.send(now, key(number), shred(), Queue) {
+            SendAction::Dial { dial, evicted } => (dial, evicted),
             other => panic!("{number}: {other:?}"),
         }
     }
 
-    /// Opens a link whose connection has its number.
+    /// Opens a link whose connection is `number`.
     fn open(cache: &mut Cache, now: Instant, number: u16) -> Dial {
         let (dial, _) = dial(cache, now, number);
-        assert_eq!(cache.opened(now, &dial, number.into()), Some(vec![shred()]));
+        assert_eq!(cache.on_connected(now, &dial, number.into()), Some(vec![shred()]));
         dial
     }
 
@@ -379,7 +453,7 @@ mod tests {
             dial(&mut cache, now, number);
         }
         for number in 8..1_000 {
-            assert_eq!(cache.send(now, key(number), (shred(), true)), Sending::Lost(Unsent::LinksFull));
+            assert_eq!(cache.send(now, key(number), shred(), Queue), SendAction::Dropped(Unsent::LinksFull));
         }
         assert_eq!(cache.len(), 8);
     }
@@ -391,15 +465,15 @@ mod tests {
             open(&mut cache, start + seconds(number.into()), number);
         }
         let now = start + seconds(20);
-        let (again, _) = {
-            let Sending::Now { dial, .. } = cache.send(now, key(5), (shred(), true)) else { panic!("it is open") };
-            (dial, cache.ended(now, &dial, false))
+        let SendAction::Transmit { dial: closed, .. } = cache.send(now, key(5), shred(), Queue) else {
+            panic!("it is open")
         };
-        assert_eq!(again.key, key(5));
-        assert_eq!(dial(&mut cache, now, 100).1, None, "the failed one had no connection any more");
+        cache.on_closed(now, &closed, CloseCause::Other);
+        assert_eq!(closed.key, key(5));
+        assert_eq!(dial(&mut cache, now, 100).1, None, "the failed one had no connection left");
         assert_eq!(dial(&mut cache, now, 101).1, Some(0), "the connection that was idle for the longest");
         for number in 0..500 {
-            drop(cache.send(now, key(200 + number), (shred(), true)));
+            drop(cache.send(now, key(200 + number), shred(), Queue));
             assert!(cache.len() <= 8);
         }
     }
@@ -407,15 +481,15 @@ mod tests {
     #[test]
     fn warm_and_recently_used_links_are_not_evicted() {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
-        let warm: HashMap<_, _> = (0..4).map(|number| (identity(number), to(number))).collect();
-        for (number, dial) in (0..).zip(cache.warm(start, &warm).dials) {
-            assert_eq!(cache.opened(start, &dial, number), Some(Vec::new()));
+        let warm: HashMap<_, _> = (0..4).map(|number| (identity(number), address(number))).collect();
+        for (number, dial) in (0..).zip(cache.set_warm_peers(start, &warm).dials) {
+            assert_eq!(cache.on_connected(start, &dial, number), Some(Vec::new()));
         }
         let now = start + seconds(30);
         for number in 4..8 {
             open(&mut cache, now, number);
         }
-        assert_eq!(cache.send(now, key(9), (shred(), true)), Sending::Lost(Unsent::LinksFull));
+        assert_eq!(cache.send(now, key(9), shred(), Queue), SendAction::Dropped(Unsent::LinksFull));
         let later = now + seconds(1);
         assert!(matches!(dial(&mut cache, later, 9).1, Some(4..8)));
     }
@@ -425,10 +499,10 @@ mod tests {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let dials: Vec<Dial> = (0..5).map(|number| dial(&mut cache, now, number).0).collect();
         let more = (0..5).flat_map(|number| [number; 10]);
-        let kept = more.filter(|number| cache.send(now, key(*number), (shred(), true)) == Sending::Waits).count();
-        assert_eq!((5 + kept, cache.waiting), (10, 10));
-        let lost: usize = dials.iter().map(|dial| cache.failed(now, dial)).sum();
-        assert_eq!((lost, cache.waiting), (10, 0));
+        let kept = more.filter(|number| cache.send(now, key(*number), shred(), Queue) == SendAction::Queued).count();
+        assert_eq!((5 + kept, cache.queued), (10, 10));
+        let lost: usize = dials.iter().map(|dial| cache.on_dial_failed(now, dial)).sum();
+        assert_eq!((lost, cache.queued), (10, 0));
     }
 
     #[test]
@@ -437,21 +511,21 @@ mod tests {
         let mut waits = Vec::new();
         for _ in 0..8 {
             let (dial, _) = dial(&mut cache, now, 1);
-            cache.failed(now, &dial);
+            cache.on_dial_failed(now, &dial);
             let failed = now;
-            while cache.send(now, key(1), (Bytes::new(), true)) == Sending::Lost(Unsent::BackingOff) {
+            while cache.send(now, key(1), Bytes::new(), Queue) == SendAction::Dropped(Unsent::BackingOff) {
                 now += Duration::from_millis(100);
             }
             waits.push(now.duration_since(failed).as_millis());
             let attempt = cache.links[&key(1)].attempt;
-            cache.failed(now, &Dial { key: key(1), attempt });
+            cache.on_dial_failed(now, &Dial { key: key(1), attempt });
             now += LIMITS.backoff.1;
         }
         assert_eq!(waits[0], 100);
         assert!(waits.is_sorted() && waits[7] == 5_000, "{waits:?}");
         let lasting = open(&mut cache, now, 1);
         now += LIMITS.settled;
-        assert_eq!(cache.ended(now, &lasting, false), None);
+        assert_eq!(cache.on_closed(now, &lasting, CloseCause::Other), None);
         dial(&mut cache, now + LIMITS.backoff.0, 1);
     }
 
@@ -464,13 +538,13 @@ mod tests {
             dials.clear();
             for tenth in 0..6_000 {
                 let now = start + Duration::from_millis(100) * tenth;
-                if let Sending::Dial { dial, .. } = cache.send(now, key(number), (shred(), true)) {
+                if let SendAction::Dial { dial, .. } = cache.send(now, key(number), shred(), Queue) {
                     dials.push(now);
                     match lives {
-                        None => drop(cache.failed(now, &dial)),
+                        None => drop(cache.on_dial_failed(now, &dial)),
                         Some(lives) => {
-                            cache.opened(now, &dial, 1);
-                            cache.ended(now + lives, &dial, false);
+                            cache.on_connected(now, &dial, 1);
+                            cache.on_closed(now + lives, &dial, CloseCause::Other);
                         }
                     }
                 }
@@ -483,10 +557,12 @@ mod tests {
     #[test]
     fn a_message_with_a_udp_fallback_is_not_queued() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
-        let Sending::Dial { dial, .. } = cache.send(now, key(1), (shred(), false)) else { panic!("a new link") };
-        assert_eq!(cache.send(now, key(1), (shred(), false)), Sending::Lost(Unsent::Waiting));
-        assert_eq!((cache.waiting, cache.opened(now, &dial, 1)), (0, Some(Vec::new())));
-        assert!(matches!(cache.send(now, key(1), (shred(), false)), Sending::Now { .. }));
+        let SendAction::Dial { dial, .. } = cache.send(now, key(1), shred(), IfNotOpen::Drop) else {
+            panic!("a new link")
+        };
+        assert_eq!(cache.send(now, key(1), shred(), IfNotOpen::Drop), SendAction::Dropped(Unsent::Waiting));
+        assert_eq!((cache.queued, cache.on_connected(now, &dial, 1)), (0, Some(Vec::new())));
+        assert!(matches!(cache.send(now, key(1), shred(), IfNotOpen::Drop), SendAction::Transmit { .. }));
     }
 
     #[test]
@@ -494,12 +570,16 @@ mod tests {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let first = open(&mut cache, start, 1);
         let now = start + LIMITS.settled;
-        let second = cache.ended(now, &first, true).expect("dialed at once");
+        let second = cache.on_closed(now, &first, CloseCause::StatelessReset).expect("dialed at once");
         assert_eq!(second.key, key(1));
-        assert_eq!(cache.ended(now, &first, true), None, "that one ended already");
-        cache.opened(now, &second, 7).expect("wanted");
-        assert_eq!(cache.ended(now, &second, true), None, "it was reset as soon as it was open");
-        assert_eq!(cache.send(now, key(1), (shred(), true)), Sending::Lost(Unsent::BackingOff));
+        assert_eq!(cache.on_closed(now, &first, CloseCause::StatelessReset), None, "that one ended already");
+        cache.on_connected(now, &second, 7).expect("wanted");
+        assert_eq!(
+            cache.on_closed(now, &second, CloseCause::StatelessReset),
+            None,
+            "it was reset as soon as it was open"
+        );
+        assert_eq!(cache.send(now, key(1), shred(), Queue), SendAction::Dropped(Unsent::BackingOff));
     }
 
     #[test]
@@ -507,58 +587,58 @@ mod tests {
         let (mut now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         for _ in 0..6 {
             let (dial, _) = dial(&mut cache, now, 1);
-            cache.failed(now, &dial);
+            cache.on_dial_failed(now, &dial);
             now += LIMITS.backoff.1;
         }
         let (last, _) = dial(&mut cache, now, 1);
-        cache.failed(now, &last);
-        assert!(cache.alive(now, &identity(1)).is_empty(), "it failed this very moment");
+        cache.on_dial_failed(now, &last);
+        assert!(cache.on_peer_alive(now, &identity(1)).is_empty(), "it failed this very moment");
         now += LIMITS.backoff.0;
-        assert!(cache.alive(now, &identity(2)).is_empty());
-        assert_eq!(cache.alive(now, &identity(1)).len(), 1);
-        assert!(cache.alive(now, &identity(1)).is_empty(), "it is being opened");
+        assert!(cache.on_peer_alive(now, &identity(2)).is_empty());
+        assert_eq!(cache.on_peer_alive(now, &identity(1)).len(), 1);
+        assert!(cache.on_peer_alive(now, &identity(1)).is_empty(), "it is being opened");
     }
 
     #[test]
     fn a_link_fails_when_its_send_buffer_stays_full() {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let dial = open(&mut cache, start, 1);
-        assert!(!cache.full(start, &dial));
-        assert!(!cache.full(start + seconds(1), &dial));
-        assert!(matches!(cache.send(start, key(1), (shred(), true)), Sending::Now { was_full: true, .. }));
-        cache.drained(&dial);
-        assert!(!cache.full(start + seconds(2), &dial), "the count begins anew");
-        assert!(cache.full(start + seconds(4), &dial));
-        assert_eq!(cache.send(start + seconds(4), key(1), (shred(), true)), Sending::Lost(Unsent::BackingOff));
+        assert_eq!(cache.on_buffer_full(start, &dial), Congestion::Transient);
+        assert_eq!(cache.on_buffer_full(start + seconds(1), &dial), Congestion::Transient);
+        assert!(matches!(cache.send(start, key(1), shred(), Queue), SendAction::Transmit { was_congested: true, .. }));
+        cache.on_buffer_drained(&dial);
+        assert_eq!(cache.on_buffer_full(start + seconds(2), &dial), Congestion::Transient, "the count starts again");
+        assert_eq!(cache.on_buffer_full(start + seconds(4), &dial), Congestion::Persistent);
+        assert_eq!(cache.send(start + seconds(4), key(1), shred(), Queue), SendAction::Dropped(Unsent::BackingOff));
     }
 
     #[test]
     fn a_peer_that_moved_is_redialed_and_its_old_connection_is_closed() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         let old = open(&mut cache, now, 1);
-        let warming = cache.warm(now, &HashMap::from([(identity(1), to(2))]));
-        assert_eq!(warming.pruned, [1]);
-        let dialed: Vec<Key> = warming.dials.iter().map(|dial| dial.key).collect();
-        assert_eq!(dialed, [Key { to: to(2), expect: Some(identity(1)) }]);
-        assert_eq!(cache.opened(now, &old, 9), None, "nobody wants the old one any more");
+        let update = cache.set_warm_peers(now, &HashMap::from([(identity(1), address(2))]));
+        assert_eq!(update.evicted, [1]);
+        let dialed: Vec<LinkKey> = update.dials.iter().map(|dial| dial.key).collect();
+        assert_eq!(dialed, [LinkKey { address: address(2), identity: Some(identity(1)) }]);
+        assert_eq!(cache.on_connected(now, &old, 9), None, "the old connection is no longer wanted");
     }
 
     #[test]
     fn a_peer_advertising_another_peers_address_does_not_block_its_link() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
-        let theirs = Key { to: to(1), expect: Some(identity(66)) };
-        let Sending::Dial { dial, .. } = cache.send(now, theirs, (shred(), true)) else { panic!("a new link") };
-        cache.failed(now, &dial);
+        let theirs = LinkKey { address: address(1), identity: Some(identity(66)) };
+        let SendAction::Dial { dial, .. } = cache.send(now, theirs, shred(), Queue) else { panic!("a new link") };
+        cache.on_dial_failed(now, &dial);
         open(&mut cache, now, 1);
-        assert!(matches!(cache.send(now, key(1), (shred(), true)), Sending::Now { .. }));
+        assert!(matches!(cache.send(now, key(1), shred(), Queue), SendAction::Transmit { .. }));
     }
 
     #[test]
     fn an_unused_link_is_closed_after_a_minute() {
         let (now, mut cache) = (Instant::now(), Cache::new(LIMITS));
         open(&mut cache, now, 1);
-        assert!(cache.warm(now + seconds(59), &HashMap::new()).pruned.is_empty());
-        assert_eq!(cache.warm(now + seconds(60), &HashMap::new()).pruned, [1]);
+        assert!(cache.set_warm_peers(now + seconds(59), &HashMap::new()).evicted.is_empty());
+        assert_eq!(cache.set_warm_peers(now + seconds(60), &HashMap::new()).evicted, [1]);
         assert_eq!(cache.len(), 0);
     }
 }

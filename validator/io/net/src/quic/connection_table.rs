@@ -1,4 +1,8 @@
-//! Who is connected to this node, who may still connect, and who gives way: the peer that has been idle for longest.
+//! Limits incoming connections: in total, per IP address, per identity, and for all unstaked peers together.
+//!
+//! A connection passes two checks. [`ConnectionTable::reserve`] runs before the handshake, when only the address is
+//! known, and [`ConnectionTable::admit`] after it. At a limit, the table evicts the eligible connection that has been
+//! idle longest, and refuses the new one if there is none. It does no I/O: the acceptor closes what it evicts.
 
 use super::QuicLimits;
 use crate::traffic::Refused;
@@ -9,190 +13,250 @@ use std::{
 };
 use sundog_types::{Pubkey, rate::Bucket};
 
-/// How much of its rate one identity has used, over all its connections.
+/// The incoming connections and handshakes of a port. `C` is quinn's connection, except in tests.
+pub(super) struct ConnectionTable<C> {
+    limits: QuicLimits,
+    identity_policy: IdentityPolicy,
+    entries: HashMap<EntryId, Entry<C>>,
+    /// The idle connections, in the order in which they became idle.
+    idle: BTreeMap<u64, EntryId>,
+    /// The number of entries from each address.
+    addresses: HashMap<IpAddr, usize>,
+    identities: HashMap<Pubkey, IdentityEntry>,
+    /// The number of admitted connections from unstaked peers.
+    unstaked: usize,
+    /// The counter that issues entry ids and the keys of `idle`.
+    sequence: u64,
+}
+
+/// Identifies a connection from its first packet to its end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct EntryId(u64);
+
+/// What happens when an identity that is at its limit opens another connection.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum IdentityPolicy {
+    /// Its oldest connection is evicted. After a peer's restart, only its newest connection is alive.
+    EvictOldest,
+    /// Its longest-idle connection is evicted. If all are busy, the new one is refused.
+    EvictIdle,
+}
+
+/// Whether a peer had stake when it connected.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum PeerType {
+    Staked,
+    Unstaked,
+}
+
+/// What a connection is doing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Activity {
+    /// A stream is being read.
+    Busy,
+    /// It has finished receiving something, and its idle time starts now.
+    Idle,
+}
+
+/// The token bucket that all connections of one identity share.
 pub(super) type SharedBucket = Arc<Mutex<Bucket>>;
 
-/// One identity's connections by number, the oldest first.
-#[derive(Default)]
-struct Identity {
-    visits: VecDeque<u64>,
-    bucket: SharedBucket,
+/// A handshake that may start.
+pub(super) struct Reserved<C> {
+    pub id: EntryId,
+    pub evicted: Option<Evicted<C>>,
 }
 
-/// What happens when an identity that has as many connections as it may have opens another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum OverLimit {
-    /// The oldest one is closed: if the node was restarted, its live connection is the newest.
-    Replace,
-    /// The one that has been idle for longest is closed; if none is idle, the new one is.
-    Refuse,
+/// A connection that may stay open.
+pub(super) struct Admitted<C> {
+    pub bucket: SharedBucket,
+    pub evicted: Option<Evicted<C>>,
 }
 
-/// A connection, or a handshake.
-struct Visit<C> {
-    address: IpAddr,
-    /// None during the handshake, which ends soon in any case.
-    guest: Option<Guest<C>>,
-}
-
-struct Guest<C> {
-    identity: Pubkey,
-    staked: bool,
-    connection: C,
-    /// None while it is sending something.
-    idle_since: Option<u64>,
-}
-
-/// A connection that has to go, and the limit that required it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A connection that the caller must close, and the limit that evicted it.
 pub(super) struct Evicted<C> {
     pub connection: C,
     pub why: Refused,
 }
 
-/// All peers that are connected.
-pub(super) struct ConnectionTable<C> {
-    limits: QuicLimits,
-    over_limit: OverLimit,
-    visits: HashMap<u64, Visit<C>>,
-    /// Guests by when they became idle.
-    idle: BTreeMap<u64, u64>,
-    addresses: HashMap<IpAddr, usize>,
-    identities: HashMap<Pubkey, Identity>,
-    unstaked: usize,
-    /// The last number given to a visit, or to a moment at which a guest became idle.
-    next: u64,
+struct Entry<C> {
+    address: IpAddr,
+    /// `None` during the handshake. A handshake is never evicted, since it times out soon anyway.
+    session: Option<Session<C>>,
+}
+
+/// An admitted connection.
+struct Session<C> {
+    identity: Pubkey,
+    peer_type: PeerType,
+    connection: C,
+    /// Its key in [`ConnectionTable::idle`], or `None` while it is busy.
+    idle_since: Option<u64>,
+}
+
+#[derive(Default)]
+struct IdentityEntry {
+    /// Oldest first.
+    connections: VecDeque<EntryId>,
+    bucket: SharedBucket,
+}
+
+/// The connections that a limit may evict.
+#[derive(Clone, Copy)]
+enum Eligible {
+    Unstaked,
+    UnstakedFrom(IpAddr),
+    Identity(Pubkey),
 }
 
 impl<C> ConnectionTable<C> {
-    pub fn new(limits: QuicLimits, over_limit: OverLimit) -> Self {
+    pub fn new(limits: QuicLimits, identity_policy: IdentityPolicy) -> Self {
         Self {
             limits,
-            over_limit,
-            visits: HashMap::new(),
+            identity_policy,
+            entries: HashMap::new(),
             idle: BTreeMap::new(),
             addresses: HashMap::new(),
             identities: HashMap::new(),
             unstaked: 0,
-            next: 0,
+            sequence: 0,
         }
     }
 
-    fn number(&mut self) -> u64 {
-        self.next += 1;
-        self.next
-    }
-
-    /// Lets a handshake from an address begin, and gives it a number. Each must end with [`Self::leave`].
+    /// Reserves an entry for a handshake. The caller must [`Self::remove`] it when the handshake or connection ends.
     ///
-    /// If there is no place, a guest without stake gives way. A newcomer has not shown yet who it is, so no guest with
-    /// stake gives way to it.
-    pub fn greet(&mut self, address: IpAddr) -> Result<(u64, Option<Evicted<C>>), Refused> {
-        let leaves = if self.addresses.get(&address).is_some_and(|count| *count >= self.limits.per_address_max) {
-            let same = |visit: &Visit<C>, guest: &Guest<C>| !guest.staked && visit.address == address;
-            Some(self.dismiss(Refused::ConnectionOfAddress, same)?)
-        } else if self.visits.len() >= self.limits.connections_max {
-            Some(self.dismiss(Refused::Connection, |_, guest| !guest.staked)?)
+    /// The new peer has not proved its identity yet, so it can evict only an unstaked one.
+    pub fn reserve(&mut self, address: IpAddr) -> Result<Reserved<C>, Refused> {
+        let is_address_full = self.addresses.get(&address).is_some_and(|count| *count >= self.limits.per_address_max);
+        let evicted = if is_address_full {
+            Some(self.evict_idle(Eligible::UnstakedFrom(address), Refused::ConnectionOfAddress)?)
+        } else if self.entries.len() >= self.limits.connections_max {
+            Some(self.evict_idle(Eligible::Unstaked, Refused::Connection)?)
         } else {
             None
         };
-        let number = self.number();
-        self.visits.insert(number, Visit { address, guest: None });
+
+        let id = EntryId(self.next_sequence());
+        self.entries.insert(id, Entry { address, session: None });
         *self.addresses.entry(address).or_insert(0) += 1;
-        Ok((number, leaves))
+        Ok(Reserved { id, evicted })
     }
 
-    /// Admits an identity's connection, and returns the identity's bucket.
-    pub fn enter(
+    /// Admits a connection whose handshake has proved its identity. It starts out idle.
+    pub fn admit(
         &mut self,
-        number: u64,
+        id: EntryId,
         identity: Pubkey,
-        staked: bool,
+        peer_type: PeerType,
         connection: C,
-    ) -> Result<(SharedBucket, Option<Evicted<C>>), Refused> {
-        let own = self.identities.get(&identity).filter(|own| own.visits.len() >= self.limits.per_identity_max);
-        let oldest = own.and_then(|own| own.visits.front().copied());
-        let leaves = match (oldest, self.over_limit) {
-            (Some(oldest), OverLimit::Replace) => {
-                let connection = self.remove(oldest).map(|guest| guest.connection);
-                connection.map(|connection| Evicted { connection, why: Refused::ConnectionOfIdentity })
+    ) -> Result<Admitted<C>, Refused> {
+        let is_unstaked = peer_type == PeerType::Unstaked;
+        let evicted = if let Some(oldest) = self.oldest_if_at_limit(&identity) {
+            let why = Refused::ConnectionOfIdentity;
+            match self.identity_policy {
+                IdentityPolicy::EvictOldest => self.remove(oldest).map(|connection| Evicted { connection, why }),
+                IdentityPolicy::EvictIdle => Some(self.evict_idle(Eligible::Identity(identity), why)?),
             }
-            (Some(_), OverLimit::Refuse) => {
-                Some(self.dismiss(Refused::ConnectionOfIdentity, |_, guest| guest.identity == identity)?)
-            }
-            (None, _) if !staked && self.unstaked >= self.limits.unstaked_connections_max => {
-                Some(self.dismiss(Refused::Connection, |_, guest| !guest.staked)?)
-            }
-            (None, _) => None,
+        } else if is_unstaked && self.unstaked >= self.limits.unstaked_connections_max {
+            Some(self.evict_idle(Eligible::Unstaked, Refused::Connection)?)
+        } else {
+            None
         };
-        let since = self.number();
-        if let Some(visit) = self.visits.get_mut(&number) {
-            visit.guest = Some(Guest { identity, staked, connection, idle_since: Some(since) });
-            self.idle.insert(since, number);
-            self.unstaked += usize::from(!staked);
+
+        let now = self.next_sequence();
+        if let Some(entry) = self.entries.get_mut(&id) {
+            entry.session = Some(Session { identity, peer_type, connection, idle_since: Some(now) });
+            self.idle.insert(now, id);
+            self.unstaked += usize::from(is_unstaked);
         }
-        let own = self.identities.entry(identity).or_default();
-        own.visits.push_back(number);
-        Ok((Arc::clone(&own.bucket), leaves))
+
+        let identity_entry = self.identities.entry(identity).or_default();
+        identity_entry.connections.push_back(id);
+        Ok(Admitted { bucket: Arc::clone(&identity_entry.bucket), evicted })
     }
 
-    /// A guest begins to send something, or has finished sending it.
-    pub fn sends(&mut self, number: u64, busy: bool) {
-        let since = self.number();
-        let Some(guest) = self.visits.get_mut(&number).and_then(|visit| visit.guest.as_mut()) else { return };
-        if let Some(since) = guest.idle_since.take() {
+    /// Records what an admitted connection is doing.
+    pub fn set_activity(&mut self, id: EntryId, activity: Activity) {
+        let now = self.next_sequence();
+        let Some(session) = self.entries.get_mut(&id).and_then(|entry| entry.session.as_mut()) else { return };
+
+        if let Some(since) = session.idle_since.take() {
             self.idle.remove(&since);
         }
-        if !busy {
-            guest.idle_since = Some(since);
-            self.idle.insert(since, number);
+        if activity == Activity::Idle {
+            session.idle_since = Some(now);
+            self.idle.insert(now, id);
         }
     }
 
-    /// A handshake or connection ended.
-    pub fn leave(&mut self, number: u64) {
-        self.remove(number);
-    }
-
-    /// Removes the guest that has been idle for longest among those that may go.
-    fn dismiss(&mut self, why: Refused, may_go: impl Fn(&Visit<C>, &Guest<C>) -> bool) -> Result<Evicted<C>, Refused> {
-        let goes = |number: &&u64| {
-            let visit = self.visits.get(number);
-            visit
-                .and_then(|visit| Some((visit, visit.guest.as_ref()?)))
-                .is_some_and(|(visit, guest)| may_go(visit, guest))
-        };
-        let number = self.idle.values().find(goes).copied().ok_or(why)?;
-        let guest = self.remove(number).ok_or(why)?;
-        Ok(Evicted { connection: guest.connection, why })
-    }
-
-    fn remove(&mut self, number: u64) -> Option<Guest<C>> {
-        let Visit { address, guest } = self.visits.remove(&number)?;
+    /// Removes an entry, unless it has been evicted already. Returns its connection, if it was admitted.
+    pub fn remove(&mut self, id: EntryId) -> Option<C> {
+        let Entry { address, session } = self.entries.remove(&id)?;
         if let Some(count) = self.addresses.get_mut(&address) {
             *count -= 1;
             if *count == 0 {
                 self.addresses.remove(&address);
             }
         }
-        let guest = guest?;
-        if let Some(since) = guest.idle_since {
+
+        let session = session?;
+        if let Some(since) = session.idle_since {
             self.idle.remove(&since);
         }
-        self.unstaked -= usize::from(!guest.staked);
-        if let Some(own) = self.identities.get_mut(&guest.identity) {
-            own.visits.retain(|other| *other != number);
-            if own.visits.is_empty() {
-                self.identities.remove(&guest.identity);
+        self.unstaked -= usize::from(session.peer_type == PeerType::Unstaked);
+
+        if let Some(identity_entry) = self.identities.get_mut(&session.identity) {
+            identity_entry.connections.retain(|other| *other != id);
+            if identity_entry.connections.is_empty() {
+                self.identities.remove(&session.identity);
             }
         }
-        Some(guest)
+        Some(session.connection)
+    }
+
+    /// An identity's oldest connection, if it has as many as it may.
+    fn oldest_if_at_limit(&self, identity: &Pubkey) -> Option<EntryId> {
+        let connections = &self.identities.get(identity)?.connections;
+        if connections.len() < self.limits.per_identity_max {
+            return None;
+        }
+        connections.front().copied()
+    }
+
+    /// Evicts the eligible connection that has been idle longest. Fails with `why` if there is none.
+    fn evict_idle(&mut self, eligible: Eligible, why: Refused) -> Result<Evicted<C>, Refused> {
+        let is_eligible = |id: &EntryId| self.entries.get(id).is_some_and(|entry| entry.is_among(eligible));
+        let victim = self.idle.values().copied().find(is_eligible).ok_or(why)?;
+        let connection = self.remove(victim).ok_or(why)?;
+        Ok(Evicted { connection, why })
+    }
+
+    fn next_sequence(&mut self) -> u64 {
+        self.sequence += 1;
+        self.sequence
+    }
+}
+
+impl<C> Entry<C> {
+    fn is_among(&self, eligible: Eligible) -> bool {
+        let Some(session) = &self.session else { return false };
+        let is_unstaked = session.peer_type == PeerType::Unstaked;
+        match eligible {
+            Eligible::Unstaked => is_unstaked,
+            Eligible::UnstakedFrom(address) => is_unstaked && self.address == address,
+            Eligible::Identity(identity) => session.identity == identity,
+        }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use super::{
+        Activity::{Busy, Idle},
+        IdentityPolicy::{EvictIdle, EvictOldest},
+        PeerType::{Staked, Unstaked},
+        *,
+    };
 
     const LIMITS: QuicLimits = QuicLimits {
         connections_max: 20,
@@ -202,6 +266,15 @@ mod tests {
         ..QuicLimits::DEFAULT
     };
 
+    /// Each connection is the number of its entry.
+    type Table = ConnectionTable<u64>;
+
+    #[derive(Debug, PartialEq)]
+    struct Connected {
+        id: EntryId,
+        evicted: Vec<u64>,
+    }
+
     fn identity(number: u8) -> Pubkey {
         Pubkey::from([number; 32])
     }
@@ -210,73 +283,84 @@ mod tests {
         IpAddr::from([10, 0, 0, number])
     }
 
-    /// Connects, and says which connections had to go, by number.
-    fn connect(
-        table: &mut ConnectionTable<u64>,
-        from: u8,
-        (identity_of, staked): (u8, bool),
-    ) -> Result<(u64, Vec<u64>), Refused> {
-        let (number, first) = table.greet(address(from))?;
-        let entered = table.enter(number, identity(identity_of), staked, number);
-        let (_, second) = entered.inspect_err(|_| table.leave(number))?;
-        Ok((number, first.into_iter().chain(second).map(|leaves| leaves.connection).collect()))
+    /// Takes a connection through both checks, as the acceptor does.
+    fn connect(table: &mut Table, from: u8, peer: u8, peer_type: PeerType) -> Result<Connected, Refused> {
+        let Reserved { id, evicted } = table.reserve(address(from))?;
+        let admitted = table.admit(id, identity(peer), peer_type, id.0).inspect_err(|_| {
+            table.remove(id);
+        })?;
+        let evicted = evicted.into_iter().chain(admitted.evicted).map(|evicted| evicted.connection).collect();
+        Ok(Connected { id, evicted })
     }
 
     #[test]
     fn a_full_address_evicts_its_longest_idle_connection_and_never_a_busy_one() {
-        let mut table = ConnectionTable::new(LIMITS, OverLimit::Refuse);
-        let mut come = |number| connect(&mut table, 1, (number, false));
-        assert_eq!([come(1), come(2), come(3)], [Ok((1, vec![])), Ok((3, vec![])), Ok((5, vec![]))]);
-        table.sends(1, true);
-        assert_eq!(connect(&mut table, 1, (4, false)).expect("there is an idle one").1, [3]);
-        assert!(connect(&mut table, 2, (9, false)).expect("another address").1.is_empty());
-        table.sends(1, false);
-        assert_eq!(connect(&mut table, 1, (5, false)).expect("there is an idle one").1, [5], "1 was idle for less");
-        let all: Vec<u64> = table.idle.values().copied().collect();
-        all.into_iter().for_each(|number| table.sends(number, true));
-        assert_eq!(connect(&mut table, 1, (6, false)), Err(Refused::ConnectionOfAddress));
-        table.leave(1);
-        assert!(connect(&mut table, 1, (6, false)).expect("a place came back").1.is_empty());
+        let mut table = Table::new(LIMITS, EvictIdle);
+        let connected = [1, 2, 3].map(|peer| connect(&mut table, 1, peer, Unstaked));
+        assert_eq!(connected, [1, 3, 5].map(|id| Ok(Connected { id: EntryId(id), evicted: vec![] })));
+
+        table.set_activity(EntryId(1), Busy);
+        assert_eq!(connect(&mut table, 1, 4, Unstaked).expect("one is idle").evicted, [3]);
+        assert!(connect(&mut table, 2, 9, Unstaked).expect("another address").evicted.is_empty());
+
+        table.set_activity(EntryId(1), Idle);
+        assert_eq!(connect(&mut table, 1, 5, Unstaked).expect("one is idle").evicted, [5], "1 became idle later");
+
+        let idle: Vec<EntryId> = table.idle.values().copied().collect();
+        for id in idle {
+            table.set_activity(id, Busy);
+        }
+        assert_eq!(connect(&mut table, 1, 6, Unstaked), Err(Refused::ConnectionOfAddress));
+
+        table.remove(EntryId(1));
+        assert!(connect(&mut table, 1, 6, Unstaked).expect("an entry is free").evicted.is_empty());
     }
 
     #[test]
     fn a_new_handshake_evicts_neither_handshakes_nor_staked_peers() {
-        let mut table = ConnectionTable::new(LIMITS, OverLimit::Refuse);
-        connect(&mut table, 1, (1, true)).expect("there is room");
-        connect(&mut table, 1, (2, true)).expect("there is room");
-        table.greet(address(1)).expect("there is room");
-        assert_eq!(table.greet(address(1)).map(|greeted| greeted.0), Err(Refused::ConnectionOfAddress));
+        let mut table = Table::new(LIMITS, EvictIdle);
+        connect(&mut table, 1, 1, Staked).expect("below the limit");
+        connect(&mut table, 1, 2, Staked).expect("below the limit");
+        table.reserve(address(1)).expect("below the limit");
+        assert_eq!(table.reserve(address(1)).map(|reserved| reserved.id), Err(Refused::ConnectionOfAddress));
     }
 
     #[test]
     fn the_per_identity_limit_evicts_according_to_its_policy() {
-        for (over_limit, busy, expected) in [
-            (OverLimit::Refuse, true, Err(Refused::ConnectionOfIdentity)),
-            (OverLimit::Refuse, false, Ok(vec![1])),
-            (OverLimit::Replace, true, Ok(vec![1])),
+        for (policy, activity, expected) in [
+            (EvictIdle, Busy, Err(Refused::ConnectionOfIdentity)),
+            (EvictIdle, Idle, Ok(vec![1])),
+            (EvictOldest, Busy, Ok(vec![1])),
         ] {
-            let mut table = ConnectionTable::new(LIMITS, over_limit);
+            let mut table = Table::new(LIMITS, policy);
             for from in 1..=2 {
-                let (number, _) = connect(&mut table, from, (1, true)).expect("there is room");
-                table.sends(number, busy);
+                let id = connect(&mut table, from, 1, Staked).expect("below the limit").id;
+                table.set_activity(id, activity);
             }
-            let third = connect(&mut table, 3, (1, true)).map(|(_, left)| left);
+
+            let third = connect(&mut table, 3, 1, Staked).map(|connected| connected.evicted);
             assert_eq!(third, expected);
-            assert_eq!(table.identities[&identity(1)].visits.len(), 2);
+            assert_eq!(table.identities[&identity(1)].connections.len(), 2);
         }
     }
 
     #[test]
     fn unstaked_peers_leave_capacity_for_staked_ones_and_no_entry_leaks() {
-        let mut table = ConnectionTable::new(LIMITS, OverLimit::Replace);
-        let strangers = (0..100).map(|number| connect(&mut table, number, (number, false)).expect("the oldest goes"));
-        let left: usize = strangers.map(|(_, left)| left.len()).sum();
-        assert_eq!((left, table.unstaked, table.visits.len()), (95, 5, 5));
-        let (staked, left) = connect(&mut table, 200, (200, true)).expect("there is room for stake");
-        assert!(left.is_empty());
-        table.leave(staked);
-        let all: Vec<u64> = table.visits.keys().copied().collect();
-        all.into_iter().for_each(|number| table.leave(number));
+        let mut table = Table::new(LIMITS, EvictOldest);
+        let mut evicted = 0;
+        for peer in 0..100 {
+            evicted += connect(&mut table, peer, peer, Unstaked).expect("the oldest is evicted").evicted.len();
+        }
+        assert_eq!((evicted, table.unstaked, table.entries.len()), (95, 5, 5));
+
+        let staked = connect(&mut table, 200, 200, Staked).expect("capacity is reserved for staked peers");
+        assert!(staked.evicted.is_empty());
+
+        table.remove(staked.id);
+        let remaining: Vec<EntryId> = table.entries.keys().copied().collect();
+        for id in remaining {
+            table.remove(id);
+        }
         assert!(table.identities.is_empty() && table.addresses.is_empty() && table.idle.is_empty());
         assert_eq!(table.unstaked, 0);
     }

@@ -1,10 +1,13 @@
-//! Connections to peers: opened before they are needed, and opened again when they end. The node never waits for them.
+//! Opens connections to peers, and sends over them.
+//!
+//! A shred goes from [`Dialer::send`] or [`Dialer::send_if_open`] through the connection cache to `send_datagram`.
 
 use super::{
     Closing, Port, Protocol,
-    connection_cache::{ConnectionCache, Dial, Key, Sending},
+    connection_cache::{CloseCause, Congestion, ConnectionCache, Dial, IfNotOpen, LinkKey, SendAction},
     mtu,
-    transport::SEND_BUFFER_BYTES,
+    stream_sender::StreamSender,
+    transport::{HANDSHAKE_TIMEOUT, SEND_BUFFER_BYTES},
 };
 use crate::{
     registry::Lease,
@@ -15,267 +18,260 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use quinn::{Connection, ConnectionError};
 use std::{
+    cmp::Reverse,
     collections::HashMap,
+    iter,
     net::SocketAddr,
     sync::{Arc, Mutex, Weak},
-    time::{Duration, Instant},
+    time::Instant,
 };
 use sundog_platform::lock;
 use sundog_types::{Pubkey, peer::Peer};
-use tokio::sync::Semaphore;
+use tokio::{runtime::Handle, time::timeout};
 
-/// How long a handshake may take (protocol/transport.md#transactions).
-const HANDSHAKE: Duration = Duration::from_secs(2);
-/// Transactions that may wait for their peers to allow another stream: 20 MB, over all connections.
-const STREAMS_WAITING_MAX: usize = 16_384;
-
-/// Sends to peers over connections that it keeps.
+/// Sends to peers over cached connections, which it opens ahead of time or on demand.
 ///
-/// Sending never waits. A message whose connection is being opened is kept for it, in bounded numbers. A message for
-/// a connection whose send buffer is full is dropped: what waits there is older, and repair brings what is lost. A
-/// peer that leaves its buffer full for long is disconnected.
+/// Sending never blocks. While a connection is being opened, a bounded number of messages wait for it. When its send
+/// buffer is full, new datagrams are dropped, and repair recovers the shreds among them. A peer whose buffer stays full
+/// is disconnected.
 pub struct Dialer {
     port: Port,
     cache: Mutex<ConnectionCache<Connection>>,
-    streams: Arc<Semaphore>,
-    /// For each connection on which transactions wait, the turn to send. So there are no more than these.
-    turns: Mutex<HashMap<usize, Arc<Semaphore>>>,
-    runtime: tokio::runtime::Handle,
+    streams: StreamSender,
+    runtime: Handle,
 }
 
+/// A peer that could be kept warm. Candidates sort by descending stake.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct WarmCandidate {
+    stake: Reverse<u64>,
+    identity: Pubkey,
+    address: SocketAddr,
+}
+
+/// A connection to the expected peer, which the peer limit allows.
+struct Connected {
+    connection: Connection,
+    lease: Lease,
+}
+
+// Sending.
 impl Dialer {
-    /// A dialer with no connections. It must be made inside a Tokio runtime.
+    /// A dialer with no connections. Must be called inside a Tokio runtime.
     #[must_use]
     pub fn new(port: Port) -> Arc<Self> {
-        let (cache, streams) =
-            (Mutex::new(ConnectionCache::new(port.limits)), Arc::new(Semaphore::new(STREAMS_WAITING_MAX)));
-        Arc::new(Self { port, cache, streams, turns: Mutex::default(), runtime: tokio::runtime::Handle::current() })
+        let runtime = Handle::current();
+        let cache = Mutex::new(ConnectionCache::new(port.limits));
+        let streams = StreamSender::new(&port, runtime.clone());
+        Arc::new(Self { port, cache, streams, runtime })
     }
 
-    /// Links of every state: open, being opened, and failed ones that are remembered for their back-off.
-    #[must_use]
-    pub fn links_kept(&self) -> usize {
-        lock(&self.cache).len()
-    }
-
-    /// Keeps connections to those of these peers that have the most stake, but not to `myself`, and closes connections
-    /// that nobody needed for a minute. The others are opened when something is sent to them.
-    pub fn keep_warm(self: &Arc<Self>, peers: &[Peer], myself: &Pubkey) {
-        let place = |peer: &Peer| match self.port.protocol {
-            Protocol::Turbine => peer.addresses.tvu_quic,
-            Protocol::Tpu | Protocol::Votes => None,
-        };
-        let may_dial = |peer: &Peer| self.port.turbine_registry().is_none_or(|of| of.may_dial(&peer.identity));
-        let others = peers.iter().filter(|peer| peer.identity != *myself && may_dial(peer));
-        let mut chosen: Vec<_> =
-            others.filter_map(|peer| Some((std::cmp::Reverse(peer.stake), peer.identity, place(peer)?))).collect();
-        let most = self.port.limits.warm_max;
-        if chosen.len() > most {
-            chosen.select_nth_unstable(most);
-            chosen.truncate(most);
-        }
-        let chosen: HashMap<_, _> = chosen.into_iter().map(|(_, identity, to)| (identity, to)).collect();
-        let warming = lock(&self.cache).warm(Instant::now(), &chosen);
-        self.port.traffic.lose(Unsent::Unreachable, warming.lost);
-        for connection in warming.pruned {
-            self.prune(&connection);
-        }
-        for dial in warming.dials {
-            self.start(dial);
-        }
-    }
-
-    /// An identity connected to this node: if the connection to it was down, it is tried again at once.
-    pub fn alive(self: &Arc<Self>, identity: &Pubkey) {
-        let dials = lock(&self.cache).alive(Instant::now(), identity);
-        for dial in dials {
-            self.start(dial);
-        }
-    }
-
-    /// Sends to a peer: at once if the connection is open, or as soon as it is. Otherwise the message is dropped. Never
-    /// waits.
+    /// Sends a message now if the connection is open, or else as soon as it is. A message that cannot wait is dropped.
+    ///
+    /// If `expect` names an identity, a peer that presents another one gets nothing.
     pub fn send(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, bytes: Bytes) {
-        if let Err(why) = self.offer(Key { to, expect }, bytes, true) {
+        if let Err(why) = self.try_send(LinkKey { address: to, identity: expect }, bytes, IfNotOpen::Queue) {
             self.port.traffic.lose(why, 1);
         }
     }
 
-    /// Sends transactions like [`Self::send`], but together, so that they share packets.
+    /// Sends a message only if the connection is open, and otherwise opens it for later ones. Returns false if the
+    /// caller should use another transport.
+    pub fn send_if_open(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, bytes: Bytes) -> bool {
+        self.try_send(LinkKey { address: to, identity: expect }, bytes, IfNotOpen::Drop).is_ok()
+    }
+
+    /// Sends transactions like [`Self::send`], but as one batch, so that they share packets.
     pub fn send_all(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, transactions: Vec<Bytes>) {
+        let key = LinkKey { address: to, identity: expect };
         let mut rest = transactions.into_iter();
         while let Some(bytes) = rest.next() {
-            let sending = lock(&self.cache).send(Instant::now(), Key { to, expect }, (bytes, true));
-            if let Sending::Now { connection, bytes, .. } = sending {
-                return self.put_streams(&connection, std::iter::once(bytes).chain(rest).collect());
+            let action = lock(&self.cache).send(Instant::now(), key, bytes, IfNotOpen::Queue);
+            if let SendAction::Transmit { connection, bytes, .. } = action {
+                self.streams.send(&connection, iter::once(bytes).chain(rest).collect());
+                return;
             }
-            if let Err(why) = self.carry_out(sending, true) {
+
+            if let Err(why) = self.perform(action, IfNotOpen::Queue) {
                 self.port.traffic.lose(why, 1);
             }
         }
     }
 
-    /// Transactions that wait for their peers to allow more streams.
+    /// The number of transactions that wait for their peers to allow more streams.
     #[must_use]
     pub fn waiting(&self) -> usize {
-        STREAMS_WAITING_MAX - self.streams.available_permits()
+        self.streams.queued()
     }
 
-    /// Sends to a peer that can also be reached another way, but only if the connection is open; otherwise it is opened
-    /// for later messages. Returns whether the message was sent.
-    pub fn send_if_open(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, bytes: Bytes) -> bool {
-        self.offer(Key { to, expect }, bytes, false).is_ok()
-    }
-
-    fn offer(self: &Arc<Self>, key: Key, bytes: Bytes, waits: bool) -> Result<(), Unsent> {
-        if let (Some(registry), Some(peer)) = (self.port.turbine_registry(), &key.expect)
+    fn try_send(self: &Arc<Self>, key: LinkKey, bytes: Bytes, if_not_open: IfNotOpen) -> Result<(), Unsent> {
+        // Under a peer limit, only admitted peers get shreds over QUIC.
+        if let Some(registry) = self.port.turbine_registry()
+            && let Some(peer) = &key.identity
             && !registry.try_send(peer)
         {
             return Err(Unsent::LinksFull);
         }
 
-        let sending = lock(&self.cache).send(Instant::now(), key, (bytes, waits));
-        self.carry_out(sending, waits)
+        let action = lock(&self.cache).send(Instant::now(), key, bytes, if_not_open);
+        self.perform(action, if_not_open)
     }
 
-    fn carry_out(self: &Arc<Self>, sending: Sending<Connection>, waits: bool) -> Result<(), Unsent> {
-        match sending {
-            Sending::Now { connection, dial, bytes, was_full } => {
-                if was_full && connection.datagram_send_buffer_space() >= SEND_BUFFER_BYTES / 2 {
-                    lock(&self.cache).drained(&dial);
+    /// Does what the cache has decided. The cache must be unlocked.
+    fn perform(self: &Arc<Self>, action: SendAction<Connection>, if_not_open: IfNotOpen) -> Result<(), Unsent> {
+        match action {
+            SendAction::Transmit { connection, dial, bytes, was_congested } => {
+                if was_congested && connection.datagram_send_buffer_space() >= SEND_BUFFER_BYTES / 2 {
+                    lock(&self.cache).on_buffer_drained(&dial);
                 }
-                self.put(&connection, &dial, bytes);
+                self.transmit(&connection, &dial, bytes);
+                Ok(())
             }
-            Sending::Waits => {}
-            Sending::Dial { dial, pruned } => {
-                pruned.iter().for_each(|connection| self.prune(connection));
-                self.start(dial);
-                return if waits { Ok(()) } else { Err(Unsent::Waiting) };
+            SendAction::Queued => Ok(()),
+            SendAction::Dial { dial, evicted } => {
+                if let Some(connection) = &evicted {
+                    self.prune(connection);
+                }
+                self.spawn_connection(dial);
+                match if_not_open {
+                    IfNotOpen::Queue => Ok(()),
+                    IfNotOpen::Drop => Err(Unsent::Waiting),
+                }
             }
-            Sending::Lost(why) => return Err(why),
+            SendAction::Dropped(why) => Err(why),
         }
-        Ok(())
+    }
+
+    fn transmit(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
+        match self.port.protocol {
+            Protocol::Turbine | Protocol::Votes => self.send_datagram(connection, dial, bytes),
+            Protocol::Tpu => self.streams.send(connection, vec![bytes]),
+        }
+    }
+
+    /// Sends a shred or a vote as one QUIC datagram.
+    fn send_datagram(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
+        let Port { protocol, traffic, .. } = &self.port;
+        let kind =
+            if *protocol == Protocol::Votes { TrafficKind::AlpenglowQuicOut } else { TrafficKind::TurbineQuicOut };
+        let len = bytes.len();
+
+        // Poll only once, so that a full buffer drops this datagram. quinn's `send_datagram` would drop older ones.
+        let Some(result) = connection.send_datagram_wait(bytes).now_or_never() else {
+            traffic.lose(Unsent::SlowPeer, 1);
+            if lock(&self.cache).on_buffer_full(Instant::now(), dial) == Congestion::Persistent {
+                traffic.end(Ended::SlowPeer);
+                Closing::Slow.close(*protocol, connection);
+            }
+            return;
+        };
+
+        match result {
+            Ok(()) => traffic.count(kind, len),
+            Err(_) => traffic.lose(Unsent::Unreachable, 1),
+        }
+    }
+}
+
+// Opening and closing connections.
+impl Dialer {
+    /// Keeps connections open to the `peers` with the most stake, except `myself`, and closes other connections that have
+    /// been unused for a minute. The remaining peers are dialed on demand.
+    pub fn keep_warm(self: &Arc<Self>, peers: &[Peer], myself: &Pubkey) {
+        let warm_peers = self.choose_warm_peers(peers, myself);
+        let update = lock(&self.cache).set_warm_peers(Instant::now(), &warm_peers);
+
+        self.port.traffic.lose(Unsent::Unreachable, update.dropped_messages);
+        for connection in update.evicted {
+            self.prune(&connection);
+        }
+        for dial in update.dials {
+            self.spawn_connection(dial);
+        }
+    }
+
+    /// Reports that a peer has connected to this node. If our connection to it has failed, it is redialed early.
+    pub fn alive(self: &Arc<Self>, identity: &Pubkey) {
+        let dials = lock(&self.cache).on_peer_alive(Instant::now(), identity);
+        for dial in dials {
+            self.spawn_connection(dial);
+        }
+    }
+
+    /// The number of links in the cache: open, connecting, or failed and remembered for their backoff.
+    #[must_use]
+    pub fn links_kept(&self) -> usize {
+        lock(&self.cache).len()
+    }
+
+    fn choose_warm_peers(&self, peers: &[Peer], myself: &Pubkey) -> HashMap<Pubkey, SocketAddr> {
+        let registry = self.port.turbine_registry();
+        let mut candidates = Vec::new();
+        for peer in peers {
+            if peer.identity == *myself || registry.is_some_and(|registry| !registry.may_dial(&peer.identity)) {
+                continue;
+            }
+            // Only Turbine's connections are opened ahead of time.
+            if self.port.protocol == Protocol::Turbine
+                && let Some(address) = peer.addresses.tvu_quic
+            {
+                candidates.push(WarmCandidate { stake: Reverse(peer.stake), identity: peer.identity, address });
+            }
+        }
+
+        let warm_max = self.port.limits.warm_max;
+        if candidates.len() > warm_max {
+            candidates.select_nth_unstable(warm_max);
+            candidates.truncate(warm_max);
+        }
+        candidates.into_iter().map(|candidate| (candidate.identity, candidate.address)).collect()
+    }
+
+    fn spawn_connection(self: &Arc<Self>, dial: Dial) {
+        self.runtime.spawn(run_connection(Arc::downgrade(self), self.port.clone(), dial));
+    }
+
+    /// Caches a new connection and sends the messages that waited for it. Closes it and returns false if the cache no
+    /// longer wants it.
+    fn adopt(&self, dial: &Dial, connection: &Connection) -> bool {
+        let now = Instant::now();
+        let queued = lock(&self.cache).on_connected(now, dial, connection.clone());
+        let Some(queued) = queued else {
+            self.prune(connection);
+            return false;
+        };
+
+        for bytes in queued {
+            self.transmit(connection, dial, bytes);
+        }
+        true
+    }
+
+    fn on_dial_failed(&self, dial: &Dial) {
+        let now = Instant::now();
+        let dropped_messages = lock(&self.cache).on_dial_failed(now, dial);
+        self.port.traffic.lose(Unsent::Unreachable, dropped_messages);
+    }
+
+    fn on_closed(self: &Arc<Self>, dial: &Dial, error: &ConnectionError) {
+        match error {
+            ConnectionError::Reset => self.port.traffic.end(Ended::Reset),
+            ConnectionError::TimedOut => self.port.traffic.end(Ended::Silence),
+            // The code that closed it knows the reason, and does the counting.
+            ConnectionError::LocallyClosed => {}
+            _ => self.port.traffic.end(Ended::Peer),
+        }
+
+        let cause = if *error == ConnectionError::Reset { CloseCause::StatelessReset } else { CloseCause::Other };
+        let redial = lock(&self.cache).on_closed(Instant::now(), dial, cause);
+        if let Some(dial) = redial {
+            self.spawn_connection(dial);
+        }
     }
 
     fn prune(&self, connection: &Connection) {
         self.port.traffic.end(Ended::Pruned);
         Closing::Pruned.close(self.port.protocol, connection);
-    }
-
-    fn start(self: &Arc<Self>, dial: Dial) {
-        let dialer = Arc::downgrade(self);
-        let port = self.port.clone();
-        self.runtime.spawn(async move {
-            let mut identity = port.client.subscribe();
-            let (connected, lease) = connect(&port, &dial.key).await.unzip();
-            let Some((connection, lease)) = Self::settle(&dialer, &dial, connected).zip(lease) else { return };
-            tokio::select! {
-                _ = connection.closed() => {}
-                _ = identity.changed() => Closing::Shutdown.close(port.protocol, &connection),
-                () = lease.revoked() => {
-                    port.traffic.end(Ended::Pruned);
-                    Closing::Pruned.close(port.protocol, &connection);
-                }
-            }
-            let why = connection.closed().await;
-            if let Some(dialer) = dialer.upgrade() {
-                dialer.ended(&dial, &why);
-            }
-        });
-    }
-
-    /// Records the outcome of an attempt. Returns the connection if it is open and still wanted.
-    fn settle(dialer: &Weak<Self>, dial: &Dial, connected: Option<Connection>) -> Option<Connection> {
-        let dialer = dialer.upgrade()?;
-        let now = Instant::now();
-        let Some(connection) = connected else {
-            let lost = lock(&dialer.cache).failed(now, dial);
-            dialer.port.traffic.lose(Unsent::Unreachable, lost);
-            return None;
-        };
-        let waited = lock(&dialer.cache).opened(now, dial, connection.clone());
-        let Some(waited) = waited else {
-            dialer.prune(&connection);
-            return None;
-        };
-        waited.into_iter().for_each(|bytes| dialer.put(&connection, dial, bytes));
-        Some(connection)
-    }
-
-    fn ended(self: &Arc<Self>, dial: &Dial, why: &ConnectionError) {
-        let counted = match why {
-            ConnectionError::Reset => Some(Ended::Reset),
-            ConnectionError::TimedOut => Some(Ended::Silence),
-            // This node closed it, and counted that.
-            ConnectionError::LocallyClosed => None,
-            _ => Some(Ended::Peer),
-        };
-        if let Some(why) = counted {
-            self.port.traffic.end(why);
-        }
-        let again = lock(&self.cache).ended(Instant::now(), dial, *why == ConnectionError::Reset);
-        if let Some(dial) = again {
-            self.start(dial);
-        }
-    }
-
-    fn put(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
-        match self.port.protocol {
-            Protocol::Turbine | Protocol::Votes => self.put_datagram(connection, dial, bytes),
-            Protocol::Tpu => self.put_streams(connection, vec![bytes]),
-        }
-    }
-
-    fn put_datagram(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
-        let len = bytes.len();
-        let is_votes = self.port.protocol == Protocol::Votes;
-        let kind = if is_votes { TrafficKind::AlpenglowQuicOut } else { TrafficKind::TurbineQuicOut };
-        // Polled once: the datagram is sent, or refused because the buffer is full. The call that does not wait would
-        // drop older datagrams instead.
-        match connection.send_datagram_wait(bytes).now_or_never() {
-            Some(Ok(())) => self.port.traffic.count(kind, len),
-            Some(Err(_)) => self.port.traffic.lose(Unsent::Unreachable, 1),
-            None => {
-                self.port.traffic.lose(Unsent::SlowPeer, 1);
-                if lock(&self.cache).full(Instant::now(), dial) {
-                    self.port.traffic.end(Ended::SlowPeer);
-                    Closing::Slow.close(self.port.protocol, connection);
-                }
-            }
-        }
-    }
-
-    /// Batches take turns. If they raced for streams, one could lose until it is given up.
-    fn turn_on(&self, connection: &Connection) -> Arc<Semaphore> {
-        let mut turns = lock(&self.turns);
-        turns.retain(|_, turn| Arc::strong_count(turn) > 1);
-        Arc::clone(turns.entry(connection.stable_id()).or_insert_with(|| Arc::new(Semaphore::new(1))))
-    }
-
-    fn put_streams(&self, connection: &Connection, transactions: Vec<Bytes>) {
-        let mut unsent = transactions.len();
-        let Ok(places) = Arc::clone(&self.streams).try_acquire_many_owned(unsent.try_into().unwrap_or(u32::MAX)) else {
-            self.port.traffic.lose(Unsent::SlowPeer, unsent);
-            return;
-        };
-        let (turn, connection) = (self.turn_on(connection), connection.clone());
-        let (traffic, wait) = (Arc::clone(&self.port.traffic), self.port.limits.stream_wait);
-        self.runtime.spawn(async move {
-            let send = async {
-                let _turn = turn.acquire().await;
-                for bytes in transactions {
-                    let (len, mut stream) = (bytes.len(), connection.open_uni().await.ok()?);
-                    stream.write_chunk(bytes).await.ok()?;
-                    stream.finish().ok()?;
-                    traffic.count(TrafficKind::TpuQuicOut, len);
-                    unsent -= 1;
-                }
-                Some(())
-            };
-            let _ = tokio::time::timeout(wait, send).await;
-            traffic.lose(Unsent::Unreachable, unsent);
-            drop(places);
-        });
     }
 }
 
@@ -288,18 +284,55 @@ impl Drop for Dialer {
     }
 }
 
-async fn connect(port: &Port, key: &Key) -> Option<(Connection, Lease)> {
-    let config = port.client.borrow().clone();
-    let connecting = port.endpoint.connect_with(config, key.to, "localhost").ok()?;
-    let connection =
-        tokio::time::timeout(HANDSHAKE, connecting).await.inspect_err(|_| mtu::check(port, key.to)).ok()?.ok()?;
+/// Runs one connection from its handshake to its end. The reference is weak, so that open connections do not keep the
+/// dialer alive.
+async fn run_connection(dialer: Weak<Dialer>, port: Port, dial: Dial) {
+    let mut identity_change = port.client_config.subscribe();
+    let Some(Connected { connection, lease }) = connect(&port, &dial.key).await else {
+        if let Some(dialer) = dialer.upgrade() {
+            dialer.on_dial_failed(&dial);
+        }
+        return;
+    };
+    let is_adopted = dialer.upgrade().is_some_and(|dialer| dialer.adopt(&dial, &connection));
+    if !is_adopted {
+        return;
+    }
+
+    tokio::select! {
+        _ = connection.closed() => {}
+        _ = identity_change.changed() => Closing::Shutdown.close(port.protocol, &connection),
+        () = lease.revoked() => {
+            port.traffic.end(Ended::Pruned);
+            Closing::Pruned.close(port.protocol, &connection);
+        }
+    }
+
+    let error = connection.closed().await;
+    if let Some(dialer) = dialer.upgrade() {
+        dialer.on_closed(&dial, &error);
+    }
+}
+
+/// Completes a handshake, and checks the peer's identity and the peer limit.
+async fn connect(port: &Port, key: &LinkKey) -> Option<Connected> {
+    let config = port.client_config.borrow().clone();
+    let connecting = port.endpoint.connect_with(config, key.address, "localhost").ok()?;
+    let Ok(result) = timeout(HANDSHAKE_TIMEOUT, connecting).await else {
+        mtu::check(port, key.address);
+        return None;
+    };
+    let connection = result.ok()?;
+
     let peer = tls::peer_identity(&connection);
-    if peer.is_none() || key.expect.is_some_and(|expected| Some(expected) != peer) {
-        tracing::warn!(to = %key.to, ?peer, "unexpected identity at a peer's address");
+    let is_expected = |peer: &Pubkey| key.identity.is_none_or(|expected| expected == *peer);
+    let Some(peer) = peer.filter(is_expected) else {
+        tracing::warn!(to = %key.address, ?peer, "unexpected identity at a peer's address");
         port.traffic.end(Ended::Identity);
         Closing::Identity.close(port.protocol, &connection);
         return None;
-    }
-    let lease = port.lease(&peer?, &connection)?;
-    Some((connection, lease))
+    };
+
+    let lease = port.lease_or_close(&peer, &connection)?;
+    Some(Connected { connection, lease })
 }

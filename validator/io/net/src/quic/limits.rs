@@ -4,56 +4,56 @@ use crate::inbox::PeerStake;
 use std::time::Duration;
 use sundog_types::rate::Rate;
 
-/// Limits of a port. Each has a counter in the metrics that shows when it applied.
+/// The limits of a port. Each has a counter in the metrics that shows when it applied.
 #[derive(Clone, Copy, Debug)]
 pub struct QuicLimits {
-    /// Incoming connections, handshakes included.
+    /// Incoming connections, including handshakes.
     pub connections_max: usize,
-    /// How many of them may belong to identities without stake. The rest is reserved for those with stake.
+    /// Incoming connections from unstaked peers. The remaining capacity is reserved for staked peers.
     pub unstaked_connections_max: usize,
-    /// Incoming connections from one IP address, handshakes included.
+    /// Incoming connections from one IP address, including handshakes.
     pub per_address_max: usize,
-    /// Incoming connections of one identity.
+    /// Incoming connections from one identity.
     pub per_identity_max: usize,
-    /// With this many handshakes under way, a newcomer must first prove its address, which costs it a round trip.
+    /// With this many handshakes pending, a new peer must first validate its address, which costs it a round trip.
     pub unproven_handshakes_max: usize,
-    /// Outgoing connections, and attempts at them.
+    /// Entries in the cache of outgoing connections, including pending and failed ones.
     pub links_max: usize,
-    /// How many of them are opened before they are needed, and kept.
+    /// Outgoing connections that are opened before they are needed, and kept open.
     pub warm_max: usize,
-    /// Messages that may wait for one connection that is being opened.
+    /// Messages that may wait for the handshake of one connection.
     pub waiting_per_link_max: usize,
-    /// Messages that may wait for all connections that are being opened.
+    /// Messages that may wait for handshakes, over all connections.
     pub waiting_max: usize,
-    /// How long a peer's send buffer may stay full before the connection is closed.
+    /// How long a connection's send buffer may stay full before the connection is closed.
     pub slow_for: Duration,
-    /// How long a transaction may wait to be sent (protocol/transport.md#transactions).
+    /// How long a transaction may wait for a stream (protocol/transport.md#transactions).
     pub stream_wait: Duration,
-    /// How long a peer is left alone after its first failure, and at most. The time doubles with every failure.
+    /// The first and the longest delay before a failed peer is dialed again. The delay doubles with every failure.
     pub backoff: (Duration, Duration),
-    /// A connection that lived for this long proves its peer, and the next back-off starts from the beginning.
+    /// A connection that lasts this long is stable, and resets its peer's backoff.
     pub settled: Duration,
-    /// Shreds a second from an identity without stake.
+    /// Datagrams per second from an unstaked peer.
     pub unstaked_per_second: u32,
-    /// Shreds a second from an identity with the least stake.
+    /// Datagrams per second from a peer with minimal stake.
     pub staked_per_second: u32,
-    /// Shreds a second from an identity with all the stake. In between, the limit grows with the share of the stake.
+    /// Datagrams per second from a peer with all the stake. In between, the rate grows linearly with the stake.
     pub line_per_second: u32,
 }
 
 impl QuicLimits {
     /// The limits of a public node.
     ///
-    /// - Connections: the reference allows 2,500 for clients and validators together, and 8 of one identity. A cluster
-    ///   has some thousands of nodes, of which a node hears from a few hundred.
-    /// - Connections from one address: enough for all nodes of a localnet, or of a house behind one router.
-    /// - Warm connections: the children of one tree (200), and as many again as change from slot to slot are opened on
-    ///   demand, which takes one round trip.
-    /// - Waiting: of a full block of today's size, one child is sent 1,024 shreds within a handshake. All waiting
-    ///   messages together take 20 MB.
-    /// - Rates: a peer without stake is hardly ever a parent in a tree. One with stake may lead a slot and send all
-    ///   of it to this node: 20,000 a second are a block of 4,000 data shreds, 4 MB, in 400 ms. 163,840 a second are
-    ///   the largest block that can be: 32,768 data shreds (protocol/shreds.md#limits) and as many coding shreds in 400 ms.
+    /// - Connections: Agave allows 2,500 for clients and validators together, and 8 per identity. A cluster has a few
+    ///   thousand nodes, and each hears from a few hundred of them.
+    /// - Connections per address: enough for all nodes of a localnet, or for a site behind one router.
+    /// - Warm connections: enough for the 200 children in one Turbine tree. Children that change from slot to slot are
+    ///   dialed on demand, which takes one round trip.
+    /// - Queued messages: during one handshake, a child gets 1,024 shreds of a full block of today's size. All queues
+    ///   together take 20 MB.
+    /// - Rates: an unstaked peer is rarely a parent in a tree. A staked one may lead a slot and send all of it to this
+    ///   node, and 20,000 per second carry a block of 4,000 data shreds, or 4 MB, in 400 ms. 163,840 per second carry the
+    ///   largest possible block: 32,768 data shreds (protocol/shreds.md#limits) and as many coding shreds.
     pub const DEFAULT: Self = Self {
         connections_max: 2_048,
         unstaked_connections_max: 1_536,
@@ -73,8 +73,8 @@ impl QuicLimits {
         line_per_second: 163_840,
     };
 
-    /// The limits of a port for transactions. The reference accepts eight new connections a minute from an IP address,
-    /// so that no more than seven attempts in any minute are made at a peer.
+    /// The limits of a TPU port. Agave accepts eight new connections per minute from an IP address, so this backoff
+    /// dials a peer at most seven times in any minute.
     pub const TPU: Self = Self {
         backoff: (Duration::from_secs(1), Duration::from_secs(60)),
         settled: Duration::from_secs(10),
@@ -95,14 +95,14 @@ impl QuicLimits {
         ..Self::DEFAULT
     };
 
-    /// How many shreds an identity may send. A burst is a tenth of a second's worth, but at least one shred.
+    /// The stake-weighted rate of a peer's datagrams. A burst is a tenth of a second's worth, but at least one.
     #[must_use]
     pub fn rate(&self, peer: PeerStake) -> Rate {
         let per_second = if peer.stake == 0 {
             self.unstaked_per_second
         } else {
-            let more = u128::from(self.line_per_second.saturating_sub(self.staked_per_second));
-            let share = more * u128::from(peer.stake) / u128::from(peer.total.max(peer.stake));
+            let range = u128::from(self.line_per_second.saturating_sub(self.staked_per_second));
+            let share = range * u128::from(peer.stake) / u128::from(peer.total.max(peer.stake));
             self.staked_per_second + u32::try_from(share).expect("a share of 32 bits")
         };
         Rate::new(per_second, (per_second / 10).max(1))

@@ -1,44 +1,53 @@
-//! QUIC: shreds and Alpenglow's votes as datagrams between identities, transactions on streams.
+//! QUIC, on quinn. Shreds and Alpenglow's votes travel as datagrams, and each transaction on a stream of its own.
 //!
 //! ```text
-//!            +-- Port: endpoint, limits, counters --+
-//!  node ---> | Dialer    links, warm and on demand  | ---> peers
-//!            |    ^ "it is alive"                   |
-//!  lanes <-- | Acceptor  guests, rates              | <--- peers
-//!            +--------------------------------------+
+//!               +------------ Port: one endpoint for each protocol -------------+
+//!  node ------> | Dialer --> connection cache --> datagrams or streams          | --> peers
+//!               |   ^ redials a peer that has just connected to us              |
+//!  Inbox <----- | datagram or stream receiver <-- connection table <-- Acceptor | <-- peers
+//!               +---------------------------------------------------------------+
 //! ```
+//!
+//! | to see how | read |
+//! |---|---|
+//! | a shred is sent | `dialer.rs`, from [`Dialer::send`] to `send_datagram` |
+//! | a shred is received | `datagram_receiver.rs` |
+//! | a transaction is sent, and received | `stream_sender.rs`, `stream_receiver.rs` |
+//! | a peer connects | `acceptor.rs` |
+//! | incoming connections are limited | `connection_table.rs`, with the numbers in `limits.rs` |
+//! | outgoing connections are limited and retried | `connection_cache.rs` |
+//! | quinn is configured | `transport.rs` |
+//!
+//! Each connection carries data in one direction, from the side that dialed it.
+//! [`Outgoing::send_shred`](crate::udp::Outgoing::send_shred) chooses between QUIC and UDP for a shred.
 
 mod acceptor;
+mod closing;
 mod connection_cache;
 mod connection_table;
+mod datagram_receiver;
 mod dialer;
+mod inbound;
 mod limits;
 mod mtu;
+mod port;
+mod stateless_reset;
+mod stream_receiver;
+mod stream_sender;
 mod throttle;
 mod transport;
 
 pub use acceptor::Acceptor;
+pub use closing::Closing;
 pub use dialer::Dialer;
 pub use limits::QuicLimits;
-pub use transport::Closing;
+pub use port::Port;
 
-use crate::{
-    faults::QuicSocket,
-    registry::{Lease, PeerRegistry},
-    tls::{Credentials, TlsError},
-    traffic::{Refused, Traffic},
-};
-use quinn::{Connection, Endpoint};
-use std::{
-    sync::{Arc, Once},
-    time::Duration,
-};
-use sundog_types::Pubkey;
-use tokio::sync::watch;
+use crate::tls::TlsError;
 
-/// The protocol of shred datagrams (protocol/transport.md#shreds).
+/// The ALPN of shred datagrams (protocol/transport.md#shreds).
 pub const ALPN_TURBINE: &[u8] = b"solana-turbine";
-/// The protocol of transaction streams (protocol/transport.md#transactions).
+/// The ALPN of transaction streams (protocol/transport.md#transactions).
 pub const ALPN_TPU: &[u8] = b"solana-tpu";
 /// The ALPN of Alpenglow's transport.
 pub const ALPN_VOTES: &[u8] = b"alpenglow-v1";
@@ -46,9 +55,9 @@ pub const ALPN_VOTES: &[u8] = b"alpenglow-v1";
 /// Which protocol an endpoint speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// Shreds.
+    /// Shreds, as datagrams.
     Turbine,
-    /// Transactions.
+    /// Transactions, on unidirectional streams.
     Tpu,
     /// Alpenglow's votes and certificates, as datagrams.
     Votes,
@@ -64,90 +73,13 @@ impl Protocol {
     }
 }
 
-/// What went wrong with an endpoint.
+/// Why an endpoint could not be opened or reconfigured.
 #[derive(Debug, thiserror::Error)]
 pub enum QuicError {
-    /// The identity's certificate was refused.
+    /// TLS refused the identity's certificate.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    /// The socket was refused.
+    /// The socket cannot be used.
     #[error("QUIC cannot use its socket: {0}")]
     Socket(#[from] std::io::Error),
-}
-
-/// An endpoint that accepts and opens connections of a protocol, with the limits and counters that they share.
-#[derive(Clone)]
-pub struct Port {
-    protocol: Protocol,
-    endpoint: Endpoint,
-    /// Changes with the identity. Every connection watches it, and closes then.
-    client: watch::Sender<quinn::ClientConfig>,
-    limits: QuicLimits,
-    traffic: Arc<Traffic>,
-    mtu_warning: Arc<Once>,
-    registry: Option<Arc<PeerRegistry>>,
-}
-
-impl Port {
-    /// Opens an endpoint on a bound, non-blocking socket. Must be called inside a Tokio runtime.
-    ///
-    /// # Errors
-    /// If the certificate or the socket is refused.
-    pub fn open(
-        protocol: Protocol,
-        credentials: &Credentials,
-        socket: impl Into<QuicSocket>,
-        traffic: Arc<Traffic>,
-        limits: QuicLimits,
-    ) -> Result<Self, QuicError> {
-        let endpoint = transport::endpoint(protocol, credentials, socket.into(), &limits)?;
-        let client = watch::Sender::new(transport::client_config(protocol, credentials)?);
-        Ok(Self { protocol, endpoint, client, limits, traffic, mtu_warning: Arc::new(Once::new()), registry: None })
-    }
-
-    /// Reports connections to a registry, and obeys its limit. Call it before the port is cloned.
-    #[must_use]
-    pub fn with_registry(self, registry: Arc<PeerRegistry>) -> Self {
-        Self { registry: Some(registry), ..self }
-    }
-
-    /// The registry, if this is Turbine's port. Its connections decide which peers count as connected.
-    fn turbine_registry(&self) -> Option<&PeerRegistry> {
-        self.registry.as_deref().filter(|_| self.protocol == Protocol::Turbine)
-    }
-
-    /// Gets a lease for a new connection, or closes the connection if the limit leaves no room for its peer.
-    fn lease(&self, peer: &Pubkey, connection: &Connection) -> Option<Lease> {
-        let lease = match (&self.registry, self.protocol) {
-            (Some(registry), Protocol::Turbine) => registry.admit(registry.now(), peer),
-            (Some(registry), Protocol::Tpu) => Some(registry.follow(peer)),
-            // Alpenglow's votes must reach every validator, and have no other transport.
-            (_, Protocol::Votes) | (None, _) => Some(Lease::default()),
-        };
-        if lease.is_none() {
-            self.traffic.refuse(Refused::Connection);
-            Closing::TooMany.close(self.protocol, connection);
-        }
-        lease
-    }
-
-    /// Uses another identity from now on, and closes the connections of the old one.
-    ///
-    /// # Errors
-    /// If the certificate is refused.
-    pub fn set_identity(&self, credentials: &Credentials) -> Result<(), QuicError> {
-        self.endpoint.set_server_config(Some(transport::server_config(self.protocol, credentials, &self.limits)?));
-        self.client.send_replace(transport::client_config(self.protocol, credentials)?);
-        Ok(())
-    }
-
-    /// Closes all connections with [`Closing::Shutdown`], so that peers know at once, and accepts no more.
-    pub fn close(&self) {
-        Closing::Shutdown.close_all(self.protocol, &self.endpoint);
-    }
-
-    /// Waits until the peers have been told that the connections are closed, for at most this long.
-    pub async fn closed(&self, at_most: Duration) {
-        let _ = tokio::time::timeout(at_most, self.endpoint.wait_idle()).await;
-    }
 }

@@ -1,4 +1,4 @@
-//! Warns about a network interface whose MTU is too small for QUIC's packets. The library drops those silently.
+//! Warns about a network interface whose MTU is too small for QUIC's packets. quinn drops those silently.
 
 use super::{Port, Protocol, transport::packet_bytes};
 use quinn::udp::{Transmit, UdpSocketState};
@@ -29,7 +29,7 @@ pub(super) fn check(port: &Port, to: SocketAddr) {
     });
 }
 
-/// Whether the system refuses an unfragmented datagram of this size, although it sends a small one.
+/// Whether the OS refuses an unfragmented datagram of this size, although it sends a small one.
 fn is_too_large(from: SocketAddr, to: SocketAddr, bytes: u16) -> io::Result<bool> {
     let socket = UdpSocket::bind((from.ip(), 0))?;
     let state = UdpSocketState::new((&socket).into())?;

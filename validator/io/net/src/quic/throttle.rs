@@ -1,19 +1,19 @@
-//! Makes clients wait, so that together they send no faster than the node allows.
+//! Paces TPU clients, so that together they send no faster than the node allows.
 
 use std::time::Duration;
 use tokio::{sync::Mutex, time::Instant};
 
-/// How much of the time in which clients sent nothing they may make up for.
+/// The bucket holds the tokens of this much idle time.
 const BURST: Duration = Duration::from_millis(100);
-/// The longest that a client is made to wait, however many others send: clients give up after two seconds.
+/// The longest that a client waits, however many others are sending. Clients give up after two seconds.
 const WAIT_MAX: Duration = Duration::from_secs(1);
-/// How often a waiting client looks at the pace again. A node lowers it sharply while its queue drains, and must not
-/// run idle afterward.
-const RECHECK: Duration = Duration::from_millis(10);
+/// How often a waiting client checks the rate again. A node lowers the rate sharply while its queue drains, and must not
+/// sit idle afterward.
+const RECHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A token bucket whose rate may change at any time.
 pub(super) struct Throttle {
-    /// Clients queue for the lock in order, so only the first one wakes up to look at the pace.
+    /// Clients queue for the lock in order, so only the first one wakes up to check the rate.
     balance: Mutex<Balance>,
 }
 
@@ -28,20 +28,22 @@ impl Throttle {
         Self { balance: Mutex::new(Balance { transactions: 0.0, updated: Instant::now() }) }
     }
 
-    /// Waits until transactions that were read are paid for. `interval` gives the current time for each.
-    pub(super) async fn pay(&self, transactions: u32, interval: impl Fn() -> Duration) {
-        let paid = async {
+    /// Takes a token for each transaction that was read, and waits until the balance is no longer negative. `interval`
+    /// returns the current time per transaction.
+    pub(super) async fn consume(&self, transactions: u32, interval: impl Fn() -> Duration) {
+        let repay = async {
             let mut balance = self.balance.lock().await;
             balance.refill(Instant::now(), interval());
-            // The debt of a client that waited for as long as it may is forgiven.
+
+            // A debt that is still there belongs to a client that timed out, and is forgiven.
             balance.transactions = balance.transactions.max(0.0) - f64::from(transactions);
             while balance.transactions < 0.0 {
                 let due = interval().mul_f64(-balance.transactions);
-                tokio::time::sleep(due.min(RECHECK)).await;
+                tokio::time::sleep(due.min(RECHECK_INTERVAL)).await;
                 balance.refill(Instant::now(), interval());
             }
         };
-        let _ = tokio::time::timeout(WAIT_MAX, paid).await;
+        let _ = tokio::time::timeout(WAIT_MAX, repay).await;
     }
 }
 

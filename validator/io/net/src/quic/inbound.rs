@@ -1,0 +1,35 @@
+//! An admitted connection, as the datagram and stream receivers see it.
+
+use super::{
+    Port,
+    connection_table::{Activity, ConnectionTable, EntryId},
+};
+use crate::inbox::{Inbox, PeerStake, PeerStakeOf};
+use quinn::Connection;
+use std::sync::Mutex;
+use sundog_platform::lock;
+use sundog_types::Pubkey;
+
+/// A connection from an authenticated peer, with the parts of its acceptor that a receiver needs.
+pub(super) struct Inbound<'a> {
+    pub connection: &'a Connection,
+    pub peer: Pubkey,
+    /// Its entry in `table`.
+    pub id: EntryId,
+    pub port: &'a Port,
+    pub inbox: &'a dyn Inbox,
+    pub stake_of: &'a PeerStakeOf,
+    pub table: &'a Mutex<ConnectionTable<Connection>>,
+}
+
+impl Inbound<'_> {
+    /// Looks up the peer's current stake.
+    pub fn stake(&self) -> PeerStake {
+        (self.stake_of)(&self.peer)
+    }
+
+    /// Reports activity to the table, which evicts the connections that have been idle longest.
+    pub fn set_activity(&self, activity: Activity) {
+        lock(self.table).set_activity(self.id, activity);
+    }
+}

@@ -1,0 +1,107 @@
+//! Sends datagrams on the caller's thread, and chooses between QUIC and UDP for each shred.
+
+use super::{DATAGRAM_BYTES_MAX, Endpoint};
+use crate::{
+    faults::{Fate, Flow},
+    quic::Dialer,
+    traffic::{TrafficKind, Unsent},
+};
+use bytes::Bytes;
+use std::{
+    net::{SocketAddr, UdpSocket},
+    sync::Arc,
+};
+use sundog_gulfstream::bundles;
+use sundog_turbine::Route;
+use sundog_types::{Pubkey, peer::Socket};
+
+/// The sockets that the node sends from. Sending never blocks: a full socket buffer drops the datagram.
+#[derive(Clone)]
+pub struct Outgoing<E> {
+    /// Gossip messages.
+    pub gossip: Arc<UdpSocket>,
+    /// Repair requests.
+    pub repair: Arc<UdpSocket>,
+    /// Repair responses.
+    pub serve_repair: Arc<UdpSocket>,
+    /// Votes, and also shreds and transactions for peers without a QUIC connection.
+    pub votes: Arc<UdpSocket>,
+    /// Counts what is sent, and injects faults.
+    pub shell: E,
+}
+
+impl<E: Endpoint> Outgoing<E> {
+    /// Sends a datagram from one of the node's two-way sockets.
+    pub fn send(&self, socket: Socket, to: SocketAddr, bytes: &[u8]) {
+        match socket {
+            Socket::Gossip => self.send_and_count(&self.gossip, TrafficKind::GossipUdpOut, to, bytes),
+            Socket::Repair => self.send_and_count(&self.repair, TrafficKind::RepairUdpOut, to, bytes),
+            Socket::ServeRepair => self.send_and_count(&self.serve_repair, TrafficKind::ServeRepairUdpOut, to, bytes),
+            Socket::TpuVote => self.send_and_count(&self.votes, TrafficKind::VoteUdpOut, to, bytes),
+        }
+    }
+
+    /// Sends a shred to a peer: as a QUIC datagram if the connection is open, and otherwise over UDP.
+    pub fn send_shred(&self, turbine: &Arc<Dialer>, to: Pubkey, route: Route, shred: Bytes) {
+        let Some(udp_address) = route.tvu else {
+            // Without a UDP address to fall back on, the shred waits for the handshake.
+            if let Some(quic_address) = route.tvu_quic {
+                turbine.send(quic_address, Some(to), shred);
+            }
+            return;
+        };
+
+        // A peer may advertise a QUIC address that we cannot reach. Only an open connection proves that it works.
+        if let Some(quic_address) = route.tvu_quic
+            && turbine.send_if_open(quic_address, Some(to), shred.clone())
+        {
+            return;
+        }
+
+        self.send_and_count(&self.votes, TrafficKind::TurbineUdpOut, udp_address, &shred);
+    }
+
+    /// Sends transactions to a UDP TPU port. Returns those that need QUIC: large ones, and bundles, whose sender must
+    /// prove its identity.
+    #[must_use]
+    pub fn send_transactions(&self, to: SocketAddr, transactions: Vec<Bytes>) -> Vec<Bytes> {
+        let mut for_quic = Vec::new();
+        for bytes in transactions {
+            if bytes.len() > DATAGRAM_BYTES_MAX || bundles::is_message(&bytes) {
+                for_quic.push(bytes);
+                continue;
+            }
+
+            match self.transmit(&self.votes, Flow::Transactions, to, &bytes) {
+                Ok(()) => self.shell.traffic().count_tpu_udp_out(bytes.len()),
+                Err(why) => self.shell.traffic().lose(why, 1),
+            }
+        }
+        for_quic
+    }
+
+    fn send_and_count(&self, socket: &Arc<UdpSocket>, kind: TrafficKind, to: SocketAddr, bytes: &[u8]) {
+        match self.transmit(socket, kind.flow(), to, bytes) {
+            Ok(()) => self.shell.traffic().count(kind, bytes.len()),
+            Err(why) => self.shell.traffic().lose(why, 1),
+        }
+    }
+
+    /// Writes a datagram to the socket, unless an injected fault drops or delays it. A delayed one counts as sent.
+    fn transmit(&self, socket: &Arc<UdpSocket>, flow: Flow, to: SocketAddr, bytes: &[u8]) -> Result<(), Unsent> {
+        let faults = self.shell.faults();
+        match faults.fate(flow, to, bytes.len()) {
+            Fate::Now => {
+                socket.send_to(bytes, to).map_err(|_| Unsent::Socket)?;
+            }
+            Fate::Never => return Err(Unsent::Fault),
+            Fate::Later(delay, duplicate_delay) => {
+                faults.send_later(delay, socket, to, bytes);
+                if let Some(delay) = duplicate_delay {
+                    faults.send_later(delay, socket, to, bytes);
+                }
+            }
+        }
+        Ok(())
+    }
+}

@@ -2,7 +2,7 @@
 //! for long or read their answers too slowly.
 //!
 //! Every connection is a file handle, and a process that has none left cannot write its ledger. At capacity, a new
-//! connection replaces the one that has been idle for longest. If none is idle, the newcomer is told to try again.
+//! connection evicts the one that has been idle longest. If none is idle, the new client is told to try again.
 
 use crate::{
     connection_limit::{ConnectionLimit, ConnectionPermit},
@@ -31,13 +31,13 @@ const LINGERING_MAX: usize = 64;
 /// How long a closing connection is still read. A system that gets bytes on a closed connection answers with a reset,
 /// which may overtake the answer that was sent.
 const LINGER_TIMEOUT: Duration = Duration::from_secs(1);
-/// A client that does not take all that waits for it must take [`WRITE_BYTES_MIN`] within this time.
+/// A client whose socket buffer is full must read [`WRITE_BYTES_MIN`] within this time.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
-/// What the slowest reader must take in [`WRITE_TIMEOUT`]: 25 KB a second, as a phone with poor reception does.
+/// What the slowest client must read in [`WRITE_TIMEOUT`]: 25 KB a second, as a phone with poor reception does.
 const WRITE_BYTES_MIN: usize = 256 << 10;
 /// After how long without a byte the system checks that the other end is still there, and how often it repeats that.
 const KEEP_ALIVE: [Duration; 2] = [Duration::from_secs(60), Duration::from_secs(15)];
-/// The answer to a newcomer when every connection is busy. Stock clients try again.
+/// The response to a new client when every connection is busy. Stock clients try again.
 const TRY_AGAIN: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\naccess-control-allow-origin: *\r\n\
     content-length: 0\r\nconnection: close\r\n\r\n";
 
@@ -53,7 +53,7 @@ pub struct Capped {
 }
 
 impl Capped {
-    /// At most `connections` at a time; one that is silent for `idle_timeout` is closed unless its seat is held.
+    /// At most `connections` at a time; one that is silent for `idle_timeout` is closed unless it is busy.
     pub fn new(listener: TcpListener, connections: usize, idle_timeout: Duration, traffic: Arc<Traffic>) -> Self {
         let lingering = Arc::new(Semaphore::new(LINGERING_MAX));
         let limit = ConnectionLimit::new(connections);
@@ -82,7 +82,7 @@ impl Capped {
         self.listener.local_addr()
     }
 
-    /// Its places, through which its connections are closed at shutdown.
+    /// Its connection limit, which also closes its connections at shutdown.
     pub fn connection_limit(&self) -> Arc<ConnectionLimit> {
         Arc::clone(&self.limit)
     }
@@ -98,7 +98,7 @@ impl Capped {
             let _ = stream.set_nodelay(true);
             let Some(permit) = self.limit.acquire_or_evict().await else {
                 self.traffic.refuse(Refused::Connection);
-                // Further newcomers wait in the system's queue.
+                // While this waits, further clients stay in the listen backlog.
                 if let Ok(linger_permit) = Arc::clone(&self.lingering).acquire_owned().await {
                     tokio::spawn(refuse(stream, linger_permit));
                 }
@@ -106,7 +106,7 @@ impl Capped {
             };
             let [time, interval] = KEEP_ALIVE;
             let keep_alive = TcpKeepalive::new().with_time(time).with_interval(interval);
-            // Without this, a connection whose other end vanished would keep its place for longer.
+            // Without this, a connection whose other end vanished would keep its permit for longer.
             let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive);
             let connection = Connection {
                 stream,
@@ -122,7 +122,7 @@ impl Capped {
     }
 }
 
-/// Answers the first request of a newcomer for whom there is no place.
+/// Responds with 429 to the first request of a client that got no permit.
 async fn refuse(mut stream: TcpStream, _permit: OwnedSemaphorePermit) {
     let mut request = [0; 1_024];
     let _ = timeout(LINGER_TIMEOUT, stream.read(&mut request)).await;
@@ -142,13 +142,13 @@ enum Shutdown {
     },
 }
 
-/// A client that does not take what waits for it.
+/// A client whose socket buffer is full.
 struct SlowReader {
     until: Pin<Box<Sleep>>,
     written: usize,
 }
 
-/// A connection that takes a place in the listener's capacity, and gives it back when it ends.
+/// A connection that holds one of its listener's permits until it ends.
 pub struct Connection {
     stream: TcpStream,
     permit: Arc<ConnectionPermit>,
@@ -160,7 +160,7 @@ pub struct Connection {
 }
 
 impl Connection {
-    /// Its place in the listener's capacity.
+    /// Its permit from the listener's connection limit.
     pub fn permit(&self) -> Arc<ConnectionPermit> {
         Arc::clone(&self.permit)
     }
@@ -170,7 +170,7 @@ impl Connection {
         self.idle_deadline.as_mut().reset(next);
     }
 
-    /// Passes on the result of writing `offered` bytes. Ends the connection if its client takes too little for too
+    /// Returns the result of writing `offered` bytes. Ends the connection if its client reads too little for too
     /// long.
     fn sent(
         &mut self,
@@ -268,7 +268,7 @@ impl AsyncWrite for Connection {
 pub(crate) mod tests {
     use super::*;
 
-    /// A listener on a free port, with this many places.
+    /// A listener on a free port, with this capacity.
     pub async fn listen(capacity: usize) -> (Capped, SocketAddr) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
@@ -307,7 +307,7 @@ pub(crate) mod tests {
         });
         served.write_all(&much).await.expect("it is read");
         let _client = reads.await.expect("all came");
-        // While somebody reads, a busy machine may hold him up for longer than this.
+        // Shortened only now, because a busy machine can stall a client that does read for longer than this.
         served.write_timeout = Duration::from_millis(50);
         // The system's buffers may have grown to hold a whole answer.
         let error = loop {

@@ -10,7 +10,7 @@ use std::fmt;
 pub enum CatchingUp {
     /// It is fetching blocks.
     Fetches {
-        /// Slots until it has everything that its peers have finalised.
+        /// Slots until it has everything that its peers have finalized.
         slots_to_go: u64,
         /// How fast it catches up.
         slots_per_second: f64,

@@ -1,5 +1,7 @@
-//! The places of a server, and who gives one up when a newcomer needs it: the connection that has been idle for
-//! longest.
+//! Limits the connections of a TCP server. At the limit, a new connection evicts the one that has been idle longest.
+//!
+//! Eviction is cooperative: a connection's task waits for [`ConnectionPermit::evicted`], closes the connection, and drops
+//! its permit.
 
 use std::{
     collections::BTreeMap,
@@ -12,14 +14,14 @@ use tokio::{
     time::timeout,
 };
 
-/// How long a newcomer waits for a connection that was asked to leave, before the next one is asked.
+/// How long a new connection waits for an evicted one to close, before it evicts the next.
 const EVICTION_TIMEOUT: Duration = Duration::from_millis(50);
-/// How many connections are asked to leave for one newcomer.
+/// The most connections that are evicted for one new connection.
 const EVICTIONS_MAX: usize = 20;
 /// How long a server without clients lets the node's events pile up.
 pub const SLEEP_WHILE_EMPTY: Duration = Duration::from_millis(200);
 
-/// The places of a server.
+/// Issues a permit for each connection of a server, up to a capacity.
 pub struct ConnectionLimit {
     capacity: usize,
     state: Mutex<State>,
@@ -31,15 +33,15 @@ pub struct ConnectionLimit {
 #[derive(Default)]
 struct State {
     permits: BTreeMap<u64, Entry>,
-    /// Seats by when they became idle.
+    /// The ids of the idle permits, in the order in which they became idle.
     idle: BTreeMap<u64, u64>,
-    /// The last number given to a seat, or to a moment at which one became idle.
+    /// The counter that issues permit ids and the keys of `idle`.
     sequence: u64,
 }
 
-/// A place that is taken.
+/// The state of one permit.
 struct Entry {
-    /// How many things keep it from being idle.
+    /// The number of live [`BusyGuard`]s.
     busy_guards: usize,
     idle_since: Option<u64>,
     evict: Arc<Notify>,
@@ -51,7 +53,7 @@ impl State {
         self.sequence
     }
 
-    /// Enters a seat among the idle ones or takes it out, depending on whether it is held.
+    /// Restarts a permit's idle time, or removes it from `idle` if it is busy.
     fn update_idle(&mut self, id: u64) {
         let since = self.next_sequence();
         let Some(entry) = self.permits.get_mut(&id) else { return };
@@ -66,7 +68,7 @@ impl State {
 }
 
 impl ConnectionLimit {
-    /// A server's places, all of them free.
+    /// A limit of `capacity` connections.
     #[must_use]
     pub fn new(capacity: usize) -> Arc<Self> {
         Arc::new(Self {
@@ -78,7 +80,7 @@ impl ConnectionLimit {
         })
     }
 
-    /// A place, if one is free.
+    /// A permit, if the limit has not been reached.
     #[must_use]
     pub fn try_acquire(self: &Arc<Self>) -> Option<ConnectionPermit> {
         let mut state = lock(&self.state);
@@ -92,8 +94,7 @@ impl ConnectionLimit {
         Some(ConnectionPermit { limit: Arc::clone(self), id, evict })
     }
 
-    /// Takes a place, and asks idle connections to leave if none is free. `None` if nobody is idle, or nobody leaves in
-    /// time.
+    /// Gets a permit, evicting idle connections if necessary. `None` if no connection is idle, or none closes in time.
     pub async fn acquire_or_evict(self: &Arc<Self>) -> Option<ConnectionPermit> {
         for _ in 0..EVICTIONS_MAX {
             let released = self.released.notified();
@@ -108,13 +109,13 @@ impl ConnectionLimit {
         self.try_acquire()
     }
 
-    /// Asks every connection to leave, now and from now on, because the server is shutting down.
+    /// Evicts all present and future connections, because the server is shutting down.
     pub fn close(&self) {
         self.is_closing.send_replace(true);
     }
 
-    /// Waits a moment if the server has no connection, and only until it gets one. A task that follows the node for
-    /// the server's clients then takes its events in batches, and no single event wakes a thread.
+    /// Sleeps for up to [`SLEEP_WHILE_EMPTY`] while the server has no connection. A task that relays the node's events to
+    /// clients then reads them in batches, instead of waking a thread for each one.
     pub async fn sleep_while_empty(&self) {
         let acquired = self.acquired.notified();
         if lock(&self.state).permits.is_empty() {
@@ -122,7 +123,7 @@ impl ConnectionLimit {
         }
     }
 
-    /// Waits until no place is taken.
+    /// Waits until all permits are released.
     pub async fn drained(&self) {
         loop {
             let released = self.released.notified();
@@ -133,7 +134,7 @@ impl ConnectionLimit {
         }
     }
 
-    /// Asks the connection that has been idle for longest to leave; false if none is idle.
+    /// Tells the connection that has been idle longest to close. Returns false if none is idle.
     fn evict_longest_idle(&self) -> bool {
         let mut state = lock(&self.state);
         let Some((_, id)) = state.idle.pop_first() else { return false };
@@ -153,7 +154,7 @@ impl ConnectionLimit {
     }
 }
 
-/// A place, taken until this is dropped.
+/// A connection's share of a [`ConnectionLimit`]. Dropping it releases the share.
 pub struct ConnectionPermit {
     limit: Arc<ConnectionLimit>,
     id: u64,
@@ -161,20 +162,20 @@ pub struct ConnectionPermit {
 }
 
 impl ConnectionPermit {
-    /// Keeps the seat from being idle until what this returns is dropped.
+    /// Protects the connection from eviction until the guard is dropped.
     #[must_use]
     pub fn mark_busy(self: &Arc<Self>) -> BusyGuard {
         self.limit.update_busy_guards(self.id, |busy_guards| busy_guards + 1);
         BusyGuard(Arc::clone(self))
     }
 
-    /// Whether something keeps it from being idle.
+    /// Whether a [`BusyGuard`] is alive.
     #[must_use]
     pub fn is_busy(&self) -> bool {
         lock(&self.limit.state).permits.get(&self.id).is_some_and(|entry| entry.busy_guards > 0)
     }
 
-    /// Waits until another connection needs the place, or the server shuts down.
+    /// Waits until another connection needs the permit, or the server shuts down.
     pub async fn evicted(&self) {
         tokio::select! {
             () = self.evict.notified() => {}
@@ -191,14 +192,15 @@ impl ConnectionPermit {
         *self.limit.is_closing.borrow()
     }
 
-    /// Gives the place back before this is dropped.
+    /// Releases the permit before it is dropped.
     pub fn release(&self) {
         let mut state = lock(&self.limit.state);
         if let Some(since) = state.permits.remove(&self.id).and_then(|entry| entry.idle_since) {
             state.idle.remove(&since);
         }
         drop(state);
-        // A stored permit would end the next wait in `acquire_or_evict` before the evicted connection has closed.
+        // `notify_one` would store a wakeup, which would end the next wait in `acquire_or_evict` before the evicted
+        // connection has closed.
         self.limit.released.notify_waiters();
     }
 }
@@ -209,7 +211,7 @@ impl Drop for ConnectionPermit {
     }
 }
 
-/// Keeps a seat from being idle.
+/// Keeps a connection from counting as idle.
 pub struct BusyGuard(Arc<ConnectionPermit>);
 
 impl Drop for BusyGuard {
@@ -225,7 +227,7 @@ mod tests {
 
     fn full(capacity: usize) -> (Arc<ConnectionLimit>, Vec<Arc<ConnectionPermit>>) {
         let limit = ConnectionLimit::new(capacity);
-        let permits = (0..capacity).map(|_| Arc::new(limit.try_acquire().expect("there is room"))).collect();
+        let permits = (0..capacity).map(|_| Arc::new(limit.try_acquire().expect("below the limit"))).collect();
         assert!(limit.try_acquire().is_none());
         (limit, permits)
     }
@@ -243,7 +245,7 @@ mod tests {
         assert_eq!(evicted(&permits), [2], "the first is busy, the second was a moment ago");
         assert!(limit.evict_longest_idle() && limit.evict_longest_idle());
         assert_eq!(evicted(&permits), [1, 3]);
-        assert!(!limit.evict_longest_idle(), "the others were asked, and the first is busy");
+        assert!(!limit.evict_longest_idle(), "the others were evicted, and the first is busy");
         drop(busy);
         assert!(limit.evict_longest_idle());
         assert_eq!(evicted(&permits), [0]);
@@ -258,7 +260,7 @@ mod tests {
         let idle = permits.remove(0);
         let closes = tokio::spawn(async move { idle.evicted().await });
         assert!(limit.acquire_or_evict().await.is_some());
-        closes.await.expect("it was asked");
+        closes.await.expect("it was evicted");
     }
 
     #[test]

@@ -59,7 +59,7 @@ pub struct Routes {
 }
 
 impl Routes {
-    /// The memory of responses counts towards the budget.
+    /// The memory of responses counts toward the budget.
     pub fn new(rpc: Arc<Rpc>, chain: Arc<dyn Chain>, files: Arc<Served>, budget: &Arc<Budget>) -> Self {
         let [waiting, large_bodies] = [WAITING_MAX, LARGE_BODIES_MAX].map(|max| Arc::new(Semaphore::new(max)));
         let calls = Calls::new(Cores::detect().rpc_calls());

@@ -1,5 +1,5 @@
-//! HTTP on a listener with a capacity: one task for each connection. Connections with a request under way keep their
-//! places.
+//! Serves HTTP on a listener with a capacity, with one task for each connection. A connection with a request in flight
+//! is not evicted.
 
 use crate::{
     capped::{Capped, Connection},
@@ -26,13 +26,13 @@ use std::{
 const BUFFER_BYTES_MAX: usize = 64 << 10;
 /// How long a request may take from the system to this process, so that one that has already arrived is still answered.
 const IN_FLIGHT_GRACE: Duration = Duration::from_millis(5);
-/// How long a connection that is asked to leave may take to finish sending a request.
+/// How long an evicted connection may take to finish sending a request.
 const LAST_REQUEST_WAIT: Duration = Duration::from_secs(5);
 /// How long a request may go without a response after its client has stopped sending, before it is canceled.
 const HALF_CLOSE_GRACE: Duration = Duration::from_secs(2);
 
 /// Answers requests until the runtime ends. `router` makes each connection's router from its remote address and its
-/// place.
+/// permit.
 pub async fn serve(
     mut listener: Capped,
     router: impl Fn(SocketAddr, &Arc<ConnectionPermit>) -> Router + Send,
@@ -106,7 +106,7 @@ mod tests {
         sync::{Semaphore, mpsc, oneshot},
     };
 
-    /// A server with this many places: `/` answers at once, `/slow` once there is a permit.
+    /// A server with this capacity: `/` answers at once, `/slow` once there is a permit.
     struct Server {
         address: SocketAddr,
         permits: Arc<Semaphore>,
@@ -181,7 +181,7 @@ mod tests {
         for client in &mut busy {
             ask(client, "/slow").await;
         }
-        // Once both are being served, a third finds no place.
+        // Once both are being served, a third gets no permit.
         let mut refused = loop {
             let mut third = server.connect().await;
             ask(&mut third, "/").await;

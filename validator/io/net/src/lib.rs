@@ -10,6 +10,8 @@
 //!   both      sockets, tls, faults, traffic
 //! ```
 //!
+//! To follow a shred, start with [`udp::Outgoing::send_shred`] and the header of [`quic`].
+//!
 //! # Invariants
 //! - Received bytes go to an [`inbox::Inbox`] or a [`udp::Endpoint`], and are not decoded here.
 //! - Every listener has a connection limit, and every peer socket passes through [`faults`].

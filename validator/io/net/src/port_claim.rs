@@ -47,7 +47,7 @@ impl PortClaim {
         Ok(Self::take_row(start, 1)?.remove(0))
     }
 
-    /// Makes this many claims in a row. Between the ports of two neighbours there is one that stays bound.
+    /// Makes this many claims in a row. Between the ports of two neighbors there is one that stays bound.
     ///
     /// # Errors
     /// If there are not so many.

@@ -98,7 +98,7 @@ impl Credentials {
     }
 
     /// TLS over TCP for accepting connections of this protocol. Sessions are not resumed: every connection proves its
-    /// identity anew.
+    /// identity again.
     ///
     /// # Errors
     /// If TLS refuses the certificate.

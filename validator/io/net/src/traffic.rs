@@ -107,13 +107,13 @@ sundog_types::reasons! {
     pub enum Unsent {
         /// Its peer did not answer, or its connection ended.
         Unreachable = "unreachable",
-        /// Its peer failed a moment ago and is left alone for a while.
+        /// Its peer failed recently, and the backoff is not over.
         BackingOff = "backing_off",
         /// As many messages as allowed already wait for connections that are being opened.
         Waiting = "waiting",
         /// Its peer is slow, and as much as allowed already waits on the connection.
         SlowPeer = "slow_peer",
-        /// There is no place for another connection.
+        /// The limit on outgoing connections has been reached.
         LinksFull = "links_full",
         /// The system refused it.
         Socket = "socket",
@@ -133,7 +133,7 @@ sundog_types::reasons! {
         Silence = "silence",
         /// The peer took too long to accept what was sent.
         SlowPeer = "slow_peer",
-        /// Another connection needed its place, or nothing used it for a while.
+        /// It was evicted for another connection, or was unused for a while.
         Pruned = "pruned",
         /// Another identity answered.
         Identity = "identity",

@@ -55,7 +55,7 @@ use tokio_tungstenite::{
 /// The longest message that is read, in bytes.
 const MESSAGE_BYTES_MAX: usize = 50 * 1024;
 /// Messages that wait for a slow WebSocket before it is closed: all that a full block can change for one subscriber. Their
-/// memory counts towards the budget.
+/// memory counts toward the budget.
 const UNSENT_MAX: usize = 65_536;
 /// Why a WebSocket is closed, as its client is told.
 const QUEUE_FULL: &str = "too many notifications are queued for this client; read faster or use fewer subscriptions";
@@ -86,7 +86,7 @@ struct Sockets {
 struct Open {
     outgoing: mpsc::Sender<Text>,
     permit: Arc<ConnectionPermit>,
-    /// Keeps the seat from being idle as long as there are subscriptions.
+    /// Keeps the connection from counting as idle while it has subscriptions.
     busy: Option<BusyGuard>,
     state: Arc<SocketState>,
 }
@@ -105,7 +105,7 @@ struct SocketState {
 }
 
 impl Sockets {
-    /// Hands in an input that must not be lost: a WebSocket whose end went unnoticed would keep its place for ever.
+    /// Submits an input that must not be lost: a WebSocket whose end went unnoticed would keep its permit forever.
     async fn submit(&self, mut input: SubscriptionInput) {
         while let Err(TrySendError::Full(again)) = self.inputs.try_send(input) {
             input = again;
@@ -172,7 +172,7 @@ pub trait Publisher {
     fn subscribe(&self) -> broadcast::Receiver<Self::News>;
 }
 
-/// Serves subscriptions until the runtime ends. The memory of what is sent counts towards the budget.
+/// Serves subscriptions until the runtime ends. The memory of what is sent counts toward the budget.
 pub async fn serve(
     listener: Capped,
     chain: Arc<dyn Chain>,
@@ -194,7 +194,7 @@ pub async fn serve(
     http_server::serve(listener, |_, permit| router.clone().layer(Extension(Arc::clone(permit)))).await
 }
 
-/// Passes the node's news on to the subscriptions.
+/// Forwards the node's events to the subscriptions.
 async fn listen(
     mut news: broadcast::Receiver<impl Clone + Into<Notice>>,
     sockets: Arc<Sockets>,
@@ -228,7 +228,7 @@ fn notify(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>
         let asked = if let SubscriptionInput::Text { connection, .. } = &input { Some(*connection) } else { None };
         let may_change_busy = asked.is_some() || matches!(input, SubscriptionInput::Event(ChainEvent::Moved));
         subscriptions.handle(sockets.clock.now(), input, &mut out);
-        // This comes before the response, or a newcomer could evict a client that has just been told its subscription id.
+        // This comes before the response, or a new client could evict a client that has just been told its subscription id.
         if may_change_busy {
             sockets.update_busy(&subscriptions);
         }
@@ -324,7 +324,7 @@ fn close_frame_for(error: &tungstenite::Error) -> Option<CloseFrame> {
     }
 }
 
-/// Hands in messages one at a time, each after the one before has been answered, until the client closes.
+/// Submits messages one at a time, each after the one before has been answered, until the client closes.
 async fn read(
     stream: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
     connection: u64,

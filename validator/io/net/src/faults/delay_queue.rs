@@ -56,7 +56,7 @@ struct DelayQueue {
 }
 
 impl DelayQueue {
-    /// False if there is no place.
+    /// Returns false if the queue is full.
     fn push(&mut self, packet: DelayedPacket) -> bool {
         if self.packets.len() >= WAITING_MAX {
             return false;

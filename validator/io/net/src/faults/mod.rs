@@ -4,7 +4,7 @@
 //! ```text
 //!            rules: one JSON line at a time on standard input, whole tables
 //!                                   |
-//!  node --> UDP socket -----> [ fault point ] --> now, later, twice or never --> network
+//!  node --> UDP socket -----> [  injector  ] --> now, later, twice or never --> network
 //!       --> QUIC --> packets > [            ]
 //!  node <-- UDP, QUIC <------ [            ] <-- heard or not <----------------- network
 //!       <-> TCP of bulk sync and IP echo: refused and cut while either way is blocked
@@ -12,7 +12,7 @@
 //!
 //! - Off unless the node is started with `faults`. When it is off, [`Faults`] holds nothing, and asking it is one
 //!   comparison.
-//! - Peers are named by every address that their packets leave from. For TCP, whose ports are chosen anew for each
+//! - Peers are named by every address that their packets leave from. For TCP, whose ports are different for each
 //!   connection, they are named by their identity. Nodes that share an IP address are told apart by their ports.
 //! - Both directions can be blocked. Everything else applies only to what is sent: loss, delay, duplicates, a rate.
 //! - Faults act on packets, below QUIC: QUIC sees a network that loses them.
@@ -56,7 +56,7 @@ sundog_types::reasons! {
         Delayed = "delayed",
         /// A packet was sent twice.
         Duplicated = "duplicated",
-        /// A packet that was to be sent later found no place to wait, or exceeded the rate of its link.
+        /// A packet did not fit into the delay queue, or exceeded the rate of its link.
         Overflowed = "overflowed",
         /// A connection over TCP was refused or cut.
         Cut = "cut",
@@ -66,7 +66,7 @@ sundog_types::reasons! {
 /// Diversions that wait for the node's thread. Further ones are refused.
 const DIVERSIONS_MAX: usize = 4_096;
 
-/// A node's fault point. All clones share it.
+/// A node's fault injector. All clones share it.
 #[derive(Clone, Default)]
 pub struct Faults(Option<Arc<Injector>>);
 
@@ -232,7 +232,7 @@ impl Faults {
         refused
     }
 
-    /// Waits until connections over TCP with this identity are refused; for ever if faults are off.
+    /// Waits until connections over TCP with this identity are refused; forever if faults are off.
     pub async fn cut(&self, flow: Flow, peer: &Pubkey) {
         let Some(injector) = &self.0 else { return std::future::pending().await };
         let mut changed = injector.changed.subscribe();

@@ -1,4 +1,4 @@
-//! Fault rules from whoever started the node, one line at a time.
+//! Fault rules from the process that started the node, one line at a time.
 
 use super::{Faults, LINE_BYTES_MAX, Rules};
 use std::io::{self, BufRead, Read as _};

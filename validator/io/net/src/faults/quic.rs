@@ -1,4 +1,4 @@
-//! The fault point below QUIC: the library's socket, wrapped in rules.
+//! Injects faults below QUIC, by wrapping quinn's socket.
 
 use super::{Fate, Faults, Flow, delay_queue::Egress};
 use bytes::Bytes;

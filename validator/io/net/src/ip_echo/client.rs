@@ -30,7 +30,7 @@ pub enum EchoError {
     /// It answered something else.
     #[error("{address} did not send a valid IP echo response; use a node's gossip address")]
     Foreign { address: SocketAddr },
-    /// There are too many ports: a request has places for four of each kind.
+    /// There are too many ports: a request holds four of each kind.
     #[error("{0} ports of one protocol do not fit in a request; check at most {PORTS_MAX} at a time")]
     TooManyPorts(usize),
 }

@@ -1,11 +1,11 @@
-//! IP echo: over TCP, a node tells an asker which address it sees, which chain it is on, and whether the asker's ports
+//! IP echo: over TCP, a node tells a client which address it sees, which chain it is on, and whether the client's ports
 //! can be reached (protocol/gossip.md#ip-echo).
 //!
 //! ```text
-//!  asker --TCP--> 21 bytes: 0000 | 4 TCP ports | 4 UDP ports | \n
+//! client --TCP--> 21 bytes: 0000 | 4 TCP ports | 4 UDP ports | \n
 //!        <--UDP-- one zero byte to each UDP port
 //!        <--TCP-- a connection to each TCP port, closed at once
-//!        <--TCP-- 27 bytes: 0000 | the asker's address | shred version, if known | zeros
+//!        <--TCP-- 27 bytes: 0000 | the client's address | shred version, if known | zeros
 //! ```
 
 mod client;
@@ -59,7 +59,7 @@ impl Request {
 /// What a node answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Answer {
-    /// The address that the question came from.
+    /// The address that the request came from.
     pub public_ip: IpAddr,
     /// The chain that the answering node is on, if it has one.
     pub shred_version: Option<u16>,

@@ -58,7 +58,7 @@ pub fn unreachable(address: SocketAddr, ports: &Ports<'_>) -> Result<Vec<Unreach
     Ok(silent)
 }
 
-/// Asks until there is an answer: the other node may be busy with a neighbour of ours.
+/// Asks until there is an answer: the other node may be busy with another node at our address.
 fn ask_with_retries(address: SocketAddr, tcp: &[u16], udp: &[u16]) -> Result<(), EchoError> {
     let mut last = Ok(());
     for _ in 0..TRIES {
@@ -122,7 +122,7 @@ mod tests {
         let address = listener.local_addr().expect("bound");
         tokio::spawn(serve(listener, 1, Arc::new(Traffic::default())));
         let open: Vec<UdpSocket> = (0..5).map(|_| bind()).collect();
-        // A socket that hears only from a stranger, as behind a firewall.
+        // A socket that hears only from an unrelated address, as behind a firewall.
         let walled = bind();
         walled.connect("127.0.0.1:9").expect("a filter");
         let listening = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");

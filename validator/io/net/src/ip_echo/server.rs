@@ -1,4 +1,4 @@
-//! Answers the questions of other nodes. Nothing is sent anywhere but to the asker's own address, which its TCP
+//! Serves the requests of other nodes. Nothing is sent anywhere but to the client's own address, which its TCP
 //! connection proves.
 
 use super::{Answer, HEADER, PORTS_MAX, REQUEST_BYTES, Request, TIMEOUT};
@@ -17,7 +17,7 @@ use tokio::{
     sync::Semaphore,
 };
 
-/// Questions answered at a time, over all askers, as in the reference. Further connections are closed at once.
+/// Requests served at a time, over all clients, as in Agave. Further connections are closed at once.
 pub const CONNECTIONS_MAX: usize = 2_048;
 
 /// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
@@ -29,11 +29,11 @@ const WEB_BYTES_MAX: u64 = 8_192;
 /// The answer to clients that take this for a web server.
 const NO_WEB_SERVER: &[u8] = b"HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 93\r\nConnection: close\r\n\r\nThis is the IP echo of a Solana gossip port, no web server; JSON-RPC listens on its own port\n";
 
-/// Addresses that have a question open. Each may have one, except loopback, where many nodes may run.
+/// Addresses that have a request open. Each may have one, except loopback, where many nodes may run.
 #[derive(Clone, Default)]
 struct ActiveAddresses(Arc<Mutex<BTreeSet<IpAddr>>>);
 
-/// The open question of an address, which may ask another when this is dropped.
+/// The open request of an address, which may send another once this is dropped.
 struct AddressPermit {
     active: ActiveAddresses,
     ip: IpAddr,
@@ -53,7 +53,7 @@ impl Drop for AddressPermit {
     }
 }
 
-/// Answers questions until the runtime ends.
+/// Serves requests until the runtime ends.
 pub async fn serve(listener: TcpListener, shred_version: u16, traffic: Arc<Traffic>) -> io::Result<()> {
     serve_at_most(CONNECTIONS_MAX, listener, shred_version, traffic).await
 }
@@ -106,7 +106,7 @@ async fn answer(mut stream: TcpStream, from: SocketAddr, shred_version: u16) -> 
     try_udp(stream.local_addr()?.ip(), ip, &request.udp).await?;
     try_tcp(ip, &request.tcp).await?;
     let answer = Answer { public_ip: ip.to_canonical(), shred_version: Some(shred_version) };
-    // In one piece: the reference's client reads once.
+    // In one piece: Agave's client reads once.
     stream.write_all(&answer.encode()).await?;
     stream.shutdown().await
 }
@@ -119,7 +119,7 @@ async fn try_udp(here: IpAddr, ip: IpAddr, ports: &[u16; PORTS_MAX]) -> io::Resu
     }
     let socket = UdpSocket::bind((here, 0)).await?;
     for port in ports {
-        // The asker sees for itself whether it arrives.
+        // The client sees for itself whether it arrives.
         let _ = socket.send_to(&[0], (ip, port)).await;
     }
     Ok(())
@@ -183,7 +183,7 @@ mod tests {
         let mut stream = TcpStream::connect(address).await.expect("connects");
         stream.write_all(b"GET / HTTP/1.1\r\n").await.expect("written");
         let mut text = Vec::new();
-        // A reset after the text is fine: not all of the question was read.
+        // A reset after the text is fine: not all of the request was read.
         let _ = stream.read_to_end(&mut text).await;
         let text = String::from_utf8(text).expect("text");
         let (head, body) = text.split_once("\r\n\r\n").expect("a head and a body");

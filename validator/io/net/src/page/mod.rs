@@ -88,7 +88,7 @@ pub trait Site: Send + Sync {
         Ok(Gathered::from_iter(self.explore(lookup)))
     }
 
-    /// Who takes orders, if anybody does.
+    /// The receiver of orders, if the site takes any.
     fn control(&self) -> Option<&dyn Control> {
         None
     }

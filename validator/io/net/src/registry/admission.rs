@@ -64,7 +64,7 @@ impl Member {
     }
 }
 
-/// The admitted peers. When it is full, the caller evicts a member or refuses the newcomer.
+/// The admitted peers. When it is full, the caller evicts a member or refuses the new peer.
 pub(super) struct Admission {
     members: HashMap<Pubkey, Member>,
     capacity: usize,

@@ -8,13 +8,13 @@ use std::{
 };
 use sundog_platform::lock;
 
-/// How many connections beyond an address's limit are let in to be told so. A single peer learns the reason, and a
+/// How many connections over an address's limit are accepted to be sent a refusal. A single peer learns the reason, and a
 /// flood does not.
 const REFUSALS_PER_ADDRESS_MAX: usize = 1;
-/// How many connections beyond the limit for all are let in to be told so.
+/// How many connections over the total limit are accepted to be sent a refusal.
 const REFUSALS_MAX: usize = 8;
 
-/// The places of accepted connections.
+/// Issues a permit for each accepted connection.
 pub struct ConnectionLimit {
     all_max: usize,
     per_address_max: usize,
@@ -28,13 +28,13 @@ struct Counts {
 }
 
 impl ConnectionLimit {
-    /// As many places as these limits allow, and those for connections that are only told that they are refused.
+    /// Allows this many connections, and a few more that are accepted only to be told why they are refused.
     pub fn new(all_max: usize, per_address_max: usize) -> Arc<Self> {
         let (all_max, per_address_max) = (all_max + REFUSALS_MAX, per_address_max + REFUSALS_PER_ADDRESS_MAX);
         Arc::new(Self { all_max, per_address_max, counts: Mutex::default() })
     }
 
-    /// Takes a place for a connection from this address.
+    /// Gets a permit for a connection from this address.
     ///
     /// # Errors
     /// If there is none; the error says which limit was reached.
@@ -54,7 +54,7 @@ impl ConnectionLimit {
     }
 }
 
-/// A connection's place, given back when it is dropped.
+/// A connection's share of the limit. Dropping it releases the share.
 pub struct ConnectionPermit {
     limit: Arc<ConnectionLimit>,
     address: IpAddr,
@@ -93,7 +93,7 @@ mod tests {
     fn the_per_address_limit_counts_only_live_permits() {
         let limit = ConnectionLimit::new(100, 3);
         let permits: Vec<ConnectionPermit> =
-            (0..4).map(|_| limit.try_acquire(ip("10.0.0.1")).expect("a place")).collect();
+            (0..4).map(|_| limit.try_acquire(ip("10.0.0.1")).expect("a permit")).collect();
         assert_eq!(limit.try_acquire(ip("10.0.0.1")).err(), Some(Fault::AddressFull));
         assert_eq!(limit.try_acquire(ip("::ffff:10.0.0.1")).err(), Some(Fault::AddressFull), "the same address");
         assert!(limit.try_acquire(ip("10.0.0.2")).is_ok());
@@ -107,14 +107,14 @@ mod tests {
         let limit = ConnectionLimit::new(2, 3);
         let addresses = (0..10u8).map(|n| IpAddr::from([10, 0, 0, n]));
         let _permits: Vec<ConnectionPermit> =
-            addresses.map(|address| limit.try_acquire(address).expect("a place")).collect();
+            addresses.map(|address| limit.try_acquire(address).expect("a permit")).collect();
         assert_eq!(limit.try_acquire(ip("10.0.1.1")).err(), Some(Fault::LinksFull));
     }
 
     #[test]
     fn an_ipv6_64_prefix_counts_as_one_address() {
         let limit = ConnectionLimit::new(100, 0);
-        let _permits = limit.try_acquire(ip("2001:db8::1")).expect("a place");
+        let _permits = limit.try_acquire(ip("2001:db8::1")).expect("a permit");
         assert_eq!(limit.try_acquire(ip("2001:db8::2")).err(), Some(Fault::AddressFull));
         assert!(limit.try_acquire(ip("2001:db8:0:1::1")).is_ok());
     }

@@ -40,15 +40,15 @@ pub struct Frames<'a, R> {
     pub idle_timeout: Duration,
     /// See [`FRAME_TIMEOUT`].
     pub frame_timeout: Duration,
-    /// Room that large frames share with those of other links. `None` if this link does not share it.
+    /// The memory budget that large frames share with those of other links. `None` if this link does not share it.
     pub frame_memory: Option<&'a Arc<Semaphore>>,
 }
 
-/// The room that a frame takes up until it is handed on.
+/// A frame's share of the memory budget, held until the frame is delivered.
 pub type MemoryPermit = Option<OwnedSemaphorePermit>;
 
 impl<R: AsyncRead + Unpin> Frames<'_, R> {
-    /// The next frame's body, and the room to give back once it is handed on.
+    /// The next frame's body, and the permit to drop once it is delivered.
     pub async fn next(&mut self) -> Result<(Bytes, MemoryPermit), NoFrame> {
         let mut length = [0; LENGTH_BYTES];
         let first = timeout(self.idle_timeout, self.stream.read(&mut length)).await;
@@ -88,7 +88,7 @@ impl<R: AsyncRead + Unpin> Frames<'_, R> {
         Ok((body.freeze(), permit))
     }
 
-    /// Waits for room for one more step.
+    /// Waits until the budget allows one more step.
     async fn reserve_step(&self, permit: &mut MemoryPermit) {
         let Some(frame_memory) = self.frame_memory else { return };
         let more = Arc::clone(frame_memory).acquire_owned().await.expect("it is never closed");

@@ -2,7 +2,7 @@
 //! decides what a frame means.
 //!
 //! ```text
-//!                places      TLS 1.3, both sides     frame: u32 LE length, body
+//!                permit      TLS 1.3, both sides     frame: u32 LE length, body
 //!  TCP accept ---> cap ---> identity ---> Opened       |
 //!  dial(peer) -------------> the peer's? -> Opened     v
 //!                                         reader --- Frame, Oversized ---> Lane::Sync ---> node
@@ -11,7 +11,7 @@
 //!
 //! - A link is reported once with `Opened` and once with `Closed`. Its frames come between the two, whole and in order.
 //!   A dial ends with `Opened` or with `DialFailed`.
-//! - A full lane makes the reader wait, and TCP makes the peer wait. Nothing is dropped.
+//! - A full input queue makes the reader wait, and TCP makes the peer wait. Nothing is dropped.
 //! - If a peer does not read what it asked for, its link is cut, so that the queue does not grow.
 //! - Memory grows with what has arrived and what was handed over, within fixed bounds, and never with what a peer
 //!   claims.
@@ -107,7 +107,7 @@ pub struct SyncNet {
     next: AtomicU64,
     connection_limit: Arc<ConnectionLimit>,
     dials: Arc<Semaphore>,
-    /// Room for large frames that arrive on accepted links.
+    /// The memory budget for large frames that arrive on accepted links.
     frame_memory: Arc<Semaphore>,
     owner: Owner,
     limits: SyncLimits,

@@ -44,5 +44,5 @@ pub fn await_if_ending(args: &StartArgs, interrupt: &Interrupt) {
 /// Whether node 0 has stopped serving although its supervisor still lists it as running.
 fn is_exiting(layout: &Layout) -> bool {
     let Ok(cluster) = Cluster::read(&layout.cluster()) else { return false };
-    cluster.awake(0).is_some_and(|node| Client::patient(&node.rpc, SIGNAL_WAIT).identity().is_err())
+    cluster.awake(0).is_some_and(|node| Client::with_timeout(&node.rpc, SIGNAL_WAIT).identity().is_err())
 }

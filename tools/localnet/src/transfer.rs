@@ -100,7 +100,7 @@ fn entry_node<'a>(layout: &Layout, cluster: &'a Cluster) -> Option<&'a ClusterNo
             number,
             side: cluster.network.group_of(number),
             side_stake: side_stake(number),
-            slot: Client::patient(&node.rpc, SLOT_TIMEOUT).ledger_slot(Commitment::Processed).ok().map(Slot::get),
+            slot: Client::with_timeout(&node.rpc, SLOT_TIMEOUT).ledger_slot(Commitment::Processed).ok().map(Slot::get),
             is_lagged: lags.contains_key(&number) || faults.any(|set| matches!(set.fault, Fault::Lag { .. })),
             is_staked: node.stake > 0,
             leads_soon: false,

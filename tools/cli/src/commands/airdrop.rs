@@ -93,7 +93,7 @@ impl AirdropArgs {
 pub fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
     let recipient = args.recipient()?;
     let address = recipient.to_string();
-    let client = Client::patient(&args.rpc_url(layout)?, CONFIRM_TIMEOUT).as_app();
+    let client = Client::with_timeout(&args.rpc_url(layout)?, CONFIRM_TIMEOUT).as_app();
     let minimum = client.rent_minimum(0)?;
     ensure!(
         args.lamports >= minimum || client.balance(&address, Commitment::Confirmed)? > 0,

@@ -214,7 +214,7 @@ impl Rig {
     }
 
     pub fn call(&self, method: &str, params: &Value) -> Option<Value> {
-        Client::patient(&self.url, Duration::from_secs(120)).call(method, params).ok()
+        Client::with_timeout(&self.url, Duration::from_secs(120)).call(method, params).ok()
     }
 
     /// Sends a body, and does not wait for the response.

@@ -192,7 +192,7 @@ impl Adjustment {
         let Some(address) = node.rpc else { return Ok(None) };
 
         let slot = self.client.ledger_slot(Commitment::Confirmed)?.get();
-        Ok(match Client::patient(&format!("http://{address}"), RPC_TIMEOUT).ledger_slot(Commitment::Confirmed) {
+        Ok(match Client::with_timeout(&format!("http://{address}"), RPC_TIMEOUT).ledger_slot(Commitment::Confirmed) {
             Ok(own) if own.get().saturating_add(CAUGHT_UP_SLOTS) >= slot => None,
             Ok(_) => Some("has not caught up"),
             Err(_) => Some("does not respond on its RPC port"),

@@ -97,7 +97,7 @@ pub fn pending(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Vec<String>
 }
 
 fn client(cluster: &Cluster) -> anyhow::Result<Client> {
-    Ok(Client::patient(&heaviest(cluster)?.rpc, RPC_TIMEOUT))
+    Ok(Client::with_timeout(&heaviest(cluster)?.rpc, RPC_TIMEOUT))
 }
 
 /// The running node with the most stake, which is the likeliest to be on the confirmed fork.

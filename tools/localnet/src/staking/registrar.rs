@@ -48,7 +48,7 @@ impl Registrar {
         let mut stakes = BTreeMap::new();
         for node in 0..cluster.nodes.len() {
             let Some(registration) = Registration::read(layout, node)? else { continue };
-            let client = Client::patient(&heaviest(cluster)?.supervisor_rpc(), RPC_TIMEOUT);
+            let client = Client::with_timeout(&heaviest(cluster)?.supervisor_rpc(), RPC_TIMEOUT);
             stakes.insert(node, active_sol(&client, &registration)?);
 
             let Some(step) = missing_step(&client, &registration)? else {

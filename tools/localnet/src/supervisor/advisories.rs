@@ -61,7 +61,7 @@ impl Advisories {
         }
         // Stay with one node while it responds: alternating with one that lags would repeat warnings.
         let node = cluster.awake(self.turn % cluster.nodes.len());
-        let warnings = node.and_then(|node| self.poll(&Client::patient(&node.supervisor_rpc(), TIMEOUT), cluster));
+        let warnings = node.and_then(|node| self.poll(&Client::with_timeout(&node.supervisor_rpc(), TIMEOUT), cluster));
         if warnings.is_none() {
             self.turn += 1;
         }
@@ -151,7 +151,7 @@ impl StoppedClock {
 
 /// The warning for `status`, if a localnet's Clock sysvar is in the future.
 pub fn clock_ahead(cluster: &Cluster) -> Option<String> {
-    let client = Client::patient(&cluster.own_awake().next()?.rpc, TIMEOUT);
+    let client = Client::with_timeout(&cluster.own_awake().next()?.rpc, TIMEOUT);
     let time = super::clock_wait::ledger_clock(&client, Commitment::Processed)?.unix_timestamp.cast_unsigned();
     let lead = time.saturating_sub(unix_ms() / 1_000);
     // A fault may skew the clock on purpose.

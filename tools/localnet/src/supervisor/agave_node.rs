@@ -79,7 +79,7 @@ pub fn learn_addresses(registry: &mut Registry) -> bool {
         if node.client.is_none() || node.pid.is_none() || !node.tpu.is_empty() {
             continue;
         }
-        let Ok(listed) = Client::patient(&node.rpc, PATIENCE).cluster_nodes() else { continue };
+        let Ok(listed) = Client::with_timeout(&node.rpc, PATIENCE).cluster_nodes() else { continue };
         let Some(own) = listed.iter().find(|one| one.pubkey == node.identity) else { continue };
         [node.tpu, node.tvu_quic] =
             [own.tpu_quic, own.tvu].map(|address| address.map(|at| at.to_string()).unwrap_or_default());

@@ -96,7 +96,7 @@ impl Faults {
         }
 
         let url = registry.cluster.nodes[node].metrics.clone();
-        let client = Client::patient(&url, FOLLOW_WAIT);
+        let client = Client::with_timeout(&url, FOLLOW_WAIT);
         let deadline = Instant::now() + FOLLOW_WAIT;
         while Instant::now() < deadline {
             let page = client.get(&url).unwrap_or_default();

@@ -43,7 +43,7 @@ impl LaggingNode {
         }
 
         let confirmed = |node| {
-            Client::patient(&cluster.awake(node)?.rpc, ASK_TIMEOUT)
+            Client::with_timeout(&cluster.awake(node)?.rpc, ASK_TIMEOUT)
                 .ledger_slot(Commitment::Confirmed)
                 .ok()
                 .map(Slot::get)
@@ -51,7 +51,7 @@ impl LaggingNode {
         let staked = (0..cluster.nodes.len()).filter(|node| cluster.nodes[*node].stake > 0);
         let tip = staked.filter_map(confirmed).max().unwrap_or_default();
         // A node that is still replaying its ledger can be level with a cluster that does the same.
-        let is_healthy = |rpc| Client::patient(rpc, ASK_TIMEOUT).is_healthy();
+        let is_healthy = |rpc| Client::with_timeout(rpc, ASK_TIMEOUT).is_healthy();
         let own = confirmed(self.node).filter(|_| is_lagging || is_healthy(&cluster.nodes[self.node].rpc));
 
         if self.should_lag(now, is_lagging, own, tip) {

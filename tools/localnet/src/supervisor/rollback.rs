@@ -117,7 +117,7 @@ fn wait_beyond(Localnet { registry, interrupt, .. }: &Localnet, saved: &Manifest
         // The nodes that lag on purpose for `--conditions` get only a short time to catch up.
         if lagging_deadline.take_if(|end| Instant::now() > *end).is_some() {
             let needed = registry.nodes().filter(|node| !gateway::owns_node(&registry.layout, *node));
-            clients = needed.map(|node| Client::patient(&registry.cluster.nodes[node].rpc, ASK_TIMEOUT)).collect();
+            clients = needed.map(|node| Client::with_timeout(&registry.cluster.nodes[node].rpc, ASK_TIMEOUT)).collect();
         }
         std::thread::sleep(ASK_EVERY);
     }
@@ -146,7 +146,7 @@ fn suspend(registry: &Registry) -> anyhow::Result<Suspended> {
 }
 
 fn clients(registry: &Registry) -> Vec<Client> {
-    registry.cluster.own_awake().map(|node| Client::patient(&node.rpc, ASK_TIMEOUT)).collect()
+    registry.cluster.own_awake().map(|node| Client::with_timeout(&node.rpc, ASK_TIMEOUT)).collect()
 }
 
 /// The number that RPC gives a confirmed slot of the ledger.

@@ -39,7 +39,7 @@ impl Ticker {
             return;
         }
         self.polled = Some(Instant::now());
-        let client = Client::patient(&node.supervisor_rpc(), TIMEOUT).as_app();
+        let client = Client::with_timeout(&node.supervisor_rpc(), TIMEOUT).as_app();
 
         if self.persona == Persona::Surfpool {
             self.is_done = agave_lines::surfpool_ready(&client).map(|line| terminal.say(line)).is_ok();

@@ -120,7 +120,7 @@ impl Watch {
         self.asked = Some(Instant::now());
         let urls = Vec::from_iter(cluster.nodes.iter().map(self.url_of));
         if self.clients.iter().map(|(url, _)| url).ne(&urls) {
-            self.clients = urls.iter().map(|url| (url.clone(), Client::patient(url, PATIENCE))).collect();
+            self.clients = urls.iter().map(|url| (url.clone(), Client::with_timeout(url, PATIENCE))).collect();
         }
         // Until all were ready once, nodes that have ended count too.
         let runs = |node: &&usize| !self.ready || cluster.nodes[**node].pid.is_some();

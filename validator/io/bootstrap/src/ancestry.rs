@@ -17,7 +17,7 @@ pub(super) fn verify(
     first: usize,
 ) -> Result<(), AncestryError> {
     let ask = |peer: &SocketAddr| {
-        let client = Client::patient(&format!("http://{peer}"), PAGE_TIMEOUT);
+        let client = Client::with_timeout(&format!("http://{peer}"), PAGE_TIMEOUT);
         verify_ancestry(anchors, offer.block(), &mut |after, last| roots::headers(&client, after, last))
     };
     let mut others = peers[first + 1..].iter().chain(&peers[..first]);

@@ -49,7 +49,7 @@ pub fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
 
 fn ask(node: &ClusterNode) -> Result<PushPage, String> {
     let url = format!("{}/gossip", node.metrics.trim_end_matches("/metrics"));
-    let text = Client::patient(&url, TIMEOUT).get(&url).map_err(|error| why_silent(error.into()))?;
+    let text = Client::with_timeout(&url, TIMEOUT).get(&url).map_err(|error| why_silent(error.into()))?;
     serde_json::from_str(&text).or(Err("does not report its push peers".to_owned()))
 }
 

@@ -114,6 +114,6 @@ fn first_with_registry(entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Op
 
 fn fetch(rpc: SocketAddr) -> Result<PeerList, String> {
     let url = format!("http://{rpc}{PATH}");
-    let text = Client::patient(&url, TIMEOUT).get(&url).map_err(|error| why_silent(error.into()))?;
+    let text = Client::with_timeout(&url, TIMEOUT).get(&url).map_err(|error| why_silent(error.into()))?;
     serde_json::from_str(&text).or(Err("does not report them".to_owned()))
 }

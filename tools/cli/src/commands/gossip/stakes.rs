@@ -66,7 +66,7 @@ impl Stakes {
 }
 
 fn ask(rpc: SocketAddr) -> Option<BTreeMap<Pubkey, u64>> {
-    let client = Client::patient(&format!("http://{rpc}"), PATIENCE);
+    let client = Client::with_timeout(&format!("http://{rpc}"), PATIENCE);
     read(&client.vote_accounts(Commitment::Finalized, false).ok()?)
 }
 

@@ -72,7 +72,7 @@ impl Wallet {
     /// One that trusts nothing yet.
     pub fn new(url: &str, patience: Duration) -> Self {
         Self {
-            client: Client::patient(url, patience.clamp(REQUEST_TIMEOUT_MIN, REQUEST_TIMEOUT_MAX)),
+            client: Client::with_timeout(url, patience.clamp(REQUEST_TIMEOUT_MIN, REQUEST_TIMEOUT_MAX)),
             roots: Roots::new(url),
             trust: Trust::default(),
             checkpoints: Vec::new(),

@@ -37,7 +37,7 @@ pub struct ExportArgs {
 }
 
 pub(super) fn client(layout: &Layout) -> anyhow::Result<Client> {
-    Ok(Client::patient(&member::any_rpc(layout)?, TIMEOUT).as_app())
+    Ok(Client::with_timeout(&member::any_rpc(layout)?, TIMEOUT).as_app())
 }
 
 /// Applies a cheat, and says so once it has had its effect.

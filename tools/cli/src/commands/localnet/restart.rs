@@ -79,7 +79,7 @@ fn take_turn(layout: &Layout, called: &Invocation, nodes: &[usize], change: &Set
 fn newest_slot(cluster: &Cluster) -> Slot {
     let running = (0..cluster.nodes.len()).filter_map(|node| cluster.awake(node));
     let slots =
-        running.filter_map(|node| Client::patient(&node.rpc, ASK_TIMEOUT).ledger_slot(Commitment::Processed).ok());
+        running.filter_map(|node| Client::with_timeout(&node.rpc, ASK_TIMEOUT).ledger_slot(Commitment::Processed).ok());
     slots.max().unwrap_or_default()
 }
 
@@ -93,7 +93,7 @@ fn await_return(layout: &Layout, node: usize, slot: Slot) -> anyhow::Result<&'st
             bail!("node-{node} is down: {why}; see `sundog localnet logs {node}`");
         }
 
-        let client = Client::patient(&listed.rpc, ASK_TIMEOUT);
+        let client = Client::with_timeout(&listed.rpc, ASK_TIMEOUT);
         let has_caught_up = client.ledger_slot(Commitment::Confirmed).is_ok_and(|confirmed| confirmed > slot);
         if has_caught_up && listed.stake == 0 {
             return Ok("follows the cluster again");

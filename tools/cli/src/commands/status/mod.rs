@@ -251,7 +251,7 @@ impl NodeStatus {
         let node = &cluster.nodes[at];
         // A halted process accepts connections but never answers.
         let paused = cluster.network.paused.contains(&at);
-        let client = Client::patient(&node.rpc, PATIENCE);
+        let client = Client::with_timeout(&node.rpc, PATIENCE);
         let health = match node.is_running() {
             _ if paused => NodeHealth::Paused,
             // Under WSL's mirrored networking, a connection to a closed port hangs instead of being refused.

@@ -37,7 +37,7 @@ impl Usage {
             };
         }
 
-        let fetch = || Client::patient(&node.metrics, METRICS_TIMEOUT).get(&node.metrics).ok();
+        let fetch = || Client::with_timeout(&node.metrics, METRICS_TIMEOUT).get(&node.metrics).ok();
         let page = node.is_running().then(fetch).flatten().unwrap_or_default();
         Self {
             at: Instant::now(),

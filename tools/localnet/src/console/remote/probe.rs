@@ -128,7 +128,7 @@ impl Probe {
                 Some(Err(error)) => return Err(error.to_string()),
                 None => DEFAULT_METRICS_PORT,
             };
-            self.metrics = Some((port, Client::wary(&self.url(port), TIMEOUT, RESPONSE_BYTES_MAX)));
+            self.metrics = Some((port, Client::untrusted(&self.url(port), TIMEOUT, RESPONSE_BYTES_MAX)));
         }
         Ok(self.metrics.clone())
     }
@@ -171,7 +171,7 @@ impl Probe {
     /// Anybody can advertise any address, so only the host that gossips is contacted.
     fn rpc(&self) -> Option<Client> {
         let address = self.contact.rpc.filter(|rpc| rpc.ip() == self.contact.gossip.ip())?;
-        Some(Client::wary(&self.url(address.port()), TIMEOUT, RESPONSE_BYTES_MAX))
+        Some(Client::untrusted(&self.url(address.port()), TIMEOUT, RESPONSE_BYTES_MAX))
     }
 
     fn url(&self, port: u16) -> String {

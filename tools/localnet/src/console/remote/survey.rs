@@ -135,7 +135,7 @@ impl Surveyor {
         let addresses = contacts.iter().filter_map(|contact| contact.rpc.filter(|rpc| rpc.ip() == contact.gossip.ip()));
         let mut clients = addresses
             .take(STAKE_SOURCES_MAX)
-            .map(|address| Client::wary(&format!("http://{address}"), TIMEOUT, VOTE_ACCOUNTS_BYTES_MAX));
+            .map(|address| Client::untrusted(&format!("http://{address}"), TIMEOUT, VOTE_ACCOUNTS_BYTES_MAX));
         let Some(client) = clients.find(|client| self.stakes.is_empty() || client.is_healthy()) else { return };
         let Ok(accounts) = client.vote_accounts(Commitment::Confirmed, false) else { return };
 

@@ -20,7 +20,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A node's confirmed slot, and how it numbers slots. The ledger of a node that does not respond is still read.
 fn report(rpc: &str) -> Option<(Slot, Numbering)> {
-    let client = Client::patient(rpc, REPORT_TIMEOUT);
+    let client = Client::with_timeout(rpc, REPORT_TIMEOUT);
     Some((client.ledger_slot(Commitment::Confirmed).ok()?, client.numbering().ok()?))
 }
 

@@ -218,7 +218,7 @@ impl Reloader {
         let cluster = Cluster::read(&self.layout.cluster()).map_err(|error| error.to_string())?;
         let nodes = Vec::from_iter(cluster.own_awake());
         let index = self.failed_attempts.checked_rem(nodes.len()).ok_or("no node is running")?;
-        Ok(Client::patient(&nodes[index].supervisor_rpc(), deploy::TIMEOUT).as_app())
+        Ok(Client::with_timeout(&nodes[index].supervisor_rpc(), deploy::TIMEOUT).as_app())
     }
 
     fn announce(&self, subject: &str, result: Result<bool, Failure>) -> Result<(), String> {

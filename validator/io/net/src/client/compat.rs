@@ -3,6 +3,7 @@
 use super::{CallError, Client, RequestError};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use std::time::Duration;
 
 impl From<RequestError> for CallError {
     fn from(error: RequestError) -> Self {
@@ -18,6 +19,13 @@ impl From<RequestError> for CallError {
 }
 
 impl Client {
+    /// The earlier name of `with_timeout`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn patient(url: &str, timeout: Duration) -> Self {
+        Self::with_timeout(url, timeout)
+    }
+
     /// Calls a method.
     ///
     /// # Errors

@@ -56,19 +56,20 @@ impl Client {
     /// A client of the node that serves JSON-RPC at `url`.
     #[must_use]
     pub fn new(url: &str) -> Self {
-        Self::patient(url, Duration::from_secs(10))
+        Self::with_timeout(url, Duration::from_secs(10))
     }
 
-    /// A client that waits at most `patience` for an answer.
+    /// A client that waits at most `timeout` for an answer.
     #[must_use]
-    pub fn patient(url: &str, patience: Duration) -> Self {
-        Self::with(url, proxy::agent_config(url).timeout_global(Some(patience)), ANSWER_BYTES_MAX)
+    pub fn with_timeout(url: &str, timeout: Duration) -> Self {
+        Self::with(url, proxy::agent_config(url).timeout_global(Some(timeout)), ANSWER_BYTES_MAX)
     }
 
-    /// A client of a server that a stranger may have advertised. It follows no redirect, and reads only short answers.
+    /// A client of a server that an unverified peer may have advertised. It follows no redirect, and reads only short
+    /// responses.
     #[must_use]
-    pub fn wary(url: &str, patience: Duration, answer_bytes_max: u64) -> Self {
-        Self::with(url, proxy::agent_config(url).timeout_global(Some(patience)).max_redirects(0), answer_bytes_max)
+    pub fn untrusted(url: &str, timeout: Duration, answer_bytes_max: u64) -> Self {
+        Self::with(url, proxy::agent_config(url).timeout_global(Some(timeout)).max_redirects(0), answer_bytes_max)
     }
 
     fn with(url: &str, config: ConfigBuilder<AgentScope>, answer_bytes_max: u64) -> Self {

@@ -41,5 +41,5 @@ pub fn serve(listener: TcpListener, token: &str, source: Arc<Source>) -> io::Res
 /// If the server or its source fails.
 pub fn fetch(url: &str, addresses: &[Pubkey]) -> Result<Vec<Option<Forked>>, String> {
     let addresses: Vec<String> = addresses.iter().map(ToString::to_string).collect();
-    Client::patient(url, TIMEOUT).request("accounts", &json!(addresses)).map_err(reason)
+    Client::with_timeout(url, TIMEOUT).request("accounts", &json!(addresses)).map_err(reason)
 }

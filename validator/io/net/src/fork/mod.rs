@@ -173,7 +173,7 @@ impl Link {
     /// A client of the server that [`serve_upstream`] started at `url`.
     #[must_use]
     pub fn new(url: &str) -> Self {
-        Self(Client::patient(url, TIMEOUT))
+        Self(Client::with_timeout(url, TIMEOUT))
     }
 
     fn call<T: DeserializeOwned>(&self, request: &Request) -> Result<T, String> {

@@ -29,13 +29,13 @@ impl Remote {
         let (url, rest) = link.split_once('#').unwrap_or((link, ""));
         let url = url.trim_end_matches('/').trim_end_matches("/metrics").to_owned();
         let token = rest.split('&').find_map(|part| part.strip_prefix("token=")).map(str::to_owned);
-        Self { client: Client::patient(&url, TIMEOUT), url, token, next: 0, numbering: Numbering::default() }
+        Self { client: Client::with_timeout(&url, TIMEOUT), url, token, next: 0, numbering: Numbering::default() }
     }
 
     /// The same for a localnet's dashboard, which responds only after it has waited for its own silent nodes.
     #[must_use]
     pub fn relaying(self) -> Self {
-        Self { client: Client::patient(&self.url, 3 * TIMEOUT), ..self }
+        Self { client: Client::with_timeout(&self.url, 3 * TIMEOUT), ..self }
     }
 
     /// The link to the page. A browser does not send what follows the `#`, so the token gets into no log.

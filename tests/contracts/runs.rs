@@ -1,4 +1,4 @@
-//! Replays the recorded runs of the reference: every block must end in the same state.
+//! Replays the recorded runs of Agave: every block must end in the same state.
 
 use std::{collections::BTreeMap, fs, path::PathBuf, sync::Arc};
 use sundog_ledger::MemoryStore;

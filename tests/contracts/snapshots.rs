@@ -1,4 +1,4 @@
-//! Reads snapshots that the reference wrote.
+//! Reads snapshots that Agave wrote.
 
 use std::{fs::File, io::sink, path::Path, sync::Arc};
 use sundog_ledger::MemoryStore;
@@ -31,7 +31,7 @@ fn import(archives: &[&str]) -> Result<Arc<Bank>, SnapshotError> {
     Ok(import.finish()?.bank)
 }
 
-/// Checks the bank of these archives: its slot, the bank hash that the reference logged, and the hash of all accounts
+/// Checks the bank of these archives: its slot, the bank hash that Agave logged, and the hash of all accounts
 /// that it put into the last name.
 #[track_caller]
 fn check(archives: &[&str], slot: u64, bank_hash: &str) {

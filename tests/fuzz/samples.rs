@@ -1,4 +1,4 @@
-//! Valid inputs to start from: the frozen ones of the reference, and some made by Sundog.
+//! Valid inputs to start from: the frozen ones of Agave, and some made by Sundog.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -61,7 +61,7 @@ fn strings(value: &Value, names: &[&str], found: &mut Vec<Vec<u8>>) {
     }
 }
 
-/// Shreds of all kinds: every seventh of those made by the reference, and a set made by Sundog.
+/// Shreds of all kinds: every seventh of those made by Agave, and a set made by Sundog.
 pub fn shreds() -> Vec<Vec<u8>> {
     let mut shreds = Vec::new();
     for name in ["one_full_set", "last_full_resigned", "far_parent", "slot_zero", "tiny"] {

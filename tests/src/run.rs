@@ -1,4 +1,4 @@
-//! Recorded runs of a cluster: what a replay needs, and the bank hashes that the reference had.
+//! Recorded runs of a cluster: what a replay needs, and the bank hashes that Agave had.
 
 use serde::{Deserialize, Serialize};
 use solana_transaction::versioned::VersionedTransaction;
@@ -27,7 +27,7 @@ pub struct Block {
     /// The hash of its last tick.
     pub blockhash: Hash,
     pub transactions: Vec<VersionedTransaction>,
-    /// The bank hash that the reference computed.
+    /// The bank hash that Agave computed.
     pub bank_hash: Hash,
     /// Under Alpenglow, its header and its footer. They follow the run in the file, so Tower BFT's runs have none.
     #[serde(skip)]

@@ -12,7 +12,7 @@ pub use crate::compat::SIGNATURE_VERIFICATION_FAILURE;
 pub struct RpcError {
     /// What programs match on.
     pub code: i64,
-    /// What people read. Some clients match on it anyway, so the wording is the reference's.
+    /// What people read. Some clients match on it anyway, so the wording is Agave's.
     pub message: String,
     /// Details that programs can read.
     pub data: Option<Value>,

@@ -31,7 +31,7 @@ impl Params {
                 let Some(Value::String(name)) = config.get_mut(key) else { continue };
                 match Commitment::modern_name(name) {
                     Some(modern) => modern.clone_into(name),
-                    // The reference answers as if there were none.
+                    // Agave answers as if there were none.
                     None => drop(config.remove(key)),
                 }
             }

@@ -15,7 +15,7 @@ use sundog_types::{
     vote::is_simple_vote,
 };
 
-/// The most blocks that an answer covers, as in the reference.
+/// The most blocks that an answer covers, as in Agave.
 pub(crate) const BLOCKS_MAX: usize = 150;
 /// The slots that are searched for them: with a third of the leaders away there are enough blocks.
 const SLOTS_MAX: u64 = BLOCKS_MAX as u64 * 3 / 2;

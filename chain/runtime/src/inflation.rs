@@ -1,4 +1,4 @@
-//! How much is minted for an epoch, as the reference computes it: with floating point, in this order of operations
+//! How much is minted for an epoch, as Agave computes it: with floating point, in this order of operations
 //! (protocol/epochs.md#inflation).
 
 use crate::genesis::Inflation;

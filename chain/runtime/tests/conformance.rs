@@ -1,4 +1,4 @@
-//! Banks against the reference's: every bank of every ledger, hash for hash.
+//! Banks against Agave's: every bank of every ledger, hash for hash.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde_json::Value;
@@ -327,7 +327,7 @@ fn rooting_every_bank_and_starting_again_from_the_store_changes_no_hash() {
     });
 }
 
-/// Executes the blocks of a ledger that spans epochs or calls programs, and compares each with the reference.
+/// Executes the blocks of a ledger that spans epochs or calls programs, and compares each with Agave.
 fn replay_short(
     config: &GenesisConfig,
     name: &str,

@@ -67,7 +67,7 @@ pub fn encode_batch(entries: &[Entry]) -> Vec<u8> {
     bytes
 }
 
-/// Decodes a batch. Bytes after it are ignored, and empty input gives zero entries, as the reference reads a completed
+/// Decodes a batch. Bytes after it are ignored, and empty input gives zero entries, as Agave reads a completed
 /// range of shreds (protocol/poh.md#entries). Memory grows with what is really read.
 ///
 /// # Errors

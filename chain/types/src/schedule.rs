@@ -14,7 +14,7 @@ use std::sync::Arc;
 /// The number of consecutive slots that one leader has.
 pub const LEADER_WINDOW_SLOTS: u64 = 4;
 
-/// The most schedules that [`Leaders`] keeps: as many as the reference (5.4), for the next epoch and for some past
+/// The most schedules that [`Leaders`] keeps: as many as Agave, for the next epoch and for some past
 /// epochs, of which late shreds may arrive. When full, the oldest epoch is dropped.
 pub const SCHEDULES_MAX: usize = 10;
 

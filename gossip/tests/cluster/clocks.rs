@@ -63,7 +63,7 @@ fn a_node_whose_clock_was_ten_minutes_ahead_is_heard_again_within_seconds_of_its
 }
 
 /// Nodes on one machine share the wrong clock, so all of them remember values stamped with it. The same goes for nodes
-/// of the reference, which keep the greater outset of contact infos and the later wallclock of other values.
+/// of Agave, which keep the greater outset of contact infos and the later wallclock of other values.
 #[test]
 fn nodes_that_remember_what_was_said_with_the_wrong_clock_take_what_is_said_with_the_right_one() {
     let mut world = cluster(12, &[SOL, SOL, SOL], 0);

@@ -1,7 +1,7 @@
 //! Formats that must not change: values made from seeds must encode to bytes with the hashes given here.
 //!
 //! If a hash differs, this node can no longer talk to existing ones, unless only the samples changed. In that case the
-//! test's message gives the new hash; check that the conformance tests still pass with vectors of the reference.
+//! test's message gives the new hash; check that the conformance tests still pass with vectors of Agave.
 
 use crate::samples::{KINDS, MESSAGES, Samples};
 use sha2::{Digest as _, Sha256};

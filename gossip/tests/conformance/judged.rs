@@ -1,4 +1,4 @@
-//! Valid, borderline and malformed datagrams, with the reference's verdicts.
+//! Valid, borderline and malformed datagrams, with Agave's verdicts.
 
 use crate::vectors::{bytes, family, file, number, text, values_of};
 use std::collections::BTreeSet;

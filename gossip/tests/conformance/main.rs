@@ -1,4 +1,4 @@
-//! The reference's own bytes and verdicts, complete families at a time; formats that must not change; hostile bytes;
+//! Agave's own bytes and verdicts, complete families at a time; formats that must not change; hostile bytes;
 //! and clusters of machines.
 
 #[path = "../cluster/mod.rs"]

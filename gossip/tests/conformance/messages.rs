@@ -1,4 +1,4 @@
-//! Every message of the reference: its fields, and that it encodes to the same bytes again.
+//! Every message of Agave: its fields, and that it encodes to the same bytes again.
 
 use crate::vectors::{address, bytes, family, file, hash, list, number, pubkey, text, values_of};
 use serde_json::Value;
@@ -79,7 +79,7 @@ fn signature(value: &Value) -> Signature {
     Signature::from_str(text(value)).expect("a signature")
 }
 
-/// Compares a value with the fields that the reference reads from it.
+/// Compares a value with the fields that Agave reads from it.
 pub fn check_value(name: &str, value: &CrdsValue, fields: &Value) {
     assert_eq!(*value.hash(), hash(&fields["value_hash"]), "{name}");
     assert_eq!(value.bytes().len() as u64, number(&fields["length"]), "{name}");
@@ -115,7 +115,7 @@ pub fn check_value(name: &str, value: &CrdsValue, fields: &Value) {
     }
 }
 
-/// A label as the reference writes it: for kinds with several places for one origin it includes the place.
+/// A label as Agave writes it: for kinds with several places for one origin it includes the place.
 fn label(label: &Label) -> String {
     match label.kind {
         Kind::Vote | Kind::EpochSlots | Kind::DuplicateShred => {
@@ -165,7 +165,7 @@ fn check_heaviest(name: &str, fork: &RestartHeaviestFork, fields: &Value) {
     assert_eq!(u64::from(fork.shred_version), number(&fields["shred_version"]), "{name}");
 }
 
-/// The keys of sockets, by the names of the reference's getters.
+/// The keys of sockets, by the names of Agave's getters.
 const GETTERS: [&str; 14] = [
     "gossip",
     "serve_repair_quic",

@@ -32,7 +32,7 @@ fn duplicate_proofs_are_cut_and_joined_like_the_reference_does() {
         assert_eq!(DuplicateProof::join(&backwards[1..]), None, "{name}: a chunk is missing");
     }
     let published = published(&gossip["messages"]);
-    for chunk in first_valid.expect("a pair that the reference made a proof of") {
+    for chunk in first_valid.expect("a pair that Agave made a proof of") {
         assert!(published.contains(&chunk), "chunk {} is among the messages", chunk.chunk_index);
     }
 }

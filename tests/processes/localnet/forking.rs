@@ -55,7 +55,7 @@ impl Source {
                 ("setAccount", json!([lookup.to_string(), {"lamports": SOL, "owner": owner, "data": table(&payee)}])),
                 ("writeProgram", json!([address(2), to_hex(sbpf_v3(9)) + &"00".repeat(20_000), 0])),
             ] {
-                let client = Client::patient(&source_url, Duration::from_secs(300));
+                let client = Client::with_timeout(&source_url, Duration::from_secs(300));
                 scope.spawn(move || client.call(&format!("surfnet_{method}"), &params).expect("a cheat"));
             }
         });
@@ -272,7 +272,7 @@ fn a_hanging_source_fails_only_the_requests_that_need_it() {
     }
 
     let rpc = format!("http://{}", localnet.bound(0).rpc);
-    let read = move || Client::patient(&rpc, Duration::from_secs(300)).call("getBalance", &json!([address(4)]));
+    let read = move || Client::with_timeout(&rpc, Duration::from_secs(300)).call("getBalance", &json!([address(4)]));
     let hanging = [read.clone(), read.clone(), read].map(std::thread::spawn);
     until("the source hangs", || source.requests_for(4) > 0);
 

@@ -50,7 +50,8 @@ fn a_transaction_sent_as_soon_as_rpc_responds_lands_after_a_start_or_resume() {
         for recipient in [[7; 32], [8; 32]] {
             let mut localnet = Localnet::start(directory.path(), flags);
             until("node 0 listens", || addresses.exists());
-            let app = Client::patient(&format!("http://{}", localnet.bound(0).rpc), Duration::from_secs(60)).as_app();
+            let app =
+                Client::with_timeout(&format!("http://{}", localnet.bound(0).rpc), Duration::from_secs(60)).as_app();
 
             let latest = app.call("getLatestBlockhash", &json!([])).expect("a blockhash");
             let blockhash = latest["value"]["blockhash"].as_str().expect("a hash").parse().expect("base58");

@@ -28,7 +28,7 @@ struct App(Client);
 
 impl App {
     fn of(localnet: &Localnet, node: usize) -> Self {
-        Self(Client::patient(&url(localnet, node), Duration::from_secs(300)).as_app())
+        Self(Client::with_timeout(&url(localnet, node), Duration::from_secs(300)).as_app())
     }
 
     fn attempt(&self, method: &str, params: Value) -> Result<Value, String> {

@@ -38,7 +38,8 @@ fn a_daemon_forks_its_source_with_no_key_on_its_command_line_until_surfpool_stop
     let read = |name: &str| std::fs::read(root.join(".anchor/sundog").join(name)).unwrap_or_default();
     let [cluster, control] =
         ["cluster.json", "control.json"].map(|name| serde_json::from_slice::<Value>(&read(name)).unwrap_or_default());
-    let client = Client::patient(cluster["nodes"][0]["rpc"].as_str().unwrap_or_default(), Duration::from_secs(300));
+    let client =
+        Client::with_timeout(cluster["nodes"][0]["rpc"].as_str().unwrap_or_default(), Duration::from_secs(300));
     let balances =
         [1, 2].map(|number| client.call("getBalance", &json!([address(number)])).unwrap_or_default()["value"].take());
     let command_line = std::fs::read_to_string(format!("/proc/{}/cmdline", control["pid"])).unwrap_or_default();

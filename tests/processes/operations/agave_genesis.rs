@@ -1,4 +1,4 @@
-//! A genesis as the reference's own tools make it: inflation is on, and the identities vote.
+//! A genesis as Agave's own tools make it: inflation is on, and the identities vote.
 
 use crate::support::{Validator, run, until};
 use serde_json::{Value, json};

@@ -22,7 +22,9 @@ pub fn url(localnet: &Localnet, node: usize) -> String {
 
 /// The result of a call, or its error's message.
 pub fn call(localnet: &Localnet, node: usize, method: &str, params: Value) -> Result<Value, String> {
-    Client::patient(&url(localnet, node), Duration::from_secs(300)).call(method, &params).map_err(|why| why.to_string())
+    Client::with_timeout(&url(localnet, node), Duration::from_secs(300))
+        .call(method, &params)
+        .map_err(|why| why.to_string())
 }
 
 pub fn account(localnet: &Localnet, node: usize, address: &str, commitment: &str) -> Value {

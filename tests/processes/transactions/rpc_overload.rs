@@ -36,7 +36,7 @@ impl Node {
     fn of(localnet: &Localnet, directory: &std::path::Path) -> Self {
         let node = &localnet.cluster()["nodes"][0];
         // Readers give way to everything else, so on a busy machine 10 MiB take their time.
-        let client = Client::patient(node["rpc"].as_str().expect("an address"), Duration::from_secs(60));
+        let client = Client::with_timeout(node["rpc"].as_str().expect("an address"), Duration::from_secs(60));
         let faucet = read_keypair(&directory.join("faucet.json")).expect("a localnet has one");
         let account = Keypair::new();
         let (pid, large) = (node["pid"].as_u64().expect("it runs"), account.pubkey());

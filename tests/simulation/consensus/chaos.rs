@@ -75,7 +75,7 @@ fn without_the_threshold_check_nodes_deepen_lockouts_on_a_minority_fork() {
     assert!(found.iter().any(|violation| matches!(violation, Violation::Buried { .. })), "{found:?}");
 }
 
-/// The reference's rules allow this; tools/sim/README.md explains why.
+/// Agave's rules allow this; tools/sim/README.md explains why.
 #[test]
 fn after_a_torn_ledger_a_node_may_leave_its_fork_without_proof_in_seed_4() {
     let outcome = votes::run(&VotesConfig { seed: 4, torn_ledgers: true, ..VotesConfig::default() });
@@ -194,7 +194,7 @@ fn the_cluster_recovers_in_seed_931176() {
     assert!(outcome.violation.is_none() && outcome.recovered_in.is_some(), "{outcome:?}");
 }
 
-/// The reference's rules allow these: tools/sim/README.md explains why.
+/// Agave's rules allow these: tools/sim/README.md explains why.
 #[test]
 fn the_invariant_checker_explains_a_halt_that_the_protocol_requires() {
     let versions = [15, 4_122, 8_362, 9_668, 13_686, 22_737, 74_317, 968_467].map(|seed| (seed, Standstill::Versions));

@@ -1,5 +1,5 @@
 //! Outages of the public cluster, and how Sundog behaves in the same situation. The figures are from the operators' own
-//! reports, as listed in `users.md` of the references.
+//! reports.
 
 use crate::support::{
     PATIENCE, agrees_after, byzantine, finalized, holds, identity, oracle, root, run_for, run_to_root,

@@ -1,4 +1,4 @@
-//! Leaders: what they send is what the reference describes, and whenever they die, they never sign a slot twice.
+//! Leaders: what they send is what Agave describes, and whenever they die, they never sign a slot twice.
 
 use crate::support::{Dice, PATIENCE, finalized, holds, identity, run_for, run_to_root, three};
 use std::{collections::BTreeMap, time::Duration};

@@ -1,4 +1,4 @@
-//! Pairs of shreds that do and do not prove that a leader made two versions, as the reference judges them.
+//! Pairs of shreds that do and do not prove that a leader made two versions, as Agave judges them.
 
 use crate::conformance::vectors::{array, base64, family, list, number, text};
 use bytes::Bytes;

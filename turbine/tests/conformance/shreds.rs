@@ -146,7 +146,7 @@ fn a_retransmitter_signs_where_the_variant_has_room() {
     }
 }
 
-/// The reference's name for a reason to drop: it has fewer names for shape and range, more for ends.
+/// Agave's name for a reason to drop: it has fewer names for shape and range, more for ends.
 fn name_in_reference(reason: DropReason, datagram: &[u8]) -> &'static str {
     match reason {
         DropReason::TooShort | DropReason::BadVariant => "index_overrun",
@@ -164,7 +164,7 @@ fn name_in_reference(reason: DropReason, datagram: &[u8]) -> &'static str {
     }
 }
 
-/// The reference's class of a parse error: what stands before the values in its text.
+/// Agave's class of a parse error: what stands before the values in its text.
 fn class_in_reference(reason: DropReason) -> &'static [&'static str] {
     match reason {
         DropReason::TooShort => &["Invalid payload size", "io error"],
@@ -229,7 +229,7 @@ fn datagrams_are_judged_as_the_reference_judges_them() {
 fn a_range_without_data_bytes_is_a_batch_of_no_entries() {
     let vectors = family("shreds.json");
     let length = number(&vectors["empty_range_deshreds_to"], "length");
-    assert!(length > 8, "the reference reads zeros, of which the first eight count the entries");
+    assert!(length > 8, "Agave reads zeros, of which the first eight count the entries");
     let signer = signer(&list(&vectors, "cases")[0]["leader"]);
     let mut shredder = Shredder::new(Slot::new(9), Slot::new(8), 1, Hash::default()).expect("parent");
     let sets = shredder.shred(&[], 64, true, &signer).expect("room");

@@ -1,4 +1,4 @@
-//! Transactions and their outcomes as text: the reference's own encoder, given what the ledger keeps.
+//! Transactions and their outcomes as text: Agave's own encoder, given what the ledger keeps.
 
 use super::{instructions::revise_transaction, tokens::plain_amount};
 use crate::{chain::Chain, error::RpcError, rewards::CommissionUnit};
@@ -80,7 +80,7 @@ pub(crate) fn encode_transaction(
     Ok(shown)
 }
 
-/// The outcome of a transaction as the reference records it.
+/// The outcome of a transaction as Agave records it.
 pub(crate) fn recorded(meta: &StatusMeta) -> TransactionStatusMeta {
     let groups = |groups: &Vec<executed::InnerInstructions>| groups.iter().map(invoked).collect();
     let balances = |balances: &[TokenBalance]| Some(balances.iter().map(token_balance).collect());
@@ -102,7 +102,7 @@ pub(crate) fn recorded(meta: &StatusMeta) -> TransactionStatusMeta {
     }
 }
 
-/// The outcome as the reference reads it from its ledger, which cannot tell an amount of zero from none.
+/// The outcome as Agave reads it from its ledger, which cannot tell an amount of zero from none.
 fn stored(mut meta: TransactionStatusMeta) -> TransactionStatusMeta {
     let balances = meta.pre_token_balances.iter_mut().chain(&mut meta.post_token_balances).flatten();
     for amount in balances.map(|balance| &mut balance.ui_token_amount) {

@@ -115,7 +115,7 @@ fn token_accounts(
         RpcTokenAccountsFilter::Mint(text) => {
             let mint = parse_address(&text)?;
             let account = bank.account(&mint).ok_or_else(|| invalid("could not find mint"))?;
-            // Here the reference looks at the data before it looks at the owner.
+            // Here Agave looks at the data before it looks at the owner.
             unpacked(&*bank, &account)?;
             if !is_token_program(account.owner()) {
                 return Err(invalid("not a Token mint"));

@@ -36,7 +36,7 @@ pub use crate::compat::ExecutedTransaction;
 pub struct SubscriptionLimits {
     /// Connections at once.
     pub connections: usize,
-    /// Subscriptions over all connections, or on one alone, as in the reference. Each costs a look-up for every block.
+    /// Subscriptions over all connections, or on one alone, as in Agave. Each costs a look-up for every block.
     pub total: usize,
 }
 

@@ -1,7 +1,7 @@
 //! A development genesis for a local cluster.
 //!
-//! Apart from the programs, it holds exactly what Agave's own development genesis holds: a test with the reference's
-//! keys gets the reference's genesis hash once the programs are removed. The programs are included because stake,
+//! Apart from the programs, it holds exactly what Agave's own development genesis holds: a test with Agave's
+//! keys gets Agave's genesis hash once the programs are removed. The programs are included because stake,
 //! address lookup tables, config and feature gates are no longer native (reference 11.5), and because wallets and SDKs
 //! expect the SPL programs everywhere.
 
@@ -49,7 +49,7 @@ pub struct GenesisValidator {
     pub identity_lamports: u64,
     /// The vote account.
     pub vote: Pubkey,
-    /// The key that signs its votes and may withdraw from the vote account. In the reference's genesis this is the vote
+    /// The key that signs its votes and may withdraw from the vote account. In Agave's genesis this is the vote
     /// key.
     pub vote_authority: Pubkey,
     /// The vote account's initial balance, in lamports. It is raised to the rent-exempt minimum, so 0 means exactly

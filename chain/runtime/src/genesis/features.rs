@@ -18,7 +18,7 @@ const fn gate(id: &str, name: &'static str) -> FeatureGate {
     FeatureGate { id: Pubkey::from_str_const(id), name }
 }
 
-/// The gates, in no particular order. A test compares the ids with the reference's genesis.
+/// The gates, in no particular order. A test compares the ids with Agave's genesis.
 pub const FEATURE_GATES: [FeatureGate; 250] = [
     gate("16FMCmgLzCNNz6eTwGanbyN2ZxvTBSLuQ6DZhgeMshg", "stop_truncating_strings_in_syscalls"),
     gate("LTHasHQX6661DaDD4S6A2TFi6QBuiwXKv66fB1obfHq", "accounts_lt_hash"),

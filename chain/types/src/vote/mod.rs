@@ -124,7 +124,7 @@ pub struct ParsedVote {
     pub switch_proof: Option<Hash>,
 }
 
-/// Reads the vote in the first instruction of a transaction, as the reference's parser does. `None` if there is none,
+/// Reads the vote in the first instruction of a transaction, as Agave's parser does. `None` if there is none,
 /// if its voter did not sign, or if it votes for no slot.
 #[must_use]
 pub fn parse_vote(transaction: &VersionedTransaction) -> Option<ParsedVote> {

@@ -1,4 +1,4 @@
-//! entries.json: batches as the reference serialises them, and altered ones.
+//! entries.json: batches as Agave serialises them, and altered ones.
 
 use crate::vectors;
 use serde_json::Value;
@@ -52,7 +52,7 @@ fn altered_batches_get_the_verdict_of_the_reference() {
     for case in file["malformed"].as_array().expect("list") {
         let bytes = vectors::base64(&case["bytes"]);
         let verdict = decode_batch(&bytes).map(|entries| entries.len() as u64).ok();
-        // A range without bytes never reaches the reference's decoder: it reads it as eight zero
+        // A range without bytes never reaches Agave's decoder: it reads it as eight zero
         // bytes (`empty_range_deshreds_to` in shreds.json). Ours does that step itself.
         let expected = if bytes.is_empty() { Some(0) } else { case["verdict"]["ok"].as_u64() };
         assert_eq!(verdict, expected, "{}", case["name"]);

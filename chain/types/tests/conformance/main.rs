@@ -1,4 +1,4 @@
-//! Golden vectors of the reference, one module per family.
+//! Golden vectors of Agave, one module per family.
 
 mod vectors;
 

@@ -1,4 +1,4 @@
-//! The bank file: every field of a bank but its accounts, in the reference's order (protocol/snapshots.md#bank-file).
+//! The bank file: every field of a bank but its accounts, in Agave's order (protocol/snapshots.md#bank-file).
 
 use crate::genesis::{FeeRateGovernor, Inflation};
 use serde::{Deserialize, Serialize};

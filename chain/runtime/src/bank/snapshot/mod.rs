@@ -1,4 +1,4 @@
-//! Snapshots: the whole state of a bank in the reference's format, by which nodes of every client join a cluster
+//! Snapshots: the whole state of a bank in Agave's format, by which nodes of every client join a cluster
 //! (protocol/snapshots.md).
 //!
 //! ```text

@@ -1,4 +1,4 @@
-//! Fees, rent and durable nonces, against the reference's vectors.
+//! Fees, rent and durable nonces, against Agave's vectors.
 
 use super::*;
 use crate::svm::FastTransfer;

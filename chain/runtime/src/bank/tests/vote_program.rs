@@ -1,4 +1,4 @@
-//! Vote instructions through a bank, against the reference's vectors.
+//! Vote instructions through a bank, against Agave's vectors.
 
 use super::*;
 use crate::bank::sysvars::{SlotHashes, Sysvar as _};

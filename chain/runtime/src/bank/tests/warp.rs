@@ -79,7 +79,7 @@ fn a_warped_chain_crosses_epochs_lands_transactions_and_is_restored() {
         assert_eq!((tip.epoch().get(), tip.balance(&address(100))), (70, 6_000_015));
         let history: svm_stake::stake_history::StakeHistory = tip.state.sysvar(&sysvar::stake_history::ID);
         let epochs: Vec<u64> = history.iter().map(|(epoch, _)| *epoch).collect();
-        assert_eq!(epochs, [69, 0], "as in the reference, nothing is said of the epochs between");
+        assert_eq!(epochs, [69, 0], "as in Agave, nothing is said of the epochs between");
         assert!(tip.epoch_stakes(Epoch::new(71)).is_some());
     }
 }

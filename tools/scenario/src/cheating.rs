@@ -57,7 +57,7 @@ pub enum Cheating {
         #[arg(long, value_name = "ADDRESS")]
         program: Option<Pubkey>,
     },
-    /// Cheatcode: move the Clock sysvar forward.
+    /// Cheatcode: move the chain's slot, epoch and time forward.
     #[command(group(ArgGroup::new("destination").required(true)))]
     TimeTravel {
         /// Move to this time, in seconds since the Unix epoch.
@@ -70,9 +70,9 @@ pub enum Cheating {
         #[arg(long, group = "destination")]
         epoch: Option<u64>,
     },
-    /// Cheatcode: freeze the Clock sysvar's timestamp.
+    /// Cheatcode: freeze the time and the slot that programs and clients see.
     PauseClock,
-    /// Cheatcode: let the Clock sysvar's timestamp continue.
+    /// Cheatcode: let the time and the slot continue.
     ResumeClock,
     /// Cheatcode: remove an account, so that a fork fetches it again.
     ResetAccount {

@@ -80,8 +80,8 @@ pub struct StartArgs {
     /// Default: what 1/50 of a core manages, or 32 with --instant.
     #[arg(long, value_name = "HASHES", value_parser = notation::hashes_per_tick)]
     pub(crate) hashes_per_tick: Option<u64>,
-    /// Slots per epoch, at least 32. As in Agave, a cluster halts when its leader schedule runs out: after a full epoch
-    /// without a new root, or 128 slots if epochs are shorter. Default: 8,192, or 432,000 under the name
+    /// Slots per epoch, at least 32. The leader schedule runs out after a full epoch without progress, or 128 slots if
+    /// epochs are shorter, so leaders slow down near its end. Default: 8,192, or 432,000 under the name
     /// `solana-test-validator`.
     #[arg(long, value_parser = crate::genesis::epoch_slots)]
     pub(crate) slots_per_epoch: Option<u64>,

@@ -44,7 +44,7 @@ Examples:
   sundog compare --upcoming -- anchor test
   sundog compare --program old/vault.so --max-growth 5 -- npm test")]
 pub struct CompareArgs {
-    /// Compare with the feature gates that mainnet has not activated yet.
+    /// Compare with the feature gates that mainnet had not activated at the date that `sundog features` shows.
     #[arg(long)]
     upcoming: bool,
     /// Compare with an earlier build of a program. Changes are shown from this build to the one that the tests run.

@@ -83,9 +83,8 @@ fn shorter_slots_reach_a_node_that_joins_from_a_snapshot_and_outlast_a_resume() 
 
     let activated = integer(&gate(&localnet, RENT_GATE)["activation"]["slot"]);
     // A root is offered 150 blocks after it was saved.
-    let root = localnet.slot(0, "finalized");
     for later in [125, 250] {
-        until("a later snapshot is offered", || localnet.slot(0, "finalized") > root + later);
+        until("a later snapshot is offered", || localnet.slot(0, "finalized") > activated + later);
     }
     localnet.ask(&["add", "--set", "fetch-snapshot=true"]);
     let newest = localnet.slot(0, "processed");

@@ -6,7 +6,7 @@ pub(crate) mod names;
 pub(crate) mod untyped;
 
 use crate::{
-    Cause, Diagnosis, Duty, Failure, FailureRecord, Failures, Hold, NoteKind, State,
+    Cause, Duty, Failure, FailureRecord, Failures, Hold, NoteKind, State,
     event::{Code, Event},
 };
 use std::fmt;
@@ -95,13 +95,6 @@ impl Failures {
     pub fn push(&mut self, failure: Failure) {
         let is_expiry = Failure::is_expiry(&failure.why);
         self.record(FailureRecord::new(failure, is_expiry));
-    }
-}
-
-impl Diagnosis {
-    /// Whether the fix restarts a node, for a diagnosis from a released localnet, which has only the commands.
-    pub(crate) fn names_restart_of(&self, node: usize) -> bool {
-        self.fix.iter().any(|command| format!("{command} ").contains(&format!("restart {node} ")))
     }
 }
 

@@ -1,5 +1,6 @@
 //! The one verdict on a cluster that `status`, `--wait`, both live views and scenario reports show.
 
+mod compat;
 mod findings;
 mod progress;
 mod remedy;

@@ -75,7 +75,7 @@ fn a_diagnosis_says_which_nodes_its_fix_restarts() {
     let mut json = serde_json::json!(glance.diagnosis());
     let restarted = |json: &serde_json::Value| {
         let diagnosis: Diagnosis = serde_json::from_value(json.clone()).unwrap();
-        [0, 10].map(|node| diagnosis.restarts(node))
+        [1, 10].map(|node| diagnosis.restarts(node))
     };
 
     json["fix"] = serde_json::json!(["sundog localnet restart 10"]);

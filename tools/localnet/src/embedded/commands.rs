@@ -6,7 +6,10 @@ use std::{
     collections::BTreeMap,
     io::{BufRead as _, BufReader, PipeReader, Read as _},
     process::{Child, Command},
-    sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel},
+    sync::{
+        Mutex, PoisonError,
+        mpsc::{Receiver, SyncSender, TryRecvError, sync_channel},
+    },
     time::{Duration, Instant},
 };
 use sundog_scenario::CommandEvent;
@@ -32,7 +35,8 @@ struct Run {
     /// `None` once the command has exited, and its other processes were killed.
     group: Option<ProcessGroup>,
     child: Child,
-    lines: Receiver<String>,
+    /// The lock only keeps the released `LocalStage` `Sync`.
+    lines: Mutex<Receiver<String>>,
     /// When it is killed, or, once it has exited, when its output is given up.
     deadline: Option<Instant>,
 }
@@ -48,7 +52,7 @@ impl Commands {
         let (group, child) = ProcessGroup::spawn(&mut command)?;
 
         let (sender, lines) = sync_channel(WAITING_LINES_MAX);
-        let run = Run { group: Some(group), child, lines, deadline: None };
+        let run = Run { group: Some(group), child, lines: Mutex::new(lines), deadline: None };
         assert!(self.runs.insert(name.to_owned(), run).is_none(), "{name} runs twice");
         std::thread::Builder::new().name("output".into()).spawn(move || read_lines(reader, &sender))?;
         Ok(())
@@ -85,7 +89,7 @@ impl Run {
 
         let mut events = Vec::new();
         while events.len() < WAITING_LINES_MAX {
-            match self.lines.try_recv() {
+            match self.lines.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv() {
                 Ok(line) => events.push(CommandEvent::Printed(line)),
                 Err(TryRecvError::Empty) if !is_due => break,
                 Err(_) => {

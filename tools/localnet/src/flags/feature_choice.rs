@@ -13,9 +13,11 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use sundog_runtime::{
     GenesisConfig, Rules,
     genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE},
-    rules::{MAINNET_DATE, Support, gate_address, slot_time_gates},
+    rules::{MAINNET_DATE, Support, slot_time_gates},
 };
 use sundog_types::ConsensusKind;
+
+pub use sundog_runtime::rules::gate_address;
 
 /// The slot time of a new chain, in milliseconds, by default and with `--like mainnet`.
 const SLOT_MS: u64 = 400;

@@ -18,7 +18,7 @@ pub(crate) use registration::Registration;
 
 use crate::{
     Cluster, ClusterNode, Layout,
-    console::control::{self, Request},
+    console::control::{self, Request, SetupRequest},
     directory::setups::SetupChange,
     genesis::{self, LAMPORTS_PER_SOL},
     nodes::none_awake,
@@ -45,11 +45,21 @@ pub fn whole_sol(text: &str) -> Result<u64, String> {
 }
 
 /// Adds the validator, waits for its delegation, and says when it will vote and lead.
-pub fn add(layout: &Layout, called: &Invocation, sol: u64, change: SetupChange) -> anyhow::Result<()> {
-    // The supervisor of an earlier release knows only the first.
-    let request =
-        if change.is_empty() { Request::AddStaked { sol } } else { Request::AddWith { sol: Some(sol), change } };
-    let node: usize = progress::during("adding a node", || control::ask(layout, &request))?.parse()?;
+pub fn add(layout: &Layout, called: &Invocation, sol: u64) -> anyhow::Result<()> {
+    add_with(layout, called, sol, SetupChange::default())
+}
+
+/// Like [`add`], for a validator with a build or settings of its own.
+pub fn add_with(layout: &Layout, called: &Invocation, sol: u64, change: SetupChange) -> anyhow::Result<()> {
+    let ask = || {
+        // The supervisor of an earlier release knows only the first.
+        if change.is_empty() {
+            control::ask(layout, &Request::AddStaked { sol })
+        } else {
+            control::ask_for_setup(layout, SetupRequest::AddWith { sol: Some(sol), change })
+        }
+    };
+    let node: usize = progress::during("adding a node", ask)?.parse()?;
     let cluster = Cluster::read(&layout.cluster())?;
     say(format_args!("node-{node} was added; its RPC is {}", cluster.nodes[node].rpc));
 

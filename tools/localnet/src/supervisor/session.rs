@@ -9,7 +9,7 @@ use crate::{
     Cluster, Ledgers,
     collecting::{self, Collecting},
     console::{
-        control::{self, PendingRequest, Request},
+        control::{self, PendingRequest, Request, SetupRequest},
         faucet,
         hub::Hub,
     },
@@ -256,6 +256,14 @@ impl<'a> Session<'a> {
         let localnet = &mut *self.localnet;
         let mut restart = None;
         let done = asked.request.order().and_then(|order| match (order, &asked.request) {
+            _ if let Some(setup) = &asked.setup => match setup {
+                SetupRequest::AddWith { sol, change } => {
+                    setups::add(localnet, *sol, change).map(|node| node.to_string())
+                }
+                SetupRequest::RestartWith { node, vote_without_tower, change } => {
+                    localnet.restart_with(*node, *vote_without_tower, change)
+                }
+            },
             (_, Request::HardFork { slot }) => {
                 Ok(restart.insert(hard_fork::restart(localnet, self.ledgers, *slot)?).to_string())
             }
@@ -265,12 +273,6 @@ impl<'a> Session<'a> {
                 localnet.faults.divert(&mut localnet.registry, &mut localnet.processes, *node, *diversion)
             }
             (None, Request::AddStaked { sol }) => localnet.add(Some(*sol)).map(|node| node.to_string()),
-            (None, Request::AddWith { sol, change }) => {
-                setups::add(localnet, *sol, change).map(|node| node.to_string())
-            }
-            (None, Request::RestartWith { node, vote_without_tower, change }) => {
-                localnet.restart_with(*node, *vote_without_tower, change)
-            }
             (None, Request::SetIdentity { node, request }) => localnet.set_identity(*node, request),
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),

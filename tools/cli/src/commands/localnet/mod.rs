@@ -26,7 +26,7 @@ use sundog_faults::Order;
 use sundog_localnet::{
     Cluster, Layout, Ledgers, StartArgs,
     console::{
-        control::{self, Request},
+        control::{self, Request, SetupRequest},
         orders,
     },
     directory::{
@@ -265,11 +265,11 @@ fn add(layout: &Layout, called: &Invocation, sol: Option<u64>, setup: &setup::Se
     Cluster::read(&layout.cluster())?;
     let change = setup.change(layout, false)?;
     if let Some(sol) = sol {
-        return staking::add(layout, called, sol, change);
+        return staking::add_with(layout, called, sol, change);
     }
 
-    let request = Request::AddWith { sol: None, change };
-    let node: usize = progress::during("adding a node", || control::ask(layout, &request))?.parse()?;
+    let request = SetupRequest::AddWith { sol: None, change };
+    let node: usize = progress::during("adding a node", || control::ask_for_setup(layout, request))?.parse()?;
     let rpc = &Cluster::read(&layout.cluster())?.nodes[node].rpc;
     say(format_args!("node-{node} was added as an unstaked node; its RPC is {rpc}"));
     Ok(())

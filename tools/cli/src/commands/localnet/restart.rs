@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use sundog_faults::{Act, FaultCommand};
 use sundog_localnet::{
     Cluster, ClusterNode, Layout,
-    console::control::{self, Request},
+    console::control::{self, Request, SetupRequest},
     directory::{kept_plan, setups::SetupChange},
 };
 use sundog_net::client::{Client, Commitment};
@@ -24,13 +24,18 @@ pub(super) fn one(
     vote_without_tower: bool,
     change: &SetupChange,
 ) -> anyhow::Result<String> {
-    // The supervisor of an earlier release knows only the first.
-    let request = if change.is_empty() {
-        Request::Order { line: FaultCommand::Act(node, Act::Restart { vote_without_tower }).to_string() }
-    } else {
-        Request::RestartWith { node, vote_without_tower, change: change.clone() }
-    };
-    progress::during(format!("restarting node-{node}"), || control::ask(layout, &request))
+    progress::during(format!("restarting node-{node}"), || {
+        // The supervisor of an earlier release knows only the first.
+        if change.is_empty() {
+            let line = FaultCommand::Act(node, Act::Restart { vote_without_tower }).to_string();
+            control::ask(layout, &Request::Order { line })
+        } else {
+            control::ask_for_setup(
+                layout,
+                SetupRequest::RestartWith { node, vote_without_tower, change: change.clone() },
+            )
+        }
+    })
 }
 
 /// Restarts all nodes, and lets each vote again before the next goes down.

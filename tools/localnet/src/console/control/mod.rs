@@ -77,10 +77,6 @@ pub enum Request {
     Add,
     /// Add a validator, and delegate to it. The answer is the node's number.
     AddStaked { sol: u64 },
-    /// Add a node with a build or settings of its own, and with a stake or without. The answer is its number.
-    AddWith { sol: Option<u64>, change: SetupChange },
-    /// Start a node again with another build or other settings.
-    RestartWith { node: usize, vote_without_tower: bool, change: SetupChange },
     /// Give a running node another identity.
     SetIdentity { node: usize, request: SetIdentity },
     /// Save the state of all nodes.
@@ -97,7 +93,6 @@ impl Request {
         let verb = match self.clone() {
             Self::Hello | Self::Down | Self::Save { .. } | Self::Restore { .. } => return Ok(None),
             Self::Divert { .. } | Self::AddStaked { .. } | Self::SetIdentity { .. } => return Ok(None),
-            Self::AddWith { .. } | Self::RestartWith { .. } => return Ok(None),
             Self::Order { line } | Self::Undo { line } => return Ok(Some(line.parse()?)),
             Self::Kill { node } => FaultCommand::Act(node, Act::Kill),
             Self::Stop { node } => FaultCommand::Act(node, Act::Stop),
@@ -112,6 +107,35 @@ impl Request {
         };
         Ok(Some(Order { verb, span: None }))
     }
+}
+
+/// A request that gives a node a build or settings of its own. The released [`Request`] cannot gain these variants.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase", tag = "verb")]
+#[non_exhaustive]
+pub enum SetupRequest {
+    /// Add a node, with a stake or without. The answer is its number.
+    AddWith { sol: Option<u64>, change: SetupChange },
+    /// Start a node again.
+    RestartWith { node: usize, vote_without_tower: bool, change: SetupChange },
+}
+
+impl SetupRequest {
+    /// The request for the same action, without the change.
+    const fn action(&self) -> Request {
+        match *self {
+            Self::AddWith { sol: None, .. } => Request::Add,
+            Self::AddWith { sol: Some(sol), .. } => Request::AddStaked { sol },
+            Self::RestartWith { node, .. } => Request::Restart { node },
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum AnyRequest {
+    Plain(Request),
+    Setup(SetupRequest),
 }
 
 /// `control.json`.
@@ -134,7 +158,7 @@ struct ControlFile {
 #[derive(Serialize, Deserialize)]
 struct Envelope {
     token: String,
-    request: Request,
+    request: AnyRequest,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -176,10 +200,19 @@ impl fmt::Display for Restart {
 pub struct PendingRequest {
     /// The request.
     pub request: Request,
+    /// The whole request, if it also changes a node's setup.
+    pub(crate) setup: Option<SetupRequest>,
     stream: TcpStream,
 }
 
 impl PendingRequest {
+    fn new(request: AnyRequest, stream: TcpStream) -> Self {
+        match request {
+            AnyRequest::Plain(request) => Self { request, setup: None, stream },
+            AnyRequest::Setup(setup) => Self { request: setup.action(), setup: Some(setup), stream },
+        }
+    }
+
     /// Sends the answer. It has left when this returns, so the process may end then.
     pub fn answer(self, result: Result<&str, &anyhow::Error>) {
         self.answer_with(result, None);
@@ -223,13 +256,15 @@ fn serve(stream: TcpStream, token: &str, pending: &SyncSender<PendingRequest>) {
         return;
     }
     match serde_json::from_str::<Envelope>(&line) {
-        Ok(Envelope { request: Request::Hello, token: theirs }) if theirs != token => {
+        Ok(Envelope { request: hello @ AnyRequest::Plain(Request::Hello), token: theirs }) if theirs != token => {
             let problem = Problem::new(Code::NotRunning).text(compat::OTHER_LOCALNET);
-            PendingRequest { request: Request::Hello, stream }.answer(Err(&problem.into()));
+            PendingRequest::new(hello, stream).answer(Err(&problem.into()));
         }
-        Ok(Envelope { request: Request::Hello, .. }) => reply(&stream, &Outcome { ok: true, message: "hello".into() }),
+        Ok(Envelope { request: AnyRequest::Plain(Request::Hello), .. }) => {
+            reply(&stream, &Outcome { ok: true, message: "hello".into() })
+        }
         Ok(envelope) if envelope.token == token => {
-            let _ = pending.send(PendingRequest { request: envelope.request, stream });
+            let _ = pending.send(PendingRequest::new(envelope.request, stream));
         }
         _ => {
             let message = "wrong token: control.json belongs to another run".into();
@@ -248,7 +283,7 @@ fn reply(mut stream: &TcpStream, answer: &impl Serialize) {
 pub fn answers(layout: &Layout) -> bool {
     // Any other answer will do: an older version does not know this request.
     let is_ours = |answer: Response| answer.problem.is_none() && !compat::is_from_other_localnet(&answer);
-    read(layout).is_ok_and(|file| exchange(file, &Request::Hello, HELLO_WAIT).is_ok_and(is_ours))
+    read(layout).is_ok_and(|file| exchange(file, AnyRequest::Plain(Request::Hello), HELLO_WAIT).is_ok_and(is_ours))
 }
 
 /// Whether the localnet's processes have all gone. After a kill or a power cut, its files still name their ports, which
@@ -322,21 +357,28 @@ pub fn recorded_page(layout: &Layout) -> anyhow::Result<Remote> {
 
 /// Asks the process that runs the cluster.
 pub fn ask(layout: &Layout, request: &Request) -> anyhow::Result<String> {
-    Ok(send(layout, request)?.outcome.message)
+    Ok(send(layout, AnyRequest::Plain(request.clone()))?.outcome.message)
+}
+
+/// Asks it to start a node with another build or other settings.
+pub fn ask_for_setup(layout: &Layout, request: SetupRequest) -> anyhow::Result<String> {
+    Ok(send(layout, AnyRequest::Setup(request))?.outcome.message)
 }
 
 /// Asks it to restart the cluster with a hard fork.
 pub fn hard_fork(layout: &Layout, slot: Option<u64>) -> anyhow::Result<Restart> {
-    let response = send(layout, &Request::HardFork { slot })?;
+    let response = send(layout, AnyRequest::Plain(Request::HardFork { slot }))?;
     Ok(response.restart.unwrap_or_else(|| compat::restart_in(&response.outcome.message)))
 }
 
-fn send(layout: &Layout, request: &Request) -> anyhow::Result<Response> {
+fn send(layout: &Layout, request: AnyRequest) -> anyhow::Result<Response> {
     ensure!(!has_ended(layout), absent(layout));
 
     let is_slow = matches!(
         request,
-        Request::Save { .. } | Request::Restore { .. } | Request::HardFork { .. } | Request::SetIdentity { .. }
+        AnyRequest::Plain(
+            Request::Save { .. } | Request::Restore { .. } | Request::HardFork { .. } | Request::SetIdentity { .. }
+        )
     );
     // A suspended localnet is reported after the usual time.
     let wait = if is_slow && answers(layout) { LEDGERS_WAIT } else { WAIT };
@@ -367,11 +409,10 @@ enum Unanswered {
     Silent,
 }
 
-fn exchange(file: ControlFile, request: &Request, wait: Duration) -> Result<Response, Unanswered> {
+fn exchange(file: ControlFile, request: AnyRequest, wait: Duration) -> Result<Response, Unanswered> {
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, file.port));
     let mut stream = TcpStream::connect_timeout(&address, HELLO_WAIT).map_err(Unanswered::Absent)?;
-    let mut text =
-        serde_json::to_vec(&Envelope { token: file.token, request: request.clone() }).expect("it serialises");
+    let mut text = serde_json::to_vec(&Envelope { token: file.token, request }).expect("it serialises");
     text.push(b'\n');
     let mut line = String::new();
     let read = stream

@@ -191,8 +191,7 @@ impl<'a> Session<'a> {
             (None, Request::Down) => "stop".to_owned(),
             (None, Request::Save { .. }) => "save".to_owned(),
             (None, Request::Restore { .. }) => "restore".to_owned(),
-            (None, Request::AddStaked { .. } | Request::AddWith { .. }) => "add".to_owned(),
-            (None, Request::RestartWith { .. }) => "restart".to_owned(),
+            (None, Request::AddStaked { .. }) => "add".to_owned(),
             (None, Request::SetIdentity { .. }) => "set-identity".to_owned(),
             (None, _) => bail!("only a localnet can do that"),
         };

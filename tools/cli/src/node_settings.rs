@@ -10,7 +10,7 @@ use sundog_terminal::invocation::{meant, parse};
 /// The kinds of value that name nothing outside the node: no file, host or key.
 const PLAIN_VALUES: [&str; 8] = ["BOOL", "BYTES", "COUNT", "FORMAT", "MIB", "SHREDS", "SLOTS", "VERSION"];
 
-/// Who will read the settings, and where they come from.
+/// Where settings come from, and which build will read them.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// The command line, for this build.

@@ -50,7 +50,7 @@ pub(crate) enum Duty {
     Reads,
 }
 
-/// Who checks on a transaction that a call has only submitted.
+/// The code that checks on a transaction that a call has only submitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Follower {
     Nobody,

@@ -81,7 +81,8 @@ fn shorter_slots_reach_a_node_that_joins_from_a_snapshot_and_outlast_a_resume() 
     let said = localnet.ask(&["activate-feature", "reduce_slot_time_to_200ms", "--travel"]);
     assert!(said.contains("slots take 200 ms"), "{said}");
 
-    let activated = integer(&gate(&localnet, RENT_GATE)["activation"]["slot"]);
+    // These clients see ledger slots. The command has waited for finality, so both gates are active in this one.
+    let activated = localnet.slot(0, "finalized");
     // A root is offered 150 blocks after it was saved.
     for later in [125, 250] {
         until("a later snapshot is offered", || localnet.slot(0, "finalized") > activated + later);

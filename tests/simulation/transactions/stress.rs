@@ -95,11 +95,11 @@ fn a_node_that_was_down_for_longer_than_its_peers_keep_blocks_rejoins() {
     }
 }
 
-/// In the first, the connected stake splits into two forks of 36%. In the second, stalls let a minority vote deep.
+/// In the first two, the connected stake splits into tied forks. In the last, stalls let a minority vote deep.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn split_votes_do_not_use_up_a_short_leader_schedule() {
-    for seed in [9_382, 9_429] {
+    for seed in [13_570, 18_027, 9_429] {
         assert_eq!(stress::run(&Plan::draw(seed)).violations, [], "seed {seed}");
     }
 }
@@ -107,7 +107,7 @@ fn split_votes_do_not_use_up_a_short_leader_schedule() {
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn a_leader_that_is_behind_keeps_a_bundle_with_a_newer_blockhash() {
-    passes(&Plan::draw(9_516));
+    passes(&Plan::draw(1_459));
 }
 
 /// While node 2 catches up, it leads slot 96, which the cluster skipped, and votes for it after slot 101.
@@ -140,11 +140,11 @@ fn a_stranded_validator_that_finality_needs_finds_the_right_ancestors() {
 
 /// In the first two, a slow hasher used to restart its recorder for every slot that a lone fork had passed. In the third,
 /// a stranded node hears only the last votes of a cluster that has run out of leader slots. The fourth leaves a purged vote.
-/// In the fifth, one outage used to extend the timeouts for minutes. In the last, a node that does not vote hid a tie.
+/// In the last, one outage used to extend the timeouts for minutes.
 #[test]
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn the_halts_that_all_faults_have_found_stay_fixed() {
-    for seed in [2_254, 2_284, 2_143, 1_112, 3_052, 4_252] {
+    for seed in [2_254, 2_284, 2_143, 1_112, 3_052] {
         assert_eq!(stress::run(&stress::draw_all_faults(seed, false)).violations, [], "seed {seed}");
     }
 }

@@ -84,6 +84,38 @@ fn stake_of(voters: &[(Slot, u64)]) -> u128 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fixture::{Fixture, empty_block};
+
+    /// Whether these last votes, with their percentages of the stake, are tied for a node that builds on slot 1.
+    /// Slots 1, 2 and 3 are children of the root, and slot 4 is a child of slot 2.
+    fn are_tied(votes: &[(u64, u64)]) -> bool {
+        let mut fixture = Fixture::new(&[1_000]);
+        for (slot, parent) in [(1, 0), (2, 0), (3, 0), (4, 2)] {
+            assert!(fixture.forks.insert(empty_block(&fixture.forks, slot, parent)));
+        }
+        let voters = votes.iter().map(|&(slot, stake)| (Slot::new(slot), stake)).collect();
+        is_tied(Slot::new(1), voters, 100, &fixture.chain())
+    }
+
+    #[test]
+    fn two_forks_are_tied_while_neither_has_more_than_38_percent() {
+        assert!(are_tied(&[(1, 38), (2, 38)]));
+        assert!(are_tied(&[(1, 36), (2, 18), (4, 18)]));
+
+        assert!(!are_tied(&[(1, 39), (2, 36)]));
+        assert!(!are_tied(&[(1, 36), (2, 39)]));
+        assert!(!are_tied(&[(1, 36)]));
+    }
+
+    #[test]
+    fn three_forks_are_not_tied() {
+        assert!(!are_tied(&[(1, 36), (2, 18), (3, 18)]));
+    }
+
+    #[test]
+    fn a_vote_at_the_root_does_not_hide_a_tie() {
+        assert!(are_tied(&[(0, 28), (1, 36), (2, 36)]));
+    }
 
     #[test]
     fn a_full_table_refuses_new_nodes_and_still_updates_known_ones() {

@@ -212,6 +212,17 @@ fn leaders_and_voters_resume_when_the_protocol_allows_it() {
     }
 }
 
+/// The others abstain until node-0 votes again, and their lockouts are too short to give it a switch proof.
+#[test]
+fn restarting_a_node_that_diverged_in_the_first_slots_ends_the_halt() {
+    let mut scenario: Scenario =
+        include_str!("../../fixtures/scenarios/diverge-0-early-restart.toml").parse().expect("a scenario");
+    for seed in sample(3, [52, 63, 70, 75, 94, 99]) {
+        scenario.sim.seed = seed;
+        assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None, "seed {seed}");
+    }
+}
+
 #[test]
 fn a_scenario_that_halts_reports_the_cause_and_the_fix() {
     let scenario: Scenario =

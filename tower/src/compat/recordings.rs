@@ -9,6 +9,7 @@ const V2_RULES: LivenessRules = LivenessRules {
     restores_votes: false,
     infers_leaders_block_id: false,
     forgets_pruned_ancestors: false,
+    replaces_mismatched_votes: false,
     keeps_lockouts_short: false,
 };
 
@@ -17,6 +18,7 @@ impl Consensus {
     pub const fn replay_v7_recording(&mut self) {
         self.liveness.infers_leaders_block_id = false;
         self.liveness.forgets_pruned_ancestors = false;
+        self.liveness.replaces_mismatched_votes = false;
     }
 
     /// Decides like the release that wrote version 5 recordings. A live node must never call this.

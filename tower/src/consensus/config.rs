@@ -62,6 +62,8 @@ pub(crate) struct LivenessRules {
     pub(crate) infers_leaders_block_id: bool,
     /// Once the root has left the fork of a purged vote, every fork counts toward a switch proof.
     pub(crate) forgets_pruned_ancestors: bool,
+    /// A last vote with a wrong bank hash is replaced by one for the tip of its fork, if we have no switch proof.
+    pub(crate) replaces_mismatched_votes: bool,
     /// The vote threshold applies earlier. It is off until the node runs short of leader slots.
     pub(crate) keeps_lockouts_short: bool,
 }
@@ -74,6 +76,7 @@ impl LivenessRules {
         restores_votes: true,
         infers_leaders_block_id: true,
         forgets_pruned_ancestors: true,
+        replaces_mismatched_votes: true,
         keeps_lockouts_short: false,
     };
 }

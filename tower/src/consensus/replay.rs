@@ -229,6 +229,7 @@ impl Consensus {
         detector.check_bank_hashes(&evidence, out);
 
         let selection = select_vote_and_reset_forks(&View {
+            identity: self.voting.identity(),
             progress: &self.progress,
             gossip_votes: &self.gossip_votes,
             tower: self.voting.tower(),

@@ -12,10 +12,11 @@ use crate::switch::{self, Switch};
 use crate::{Abstain, Decision, Reset, Tower, Verdict};
 use crate::{fork_choice::BlockKey, vote_history::VoteHistory};
 use std::{cell::LazyCell, cmp::Reverse, collections::BTreeSet};
-use sundog_types::Slot;
+use sundog_types::{Hash, Pubkey, Slot};
 
 /// Everything that the rules may read.
 pub(super) struct View<'a> {
+    pub(super) identity: Pubkey,
     pub(super) progress: &'a ProgressMap,
     pub(super) gossip_votes: &'a LatestGossipVotes,
     pub(super) tower: &'a Tower,
@@ -45,7 +46,7 @@ pub(super) fn select_vote_and_reset_forks(view: &View<'_>) -> Selection {
     let switch = last_vote.map_or(Switch::SameFork, |vote| check_switch(view, vote, heaviest.0));
     let (build_on, reset) = select_reset_fork(view, last_vote, heaviest, switch);
 
-    let is_super_refresh = last_vote.is_some_and(|vote| needs_super_refresh(view, vote.slot, build_on.0, reset));
+    let is_super_refresh = last_vote.is_some_and(|vote| needs_super_refresh(view, vote, build_on.0, reset));
     let (candidate, proof) = if is_super_refresh { (build_on.0, Switch::SameFork) } else { (heaviest.0, switch) };
     let vote = select_vote(view, candidate, proof);
 
@@ -125,7 +126,8 @@ fn select_reset_fork(view: &View<'_>, vote: Option<LastVote>, heaviest: BlockKey
             None => (heaviest, Reset::Switched),
         },
         // We cannot leave our fork, so we extend it. Otherwise the votes for it would have no block to land in.
-        Switch::Failed { .. } => match vote.and_then(|vote| view.progress.fork_choice().get(&vote.block?)) {
+        Switch::Failed { .. } => match vote.and_then(|vote| view.progress.fork_choice().get(&voted_block(view, vote)?))
+        {
             Some(our_fork) if our_fork.is_candidate() => (our_fork.best, Reset::OwnFork),
             Some(our_fork) => (our_fork.deepest, Reset::Deepest),
             // Agave does not reset in this case, but building a block violates no lockout.
@@ -134,14 +136,39 @@ fn select_reset_fork(view: &View<'_>, vote: Option<LastVote>, heaviest: BlockKey
     }
 }
 
-/// Whether we are stuck on our fork with a vote that is too old to land, even if refreshed. We then vote for the fork's
-/// tip, which extends none of our lockouts (protocol/votes.md#held-back). See Agave's `last_vote_able_to_land`.
-fn needs_super_refresh(view: &View<'_>, last_vote: Slot, tip: Slot, reset: Reset) -> bool {
-    let is_stuck_on_duplicate = reset == Reset::Deepest && view.liveness.super_refreshes_on_duplicates;
+/// The block of our last vote. After a bank hash mismatch and a restart, it has another bank hash than the vote.
+fn voted_block(view: &View<'_>, last_vote: LastVote) -> Option<BlockKey> {
+    if last_vote.block.is_some() || !view.liveness.replaces_mismatched_votes {
+        return last_vote.block;
+    }
 
+    let stats = view.progress.forks().get(last_vote.slot)?;
+    let block = (last_vote.slot, stats.bank_hash);
+    let is_candidate = view.progress.fork_choice().get(&block)?.is_candidate();
+
+    // Our vote for a block of our own has no block ID, but we sign only one block for a slot.
+    let voted_id = view.tower.last_vote()?.block_id;
+    let is_same_block = if voted_id == Hash::default() {
+        stats.leader == view.identity && view.purged_vote.is_none()
+    } else {
+        voted_id == stats.block_id
+    };
+    (is_same_block && is_candidate).then_some(block)
+}
+
+/// Whether we are stuck on our fork with a vote that cannot land, even if refreshed. We then vote for the fork's tip
+/// (protocol/votes.md#held-back). See Agave's `last_vote_able_to_land`.
+fn needs_super_refresh(view: &View<'_>, last_vote: LastVote, tip: Slot, reset: Reset) -> bool {
+    // The vote has a wrong bank hash. Validators that saw it abstain until we vote again, so no proof would ever come.
+    if reset == Reset::OwnFork && last_vote.block.is_none() {
+        return true;
+    }
+
+    // The vote is too old, so a vote for the tip extends none of our lockouts.
+    let is_stuck_on_duplicate = reset == Reset::Deepest && view.liveness.super_refreshes_on_duplicates;
     (reset == Reset::OwnFork || is_stuck_on_duplicate)
-        && view.progress.blocks_between(last_vote, tip) > SLOT_HASHES_MAX
-        && view.progress.my_latest_landed_vote(tip).is_some_and(|landed| landed < last_vote)
+        && view.progress.blocks_between(last_vote.slot, tip) > SLOT_HASHES_MAX
+        && view.progress.my_latest_landed_vote(tip).is_some_and(|landed| landed < last_vote.slot)
 }
 
 fn select_vote(view: &View<'_>, candidate: Slot, switch: Switch) -> Verdict {
@@ -202,19 +229,30 @@ fn check_vote(view: &View<'_>, slot: Slot, stats: &ForkStats, switch: Switch) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::consensus::samples::{T0, account, block, chain, key, progress, slot, tower};
+    use crate::consensus::samples::{OTHER_HASH, T0, account, block, chain, key, progress, slot, tower};
+    use crate::{Block, tower::Ballot};
 
     /// Applies the rules after our `votes`, while the `others` gossip votes for the heaviest block. No stake is in fork
     /// choice, so the fork that starts with the lowest slot is the heaviest.
     fn select(progress: &ProgressMap, votes: &[u64], others: &[u8], purged_vote: Option<&PurgedVote>) -> Decision {
+        select_with_tower(progress, &tower(votes), others, purged_vote)
+    }
+
+    fn select_with_tower(
+        progress: &ProgressMap,
+        tower: &Tower,
+        others: &[u8],
+        purged_vote: Option<&PurgedVote>,
+    ) -> Decision {
         let mut gossip_votes = LatestGossipVotes::default();
         for validator in others {
             gossip_votes.record(account(*validator), progress.fork_choice().best_overall());
         }
         let view = View {
+            identity: account(0),
             progress,
             gossip_votes: &gossip_votes,
-            tower: &tower(votes),
+            tower,
             history: &VoteHistory::default(),
             purged_vote,
             is_saving: false,
@@ -274,6 +312,54 @@ mod tests {
         let purged = PurgedVote { slot: slot(3), ancestors: [slot(2)].into(), duplicate: slot(3), is_proven: false };
         let switch = |others: &[u8]| select(&progress(&[(1, 0), (9, 1)]), &[3], others, Some(&purged)).switch;
         assert_eq!([switch(&[1]), switch(&[1, 3])], [Switch::Failed { stake: 38, total: 100 }, Switch::Proven]);
+    }
+
+    /// A tower whose only vote is for slot 2, with a bank hash that we no longer compute.
+    fn mismatched_tower(block_id: Hash) -> Tower {
+        let mut tower = Tower::new(Slot::ZERO);
+        tower.cast(account(0), Ballot { slot: slot(2), hash: OTHER_HASH, block_id, switch: false }, 0);
+        tower
+    }
+
+    #[test]
+    fn a_vote_with_a_wrong_bank_hash_is_replaced_by_one_for_the_tip_of_its_fork() {
+        let tower = mismatched_tower(key(2).1);
+
+        let one_fork = select_with_tower(&chain(3), &tower, &[], None);
+        assert_eq!((one_fork.vote, one_fork.build_on), (Verdict::Vote(slot(3)), key(3)));
+
+        let two_forks = select_with_tower(&progress(&[(1, 0), (2, 0), (3, 2), (9, 1)]), &tower, &[], None);
+        assert_eq!((two_forks.best, two_forks.vote, two_forks.build_on), (key(9), Verdict::Vote(slot(3)), key(3)));
+    }
+
+    #[test]
+    fn a_vote_for_another_version_of_a_block_still_needs_a_switch_proof() {
+        let decision = select_with_tower(&chain(3), &mismatched_tower(OTHER_HASH), &[], None);
+        assert_eq!(decision.vote, Verdict::Abstain(Abstain::Switch { stake: 0, total: 100 }));
+    }
+
+    #[test]
+    fn a_mismatched_vote_without_a_block_id_is_replaced_only_if_the_block_is_our_only_one_for_its_slot() {
+        let tower = mismatched_tower(Hash::default());
+        let led_by = |leader| {
+            let mut progress = chain(1);
+            for block in [Block { leader, ..block(2, 1) }, block(3, 2)] {
+                progress.insert(T0, &block, Some(account(0)));
+            }
+            progress
+        };
+        let no_proof = Verdict::Abstain(Abstain::Switch { stake: 0, total: 100 });
+
+        assert_eq!(select_with_tower(&led_by(account(0)), &tower, &[], None).vote, Verdict::Vote(slot(3)));
+        assert_eq!(select_with_tower(&led_by(account(1)), &tower, &[], None).vote, no_proof);
+
+        let ancestors = [0, 1].map(slot).into();
+        let purged = PurgedVote { slot: slot(2), ancestors, duplicate: slot(2), is_proven: false };
+        assert_eq!(select_with_tower(&led_by(account(0)), &tower, &[], Some(&purged)).vote, no_proof);
+
+        let mut duplicate = led_by(account(0));
+        duplicate.mark_duplicate(key(2));
+        assert_eq!(select_with_tower(&duplicate, &tower, &[], None).reset, Reset::Stray);
     }
 
     #[test]

@@ -51,6 +51,10 @@ impl Voting {
         Self { vote_account, signer, tower, history, root_fork, durable_root, pending: None, last_save_id: 0, refresh }
     }
 
+    pub(super) fn identity(&self) -> Pubkey {
+        self.signer.identity()
+    }
+
     pub(super) fn vote_account(&self) -> Option<Pubkey> {
         self.vote_account
     }

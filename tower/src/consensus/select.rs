@@ -146,10 +146,11 @@ fn voted_block(view: &View<'_>, last_vote: LastVote) -> Option<BlockKey> {
     let block = (last_vote.slot, stats.bank_hash);
     let is_candidate = view.progress.fork_choice().get(&block)?.is_candidate();
 
-    // Our vote for a block of our own has no block ID, but we sign only one block for a slot.
+    // Our vote for a block of our own has no block ID, but we sign only one block for a slot. One that we have produced
+    // since the restart is newer than the vote.
     let voted_id = view.tower.last_vote()?.block_id;
     let is_same_block = if voted_id == Hash::default() {
-        stats.leader == view.identity && view.purged_vote.is_none()
+        stats.leader == view.identity && !stats.is_our_block && view.purged_vote.is_none()
     } else {
         voted_id == stats.block_id
     };
@@ -341,17 +342,21 @@ mod tests {
     #[test]
     fn a_mismatched_vote_without_a_block_id_is_replaced_only_if_the_block_is_our_only_one_for_its_slot() {
         let tower = mismatched_tower(Hash::default());
-        let led_by = |leader| {
+        let tree_with = |voted: Block| {
             let mut progress = chain(1);
-            for block in [Block { leader, ..block(2, 1) }, block(3, 2)] {
+            for block in [voted, block(3, 2)] {
                 progress.insert(T0, &block, Some(account(0)));
             }
             progress
         };
+        let led_by = |leader| tree_with(Block { leader, ..block(2, 1) });
         let no_proof = Verdict::Abstain(Abstain::Switch { stake: 0, total: 100 });
 
         assert_eq!(select_with_tower(&led_by(account(0)), &tower, &[], None).vote, Verdict::Vote(slot(3)));
         assert_eq!(select_with_tower(&led_by(account(1)), &tower, &[], None).vote, no_proof);
+
+        let produced_again = tree_with(Block { leader: account(0), mine: true, ..block(2, 1) });
+        assert_eq!(select_with_tower(&produced_again, &tower, &[], None).vote, no_proof);
 
         let ancestors = [0, 1].map(slot).into();
         let purged = PurgedVote { slot: slot(2), ancestors, duplicate: slot(2), is_proven: false };

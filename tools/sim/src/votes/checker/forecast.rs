@@ -143,12 +143,13 @@ impl Forecast {
         view.excluded.retain(|block| !self.chain.tree.descends(confirmed, *block));
     }
 
-    /// By block: the stake whose landed votes are for it or a descendant.
+    /// By block: the stake whose landed votes are for it or a descendant. A vote has the stake of its own epoch, as in
+    /// Agave's `HeaviestSubtreeForkChoice::generate_update_operations`.
     fn weights(&self, view: &View) -> Vec<u64> {
         let mut weights = vec![0; self.chain.tree.all().len()];
         for (voter, block) in view.landed.iter().enumerate() {
             if let Some(block) = *block {
-                weights[block] += self.chain.stake(Voters::from_iter([voter]), self.slot).0;
+                weights[block] += self.chain.stake(Voters::from_iter([voter]), self.chain.slot(block)).0;
             }
         }
         for &block in view.replayed.iter().rev().filter(|block| **block != view.root) {

@@ -221,6 +221,16 @@ mod tests {
     }
 
     #[test]
+    fn new_stake_makes_a_fork_heavier_only_through_a_vote_in_its_epoch() {
+        let halt = |block| {
+            let mut checker = cluster([36, 37, 0, 27], &[(1, 0), (2, 0), (10, 1)], &[(0, block), (1, 2)]);
+            checker.epoch(Slot::new(10), vec![60, 37, 0, 27]);
+            checker.halt_cause()
+        };
+        assert_eq!([1, 10].map(halt), [Some(HaltCause::Divided), None]);
+    }
+
+    #[test]
     fn a_duplicate_halts_the_cluster_unless_52_percent_confirm_or_38_are_free() {
         let halt = |stakes| cluster(stakes, &[(1, 0), (2, 1), (102, 1)], &[(0, 2), (1, 102), (2, 1)]).halt_cause();
         assert_eq!(halt([52, 48, 0, 0]), Some(HaltCause::Versions));

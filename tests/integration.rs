@@ -1,4 +1,4 @@
-//! The validator's main job, with one test for each mechanism. Start reading here.
+//! The validator's main job, with a test or two for each mechanism. Start reading here.
 //!
 //! ```sh
 //! cargo test --release --test integration
@@ -13,10 +13,11 @@ use serde_json::json;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeSet, time::Duration};
-use sundog_gulfstream::{Source, Step};
-use sundog_poh::Chain;
+use sundog_gulfstream::{DropReason, Source, Step};
+use sundog_poh::{Chain, EntryFault, verify_entries};
+use sundog_sim::{World, WorldConfig};
 use sundog_tests::program::{Localnet, until};
-use sundog_turbine::{Codec, FecSet, RecoverError, Shredder};
+use sundog_turbine::{FecSet, RecoverError, Shredder, recover};
 use sundog_types::{
     Hash, Pubkey, ShredIndex, Slot,
     entry::{self, Entry},
@@ -25,7 +26,6 @@ use sundog_types::{
     sign::Identity,
     transaction::encode_transaction,
 };
-use sundog_validator::sim::{World, WorldConfig};
 
 const NODES: [usize; 3] = [0, 1, 2];
 const PARENT_HASH: Hash = Hash::new_from_array([4; 32]);
@@ -56,9 +56,9 @@ fn turbine_recovers_a_block_from_any_32_of_its_64_shreds() {
 
     for seed in 0..200 {
         let mut shreds = random_shreds(&set, 32, seed);
-        assert!(matches!(Codec::new().recover(&shreds[..31]), Err(RecoverError::TooFew(31))), "seed {seed}");
+        assert!(matches!(recover(&shreds[..31]), Err(RecoverError::TooFew(31))), "seed {seed}");
 
-        shreds.extend(Codec::new().recover(&shreds).expect("32 shreds are enough"));
+        shreds.extend(recover(&shreds).expect("32 shreds are enough"));
         shreds.retain(|shred| shred.kind() == Kind::Data);
         shreds.sort_by_key(|shred| shred.index());
         assert!(shreds.iter().map(Shred::payload).eq(set.data.iter().map(Shred::payload)), "seed {seed}");
@@ -73,7 +73,35 @@ fn turbine_recovers_a_block_from_any_32_of_its_64_shreds() {
 #[test]
 fn poh_entries_verify_from_the_parent_hash() {
     let entries = record_transfers(PARENT_HASH);
-    assert!(sundog_poh::verify_entries(PARENT_HASH, &entries, u64::MAX).is_ok());
+    assert!(verify_entries(PARENT_HASH, &entries, u64::MAX).is_ok());
+}
+
+/// Each hash depends on all that came before it, so nobody can change, drop or reorder entries afterward.
+#[test]
+fn poh_entries_that_were_tampered_with_are_rejected() {
+    let verify_after = |tamper: fn(&mut Vec<Entry>)| {
+        let mut entries = record_transfers(PARENT_HASH);
+        tamper(&mut entries);
+        verify_entries(PARENT_HASH, &entries, u64::MAX)
+    };
+    let breaks_at = |index| Err(EntryFault::InvalidEntryHash { index });
+
+    // Even entries have a transfer, and odd ones are ticks.
+    assert_eq!(verify_after(|entries| entries[10].transactions = entries[12].transactions.clone()), breaks_at(10));
+    assert_eq!(verify_after(|entries| entries[10].transactions.clear()), breaks_at(10));
+    assert_eq!(verify_after(|entries| entries.swap(10, 12)), breaks_at(10));
+    assert_eq!(verify_after(|entries| drop(entries.remove(10))), breaks_at(10));
+    assert_eq!(verify_after(|entries| entries[11].num_hashes += 1), breaks_at(11));
+    assert_eq!(verify_after(|entries| entries[79].hash = Hash::default()), breaks_at(79));
+
+    let entries = record_transfers(PARENT_HASH);
+    assert_eq!(verify_entries(Hash::default(), &entries, u64::MAX), breaks_at(0), "another parent");
+
+    // A leader cannot make its followers compute more hashes than a block may have: here, 40 ticks of 8.
+    assert_eq!(
+        verify_entries(PARENT_HASH, &entries, 319),
+        Err(EntryFault::TooManyHashes { claimed: 320, allowed: 319 })
+    );
 }
 
 /// Every node derives the same leader schedule from the stakes, and each leader gets four slots in a row.
@@ -103,10 +131,10 @@ fn tower_bft_consensus_votes_finalize_one_chain() {
     run_until(&mut world, "every node roots slot 20", |world| world.rooted_everywhere() >= Slot::new(20));
 
     for host in &world.hosts {
-        assert!(host.voted.len() >= 40 && host.finalized >= Slot::new(16));
-        for vote in &host.votes {
+        assert!(host.observed.voted.len() >= 40 && host.observed.finalized >= Slot::new(16));
+        for vote in &host.observed.votes {
             let slot = Slot::new(vote.last_slot().expect("a vote has a slot"));
-            let mut bank_hashes = world.hosts.iter().filter_map(|other| other.blocks.get(&slot));
+            let mut bank_hashes = world.hosts.iter().filter_map(|other| other.observed.blocks.get(&slot));
             assert!(bank_hashes.all(|hash| *hash == vote.hash), "the nodes disagree on slot {slot}");
         }
     }
@@ -122,10 +150,10 @@ fn tower_bft_consensus_confirms_nothing_with_half_of_the_stake() {
     // Node 0 has half of the stake. Its last votes still land after it has died.
     world.kill(0);
     run_for_seconds(&mut world, 2);
-    let (confirmed, votes) = (view(&world, 1).confirmed.slot(), world.hosts[1].voted.len());
+    let (confirmed, votes) = (view(&world, 1).confirmed.slot(), world.hosts[1].observed.voted.len());
 
     run_for_seconds(&mut world, 10);
-    assert!(world.hosts[1].voted.len() > votes, "the others keep voting");
+    assert!(world.hosts[1].observed.voted.len() > votes, "the others keep voting");
     assert_eq!(view(&world, 1).confirmed.slot(), confirmed, "but their votes confirm nothing");
 }
 
@@ -142,7 +170,7 @@ fn gulf_stream_forwards_a_transaction_to_the_leader() {
     let (recipient, lamports) = (Pubkey::new_from_array([7; 32]), 1_000_000_000);
     let blockhash = view(&world, rpc_node).confirmed.last_blockhash();
     let transfer = payments::transfer(&World::faucet(world.config.seed), &recipient, lamports, blockhash);
-    world.start_film();
+    world.start_journal();
     world.submit(rpc_node, vec![encode_transaction(&transfer).into()]);
     run_until(&mut world, "every node confirms the transfer", |world| {
         NODES.iter().all(|node| view(world, *node).confirmed.balance(&recipient) == lamports)
@@ -153,6 +181,36 @@ fn gulf_stream_forwards_a_transaction_to_the_leader() {
     assert!(steps(rpc_node).contains(&Step::Forwarded(identity(&world, leader))));
     assert!(steps(leader).contains(&Step::Received(Source::Forwarded(identity(&world, rpc_node)))));
     assert!(steps(leader).iter().any(|step| matches!(step, Step::Executed(_))));
+}
+
+/// A transfer that its payer did not sign moves no money, whether or not the nodes have cached the payer's key.
+#[test]
+fn gulf_stream_drops_a_transaction_with_a_forged_signature() {
+    let mut world = cluster(4);
+    run_until(&mut world, "node 0 roots a block", |world| view(world, 0).root > Slot::ZERO);
+    world.start_journal();
+
+    let (faucet, lamports) = (World::faucet(world.config.seed), 1_000_000_000);
+    let thief = Keypair::new_from_array([8; 32]);
+
+    // The faucet's key is new to the nodes in the first round, and cached in the second.
+    for round in 1..=2 {
+        let recipient = Pubkey::new_from_array([round; 32]);
+        let blockhash = view(&world, 0).confirmed.last_blockhash();
+        let honest = payments::transfer(&faucet, &recipient, lamports, blockhash);
+        let mut forged = payments::transfer(&faucet, &thief.pubkey(), lamports, blockhash);
+        forged.signatures[0] = thief.sign_message(&forged.message.serialize());
+
+        world.submit(0, vec![encode_transaction(&forged).into()]);
+        run_for_seconds(&mut world, 2);
+        world.submit(0, vec![encode_transaction(&honest).into()]);
+        run_until(&mut world, "the honest transfer lands", |world| view(world, 0).confirmed.balance(&recipient) > 0);
+
+        assert_eq!(view(&world, 0).confirmed.balance(&thief.pubkey()), 0, "round {round}");
+        let marks = world.take_marks();
+        let mut steps = marks.of(0, &forged.signatures[0]).into_iter().map(|mark| mark.step);
+        assert!(steps.any(|step| step == Step::Dropped(DropReason::BadSignature)), "round {round}");
+    }
 }
 
 /// The same mechanisms work together over real sockets, while every link drops a tenth of Turbine's packets.
@@ -241,7 +299,7 @@ fn run_for_seconds(world: &mut World, seconds: u64) {
 
 /// The state that a node shows to its RPC clients.
 fn view(world: &World, node: usize) -> &sundog_node::View {
-    world.hosts[node].view.as_ref().expect("a node publishes a view when it starts")
+    world.hosts[node].observed.view.as_ref().expect("a node publishes a view when it starts")
 }
 
 fn identity(world: &World, node: usize) -> Pubkey {

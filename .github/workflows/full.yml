@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [slow, combinations, clients, surfpool, searches, mutants, api, deny, macos, arm, kubernetes, stranger]
+        part: [slow, combinations, clients, surfpool, searches, mutants, deny, macos, arm, kubernetes, stranger]
     runs-on: ubuntu-24.04
     timeout-minutes: 300
     steps:

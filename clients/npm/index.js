@@ -8,7 +8,6 @@ const { writeFile } = require('node:fs/promises');
 const { tmpdir } = require('node:os');
 const { join, resolve } = require('node:path');
 const { setTimeout: sleep } = require('node:timers/promises');
-const { isOldAndReady } = require('./compat.js');
 const { LocalnetError, codedError, commandError } = require('./error.js');
 const { Events, Tail } = require('./events.js');
 const { FaultCommands, settingFlags, toFlags } = require('./faults.js');
@@ -328,7 +327,7 @@ class Localnet extends FaultCommands {
 
   async #ready() {
     const deadline = Date.now() + this.#timeoutMs;
-    while (!this.#events.has('ready') && !isOldAndReady(this.#events, this.#log.text())) {
+    while (!this.#events.has('ready')) {
       if (!this.#isRunning) throw this.#failed('the localnet did not start');
       if (Date.now() > deadline) throw this.#failed(`the localnet was not ready within ${this.#timeoutMs / 1000} s`);
       await sleep(ASK_EVERY_MS);

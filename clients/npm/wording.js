@@ -29,7 +29,6 @@ const METHODS = new Map([
   ['save', 'save'],
   ['restore', 'restore'],
   ['status', 'status'],
-  ['down', 'stop'],
 ]);
 
 /**
@@ -59,6 +58,8 @@ function nameOf({ flag, command }, options) {
   if (command === undefined) return undefined;
 
   const [verb, ...values] = command;
+  // Without a node, the command stops the whole localnet.
+  if (verb === 'stop' && values.length === 0) return 'stop()';
   const quoted = command.map((word) => `'${word}'`);
   if (!METHODS.has(verb)) return `order(${quoted.join(', ')})`;
   const isNamed = verb === 'save' || verb === 'restore';

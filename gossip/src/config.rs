@@ -55,7 +55,7 @@ pub struct GossipConfig {
     pub round_every: Duration,
     /// How often we pull from a peer, unless pulls bring nothing. At least `round_every`.
     pub pull_every: Duration,
-    /// The same for the first [`YOUNG_FOR`], when nearly everything is still unknown.
+    /// The same for the first `YOUNG_FOR`, when nearly everything is still unknown.
     pub pull_every_young: Duration,
     /// How often our contact info is renewed and one peer of the active set is replaced.
     pub refresh_every: Duration,
@@ -66,7 +66,7 @@ pub struct GossipConfig {
 }
 
 /// How long after its start a node pulls more often.
-pub const YOUNG_FOR: Duration = Duration::from_secs(5);
+pub(crate) const YOUNG_FOR: Duration = Duration::from_secs(5);
 
 /// A setting that contradicts another. Correct the configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

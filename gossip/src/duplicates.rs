@@ -6,6 +6,7 @@
 
 use crate::{
     context::Context,
+    drops::ChunkDrop,
     ports::Effect,
     table::Table,
     wire::{
@@ -20,19 +21,16 @@ use sundog_types::{
     metrics::Tally,
 };
 
-#[doc(hidden)]
-pub use crate::{compat::metrics::ChunkDrops, drops::ChunkDrop, duplicates::REPORTED_MAX as TOLD_MAX};
-
 /// Nodes whose chunks are remembered (protocol/gossip.md#duplicate-proofs). Full: the node with the least stake is
 /// evicted, and among equals the one silent for longest; a newcomer with less stake than all others is ignored.
-pub const REPORTERS_MAX: usize = 512;
+pub(crate) const REPORTERS_MAX: usize = 512;
 
 /// Incomplete proofs remembered for one node (protocol/gossip.md#duplicate-proofs). Full: the oldest is dropped.
-pub const PARTIAL_MAX: usize = 128;
+pub(crate) const PARTIAL_MAX: usize = 128;
 
 /// Slots remembered for which one node's proof was reported. Full: the lowest is forgotten, and from then on that
 /// node's chunks for this slot and all below are ignored, so that no proof is reported twice.
-pub const REPORTED_MAX: usize = 512;
+pub(crate) const REPORTED_MAX: usize = 512;
 
 /// A proof that still lacks chunks.
 #[derive(Debug)]
@@ -90,7 +88,7 @@ impl Reporter {
 /// Assembles chunks into proofs, like Agave's `DuplicateShredHandler`.
 #[doc(alias = "DuplicateShredHandler")]
 #[derive(Debug, Default)]
-pub struct Duplicates {
+pub(crate) struct Duplicates {
     /// The root and the last slot of interest.
     window: Option<(u64, u64)>,
     reporters: BTreeMap<Pubkey, Reporter>,
@@ -99,7 +97,7 @@ pub struct Duplicates {
 
 impl Duplicates {
     /// Sets the root. Only slots within `window` above it are of interest.
-    pub fn set_root(&mut self, root: Slot, window: u64) {
+    pub(crate) fn set_root(&mut self, root: Slot, window: u64) {
         let root = root.get();
         self.window = Some((root, root.saturating_add(window)));
         self.reporters.retain(|_, reporter| {
@@ -123,19 +121,9 @@ impl Duplicates {
 
     /// Bytes held, at most.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         let of = |reporter: &Reporter| reporter_bytes(reporter.partial.len(), reporter.reported.len());
         held_by::<Pubkey, Reporter>(self.reporters.len()) + self.reporters.values().map(of).sum::<usize>()
-    }
-
-    /// How many nodes have reported a duplicate block.
-    pub fn reporters(&self) -> usize {
-        self.reporters.len()
-    }
-
-    /// How many proofs lack chunks.
-    pub fn partial(&self) -> usize {
-        self.reporters.values().map(|reporter| reporter.partial.len()).sum()
     }
 
     /// Handles a chunk that is in the table under `place`. Returns the whole proof if this was the last chunk. Counts
@@ -143,7 +131,7 @@ impl Duplicates {
     ///
     /// # Errors
     /// Why the chunk, or its proof, is of no use.
-    pub fn take(
+    pub(crate) fn take(
         &mut self,
         table: &Table,
         place: u16,
@@ -232,7 +220,7 @@ const fn reporter_bytes(partial: usize, reported: usize) -> usize {
 }
 
 /// What [`Duplicates::held_bytes`] never exceeds.
-pub const DUPLICATES_BYTES_MAX: usize =
+pub(crate) const DUPLICATES_BYTES_MAX: usize =
     held_by::<Pubkey, Reporter>(REPORTERS_MAX) + REPORTERS_MAX * reporter_bytes(PARTIAL_MAX, REPORTED_MAX);
 
 /// The chunk in a place of the table, if it still belongs to the same proof as `like`.

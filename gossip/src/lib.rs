@@ -4,12 +4,10 @@
 //! [`wire`]: crate::wire
 //! [`Gossip`]: crate::Gossip
 //! [`ActiveSet::receivers`]: crate::push::active::ActiveSet::receivers
-//! [`Received::select_prunes`]: crate::push::received::Received::select_prunes
 //! [`Pull::answer`]: crate::pull::Pull::answer
 //! [`Table::offer`]: crate::table::Table::offer
 //! [`Pings`]: crate::ping::Pings
 //! [`peer_slots`]: crate::peer_slots
-//! [`duplicates`]: crate::duplicates
 //! [`entrypoints`]: crate::pull::entrypoints
 //! [`check()`]: crate::check()
 //! [`held_bytes_max`]: crate::held::held_bytes_max
@@ -41,19 +39,18 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
-pub mod cluster_info;
-mod compat;
+mod cluster_info;
 pub mod config;
 mod context;
 pub mod drops;
-pub mod duplicates;
-pub mod health;
-pub mod ingress;
+mod duplicates;
+mod health;
+mod ingress;
 pub mod machine;
-pub mod metrics;
+mod metrics;
 pub mod peer_slots;
 pub mod ping;
-pub mod ports;
+mod ports;
 mod publish;
 pub mod pull;
 pub mod push;
@@ -64,15 +61,10 @@ pub use cluster_info::Roster;
 pub use config::{Contact, GossipConfig, KnownPeer};
 pub use drops::DropReason;
 pub use health::{Trouble, TroubleKind};
-pub use ingress::{Checked, ValueCache, check, check_all, check_all_cached, check_with, rate_limiter::PacketLimits};
+pub use ingress::{Checked, ValueCache, check, check_all, rate_limiter::PacketLimits};
 pub use machine::{Gossip, held};
 pub use metrics::Metrics;
 pub use ports::{Effect, Input};
 pub use pull::names::EntrypointNames;
 pub use wire::bloom;
 pub use wire::value::{CrdsData, CrdsValue};
-
-#[doc(hidden)]
-pub use compat::{
-    check, clocks, entrypoints, filters, known, limits, prompt, recent, registry, roster, slots_heard, trouble,
-};

@@ -1,10 +1,7 @@
 //! Counters of gossip.
 
-use crate::{drops::ChunkDrop, health::TroubleKind, wire::value::Kind};
+use crate::{DropReason, drops::ChunkDrop, health::TroubleKind, wire::value::Kind};
 use sundog_types::metrics::{Count, Tally, Value};
-
-#[doc(hidden)]
-pub use crate::drops::DropReason;
 
 sundog_types::metrics! {
     /// What gossip counted since the start.

@@ -22,7 +22,7 @@ pub const SPAN: u64 = 8_192;
 
 /// Bytes of bitmaps that are decompressed for one value. Few parts of an honest value overlap [`SPAN`]; if a value
 /// repeats itself, the rest is not read.
-pub const INFLATED_MAX: usize = 16 * 1_024;
+pub(crate) const INFLATED_MAX: usize = 16 * 1_024;
 
 /// How far the root must have moved before values left in the table are read again.
 const REREAD_AFTER: u64 = SPAN / 8;
@@ -133,20 +133,12 @@ impl PeerSlots {
     }
 
     /// Forgets nodes without stake, once stakes are known: they are ignored.
-    pub fn forget_unstaked(&mut self, table: &Table) {
+    pub(crate) fn forget_unstaked(&mut self, table: &Table) {
         let staked = |node: &Pubkey| !table.is_unstaked(node);
-        self.retain_origins(staked);
+        self.origins.retain(|node, _| staked(node));
         self.postponed.retain(staked);
         self.rereading.retain(staked);
         self.place = 0;
-    }
-
-    pub(crate) fn retain_origins(&mut self, keep: impl Fn(&Pubkey) -> bool) {
-        self.origins.retain(|node, _| keep(node));
-    }
-
-    pub(crate) fn origins_len(&self) -> usize {
-        self.origins.len()
     }
 
     /// Sets the root. Only slots within `window` above it are of interest.
@@ -220,7 +212,7 @@ impl PeerSlots {
     }
 
     /// Reads some of the values that were left in the table. Returns the new slots by node.
-    pub fn reread(&mut self, table: &Table) -> Vec<(Pubkey, Vec<Slot>)> {
+    pub(crate) fn reread(&mut self, table: &Table) -> Vec<(Pubkey, Vec<Slot>)> {
         let mut found = Vec::new();
         let (mut values, mut places) = (VALUES_PER_ROUND, PLACES_PER_ROUND);
         while let Some(origin) = self.rereading.first().copied().filter(|_| values > 0 && places > 0) {
@@ -248,7 +240,7 @@ const fn held_bytes_at(origins: usize, left: usize) -> usize {
 
 /// What [`PeerSlots::held_bytes`] never exceeds with this capacity.
 #[must_use]
-pub const fn peer_slots_bytes_max(capacity: usize) -> usize {
+pub(crate) const fn peer_slots_bytes_max(capacity: usize) -> usize {
     held_bytes_at(capacity, 2 * capacity)
 }
 

@@ -8,13 +8,16 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_types::transaction::{DecodeError, DecodedTransaction, decode_whole_transaction, size_limit};
 use sundog_types::{Hash, Now, Pubkey, Signature};
-use sundog_types::{kernel::ed25519::Check, sign::Verifier, vote::is_simple_vote};
+use sundog_types::{
+    sign::{Check, Verifier},
+    vote::is_simple_vote,
+};
 
 /// Maximum number of top-level instructions in one transaction (SIMD-160).
-pub const INSTRUCTIONS_MAX: usize = 64;
+pub(crate) const INSTRUCTIONS_MAX: usize = 64;
 
 /// Accounts that one transaction may lock (gate increase_tx_account_lock_limit).
-pub const LOCKS_MAX: usize = 128;
+pub(crate) const LOCKS_MAX: usize = 128;
 
 /// Maximum numbers of signatures and static keys that fit in a packet (protocol/transactions.md#sanity).
 const SIGNATURES_MAX: usize = 12;
@@ -23,7 +26,7 @@ const STATIC_KEYS_MAX: usize = 38;
 /// An account index is one byte.
 const ACCOUNTS_MAX: usize = 256;
 
-/// A transaction that is well formed, locks no more than it may, and carries valid signatures. Only [`check`] makes
+/// A transaction that is well formed, locks no more than it may, and carries valid signatures. Only [`check_packets`] makes
 /// one. Whether its payer can pay and its blockhash is recent enough is for a bank to decide.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VerifiedTransaction {
@@ -105,27 +108,9 @@ impl VerifiedTransaction {
     }
 }
 
-/// Like [`check_packet`], but copies bytes that are not shared yet, and uses a verifier without memory.
-///
-/// # Errors
-/// Those of [`check_packet`].
-pub fn check(bytes: &[u8]) -> Result<VerifiedTransaction, DropReason> {
-    if bytes.len() > size_limit(bytes) {
-        return Err(DropReason::TooLarge);
-    }
-    check_packet(&Bytes::copy_from_slice(bytes), &Verifier::without_memory())
-}
-
-/// Checks a packet on its own: size, form, indexes, locks, and signatures last, since they cost the most
-/// (protocol/transactions.md#sanity, protocol/transactions.md#signatures).
-///
-/// # Errors
-/// The first rule that it breaks.
-pub fn check_packet(packet: &Bytes, verifier: &Verifier) -> Result<VerifiedTransaction, DropReason> {
-    check_packets(std::slice::from_ref(packet), verifier).pop().expect("an answer for the packet")
-}
-
-/// Like [`check_packet`], for many packets: their signatures are verified together, but each is judged on its own.
+/// Checks each packet's size, form, indexes and locks, and then its signatures, since they cost the most
+/// (protocol/transactions.md#sanity, protocol/transactions.md#signatures). The signatures are verified together, but each
+/// packet is judged on its own, by the first rule that it breaks.
 #[must_use]
 pub fn check_packets(packets: &[Bytes], verifier: &Verifier) -> Vec<Result<VerifiedTransaction, DropReason>> {
     let shaped: Vec<_> = packets.iter().map(|packet| check_shape(packet)).collect();
@@ -219,6 +204,7 @@ pub fn signature_of(packet: &[u8]) -> Option<Signature> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::samples::check;
     use crate::samples::{self, Sample};
     use proptest::prelude::*;
     use rand::{Rng as _, RngCore as _, SeedableRng as _};
@@ -244,7 +230,7 @@ mod tests {
     #[test]
     fn a_good_transaction_keeps_its_bytes_and_its_id() {
         let packet = samples::transfer(Sample::default());
-        let verified = check_packet(&packet, &Verifier::default()).expect("good");
+        let verified = check(&packet).expect("good");
         assert_eq!(verified.packet(), &packet);
         assert_eq!(verified.signature().as_ref(), &packet[1..65]);
         assert_eq!(verified.message_hash(), verified.transaction().message.hash());

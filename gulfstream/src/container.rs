@@ -18,7 +18,7 @@ use sundog_types::{
 pub const BUFFER_MAX: usize = 16_384;
 
 /// For how many slots a transaction is held: its blockhash lives for 150 blocks, and as many slots may have no block.
-pub const HELD_SLOTS: u32 = 300;
+pub(crate) const HELD_SLOTS: u32 = 300;
 /// The most that a slow chain adds to that time.
 const DELAY_MAX: Duration = Duration::from_secs(600);
 
@@ -45,8 +45,6 @@ pub(crate) struct TransactionContainer {
     taken: u64,
     /// Whether our latest block ran out of compute units.
     pub(crate) is_block_full: bool,
-    /// Whether transactions that waited through a block with room to spare may overtake those that pay more.
-    pub(crate) promotes_overdue: bool,
 }
 
 impl TransactionContainer {
@@ -65,7 +63,6 @@ impl TransactionContainer {
             has_taken: false,
             taken: 0,
             is_block_full: false,
-            promotes_overdue: true,
         }
     }
 
@@ -134,7 +131,7 @@ impl TransactionContainer {
 
     /// Marks the transactions that waited through the whole block as overdue. Returns how many the block took.
     pub(crate) fn end_block(&mut self) -> u64 {
-        if self.is_block_full || !self.promotes_overdue {
+        if self.is_block_full {
             self.overdue.clear();
         } else if self.has_taken {
             let passed_over = self.ranked.keys().filter(|(_, Reverse(arrival))| *arrival <= self.arrivals_before_block);

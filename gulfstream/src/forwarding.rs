@@ -104,7 +104,8 @@ mod tests {
     #[test]
     fn only_relayed_packets_that_have_a_leader_use_the_budget() {
         let (now, packet, leader) = (Now::default(), Bytes::new(), Pubkey::from([2; 32]));
-        let mut leaders = UpcomingLeaders::new(Pubkey::default(), Duration::from_millis(400));
+        let mut leaders =
+            UpcomingLeaders::new(Pubkey::default(), Duration::from_millis(400), crate::ForwardingPolicy::NEXT_LEADERS);
         leaders.schedule = vec![(Slot::ZERO, leader)].into();
         let mut forwarding = Forwarding::new(1);
         assert_eq!(forwarding.relay(now, &leaders, &packet), Err(DropReason::NoLeader));

@@ -26,8 +26,8 @@ pub(crate) struct UpcomingLeaders {
 }
 
 impl UpcomingLeaders {
-    pub(crate) fn new(me: Pubkey, slot_duration: Duration) -> Self {
-        let (policy, schedule) = (ForwardingPolicy::NEXT_LEADERS, Arc::default());
+    pub(crate) fn new(me: Pubkey, slot_duration: Duration, policy: ForwardingPolicy) -> Self {
+        let schedule = Arc::default();
         Self { me, slot_duration, policy, schedule, leading: None, current_slot: Slot::ZERO, last_report: None }
     }
 
@@ -110,7 +110,7 @@ mod tests {
 
     /// Node `n` leads the `n`th window, and we lead slots 24 to 27. Only slot 0 was reported.
     fn at_slot(slot: u32) -> UpcomingLeaders {
-        let mut leaders = UpcomingLeaders::new(node(6), SLOT);
+        let mut leaders = UpcomingLeaders::new(node(6), SLOT, ForwardingPolicy::NEXT_LEADERS);
         leaders.schedule = Arc::new((0..40_u8).map(|slot| (Slot::new(slot.into()), node(slot / 4))).collect());
         leaders.set_slot(Now::default(), Slot::ZERO);
         leaders.advance(Now::default().after(SLOT * slot));

@@ -2,7 +2,7 @@
 //!
 // The README links these names to source files. The first definition wins, so rustdoc links them to the items.
 //! [`ForwardingPolicy::select_leaders`]: crate::ForwardingPolicy::select_leaders
-//! [`check()`]: crate::check()
+//! [`check_packets`]: crate::check_packets
 //! [`Gulfstream`]: crate::Gulfstream
 //! [`price()`]: crate::price()
 //! [`Backlog`]: crate::Backlog
@@ -16,8 +16,8 @@
 //! ```
 //! use solana_signer::Signer as _;
 //! use solana_transaction::{Instruction, Transaction};
-//! use sundog_gulfstream::{Effect, Gulfstream, GulfstreamConfig, Input, Source, check};
-//! use sundog_types::{Hash, Machine, Now, Pubkey, Slot, transaction::encode_transaction};
+//! use sundog_gulfstream::{Effect, Gulfstream, GulfstreamConfig, Input, Source, check_packets};
+//! use sundog_types::{Hash, Machine, Now, Pubkey, Slot, sign::Verifier, transaction::encode_transaction};
 //!
 //! let payer = solana_keypair::Keypair::new_from_array([7; 32]);
 //! let call = Instruction::new_with_bytes(Pubkey::from([2; 32]), b"hello", Vec::new());
@@ -32,7 +32,7 @@
 //!
 //! // The caller verifies signatures, usually on a thread pool.
 //! let Some(Effect::Check { id, packets }) = effects.pop() else { panic!("the packet needs a check") };
-//! let results = packets.iter().map(|packet| check(packet)).collect();
+//! let results = check_packets(&packets, &Verifier::default());
 //! leader.handle(now, Input::Checked { id, results }, &mut effects);
 //! assert_eq!(leader.take(64, usize::MAX)[0].payer(), payer.pubkey());
 //! ```
@@ -40,7 +40,6 @@
 mod backlog;
 pub mod bundles;
 mod check;
-mod compat;
 mod container;
 mod forwarding;
 mod leaders;
@@ -60,21 +59,20 @@ mod trail;
 mod vote_storage;
 
 pub use backlog::{Backlog, SUBMISSIONS_MAX, VALID_BLOCKS};
-pub use check::{INSTRUCTIONS_MAX, LOCKS_MAX, VerifiedTransaction, check, check_packet, check_packets, signature_of};
-pub use container::{BUFFER_MAX, HELD_SLOTS};
+pub use check::{VerifiedTransaction, check_packets, signature_of};
+pub use container::BUFFER_MAX;
+#[cfg(test)]
+pub(crate) use container::HELD_SLOTS;
 pub use machine::Gulfstream;
 pub use metrics::{DropReason, Metrics};
-pub use policy::{ForwardingPolicy, HOLD_SLOTS, LEADERS_FANOUT};
-pub use ports::{Effect, GulfstreamConfig, IngressConfig, Input, Source};
-pub use price::{Price, price};
-pub use retry_pool::RETRY_SLOTS;
-pub use sigverify::dedup::{SEEN_MAX, SEEN_SLOTS};
-pub use sigverify::ingress::BUCKETS_MAX;
-pub use sigverify::queues::{
-    CHECK_BATCH_MAX, CHECKS_MAX, CHECKS_RESERVED_FOR_VOTES, LANE_MAX, SUBMITTED_LANE_MAX, VOTE_LANE_MAX,
-};
+pub use policy::ForwardingPolicy;
+pub(crate) use ports::IngressConfig;
+pub use ports::{Effect, GulfstreamConfig, Input, Source};
+pub use price::price;
+pub(crate) use retry_pool::RETRY_SLOTS;
+#[cfg(test)]
+pub(crate) use sigverify::dedup::SEEN_SLOTS;
+pub(crate) use sigverify::queues::CHECK_BATCH_MAX;
+pub use sigverify::queues::CHECKS_MAX;
 pub use trail::{MARKS_MAX, Mark, Step, Trail};
 pub use vote_storage::VOTERS_MAX;
-
-#[doc(hidden)]
-pub use compat::*;

@@ -5,7 +5,7 @@ use crate::forwarding::{Forwarding, Port};
 use crate::pace::{self, Pace};
 use crate::retry_pool::{RETRIES_PER_CALL_MAX, RetryPool};
 use crate::sigverify::{SigVerify, queues::Origin};
-use crate::{Backlog, DropReason, Effect, ForwardingPolicy, GulfstreamConfig, Input, Metrics, Source, Step, Trail};
+use crate::{Backlog, DropReason, Effect, GulfstreamConfig, Input, Metrics, Source, Step, Trail};
 use crate::{VerifiedTransaction, signature_of};
 use crate::{container::TransactionContainer, leaders::UpcomingLeaders, vote_storage::VoteStorage};
 use bytes::Bytes;
@@ -49,7 +49,7 @@ impl Gulfstream {
     pub fn new(config: GulfstreamConfig, me: Pubkey, seed: [u8; 32]) -> Self {
         Self {
             sigverify: SigVerify::new(config.ingress, config.slot, &seed),
-            leaders: UpcomingLeaders::new(me, config.slot),
+            leaders: UpcomingLeaders::new(me, config.slot, config.forwarding),
             forwarding: Forwarding::new(config.relays_per_second),
             transactions: TransactionContainer::new(config.slot),
             votes: VoteStorage::new(),
@@ -62,13 +62,6 @@ impl Gulfstream {
             trail: Trail::default(),
             bundles: Bundles::new(me),
         }
-    }
-
-    /// Replaces the default policy, which is [`ForwardingPolicy::NEXT_LEADERS`].
-    #[must_use]
-    pub fn with_forwarding(mut self, policy: ForwardingPolicy) -> Self {
-        self.leaders.policy = policy;
-        self
     }
 
     /// For fault injection: a transaction from RPC goes only to other leaders, and is not held for our own blocks. The
@@ -89,7 +82,7 @@ impl Gulfstream {
         self.retry_pool.backlog(self.metrics.submitted)
     }
 
-    /// The [priority](crate::Price::priority) above which a transaction would not wait behind a long backlog. `None` while
+    /// The priority above which a transaction would not wait behind a long backlog. `None` while
     /// the backlog is short.
     #[must_use]
     pub fn overtaking_priority(&self) -> Option<u64> {
@@ -477,12 +470,9 @@ impl Machine for Gulfstream {
 mod tests {
     use super::*;
     use crate::samples::{self, Sample};
-    use crate::{CHECK_BATCH_MAX, HELD_SLOTS, RETRY_SLOTS, SEEN_SLOTS, VALID_BLOCKS, check_packet};
+    use crate::{CHECK_BATCH_MAX, HELD_SLOTS, RETRY_SLOTS, SEEN_SLOTS, VALID_BLOCKS, samples::check};
     use std::{net::SocketAddr, sync::Arc};
-    use sundog_types::{
-        peer::{Addresses, Peer, Version},
-        sign::Verifier,
-    };
+    use sundog_types::peer::{Addresses, Peer, Version};
 
     const T0: Now = Now { mono_us: 0, unix_ms: 0 };
 
@@ -560,8 +550,7 @@ mod tests {
                     Effect::Check { id, packets } => {
                         assert!(packets.len() <= CHECK_BATCH_MAX);
                         self.checked += packets.len();
-                        let results =
-                            packets.iter().map(|packet| check_packet(packet, &Verifier::without_memory())).collect();
+                        let results = packets.iter().map(|packet| check(packet)).collect();
                         self.give(now, Input::Checked { id, results });
                     }
                     Effect::Forward { to, addr, transactions } => {
@@ -626,8 +615,9 @@ mod tests {
     #[test]
     fn under_the_widest_policy_every_known_leader_gets_a_transaction_and_holds_it() {
         let all_leaders = || {
-            let cluster = Cluster::new(&[2, 3, 4]);
-            Cluster { gulfstream: cluster.gulfstream.with_forwarding(ForwardingPolicy::ALL_LEADERS), ..cluster }
+            let mut cluster = Cluster::new(&[2, 3, 4]);
+            cluster.gulfstream.leaders.policy = crate::ForwardingPolicy::ALL_LEADERS;
+            cluster
         };
         all_leaders().check(Source::Client(None), &[(2, 7, 1), (3, 7, 1), (4, 7, 1)], 1);
         all_leaders().check(None, &[(2, 8, 1), (3, 8, 1), (4, 8, 1)], 0);
@@ -691,7 +681,7 @@ mod tests {
         cluster.wait(slots(RETRY_SLOTS));
         assert_eq!(cluster.sent, [(2, 8, 1), (3, 8, 1)]);
         let packet = samples::transfer(Sample::default());
-        let signature = check_packet(&packet, &Verifier::without_memory()).expect("good").signature();
+        let signature = check(&packet).expect("good").signature();
         cluster.give(T0, Input::Landed { block_height: 1, signatures: vec![signature] });
         assert_eq!(cluster.gulfstream.poll_timeout(), None);
         assert_eq!(cluster.gulfstream.metrics().landed, 1);

@@ -122,14 +122,6 @@ fn a_standing_queue_does_not_starve_the_transactions_that_pay_less() {
     assert!(leader.longest_wait <= 3 * SLOT, "{:?}", leader.longest_wait);
 }
 
-#[test]
-fn older_recordings_replay_with_the_starvation_that_they_had() {
-    let mut leader = Leader::new();
-    leader.gulfstream.replay_v3_recording();
-    leader.lead(refill);
-    assert!(leader.longest_wait >= 8 * SLOT, "{:?}", leader.longest_wait);
-}
-
 /// A leader whose first block has ended with 100 transactions in its buffer.
 fn with_leftovers() -> Leader {
     let mut leader = Leader::new();

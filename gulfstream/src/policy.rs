@@ -4,14 +4,13 @@ use sundog_types::Pubkey;
 
 /// How many leaders get a transaction: the current one and the next, so that it arrives in time even if the current
 /// window is almost over (protocol/transport.md#leaders-ahead).
-pub const LEADERS_FANOUT: usize = 2;
+pub(crate) const LEADERS_FANOUT: usize = 2;
 
 /// A validator holds transactions if it leads within this many slots: Agave's `HOLD_TRANSACTIONS_SLOT_OFFSET`.
-pub const HOLD_SLOTS: u64 = 20;
+pub(crate) const HOLD_SLOTS: u64 = 20;
 
 /// How far ahead in the leader schedule a validator sends and holds transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ForwardingPolicy {
     /// How many distinct leaders get each transaction.
     pub(crate) fanout: usize,

@@ -1,13 +1,13 @@
 //! The machine's settings, inputs and effects.
 
-use crate::{DropReason, VerifiedTransaction};
+use crate::{DropReason, ForwardingPolicy, VerifiedTransaction};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::{sync::Arc, time::Duration};
 use sundog_types::{Pubkey, Signature, Slot, peer::Peer};
 
 /// Where transactions come from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
     /// A client over QUIC; its identity, if its certificate was read.
     Client(Option<Pubkey>),
@@ -69,11 +69,11 @@ pub enum Input {
 /// What Gulf Stream asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Run [`crate::check_packet`] on each and answer with [`Input::Checked`].
+    /// Run [`crate::check_packets`] on them and answer with [`Input::Checked`].
     Check {
         /// Returned with the answer.
         id: u64,
-        /// At most [`crate::CHECK_BATCH_MAX`].
+        /// At most `CHECK_BATCH_MAX`.
         packets: Vec<Bytes>,
     },
     /// Send transactions to a leader, by QUIC, one stream each.
@@ -96,12 +96,19 @@ pub struct GulfstreamConfig {
     pub relays_per_second: u64,
     /// How long a slot lasts: the times for sending again, remembering and holding are counted in slots.
     pub slot: Duration,
+    /// Which leaders get a transaction.
+    pub forwarding: ForwardingPolicy,
 }
 
 impl Default for GulfstreamConfig {
     /// The limit on relays is Agave's 12 MB/s, in packets of full size.
     fn default() -> Self {
-        Self { ingress: IngressConfig::default(), relays_per_second: 10_000, slot: Duration::from_millis(400) }
+        Self {
+            ingress: IngressConfig::default(),
+            relays_per_second: 10_000,
+            slot: Duration::from_millis(400),
+            forwarding: ForwardingPolicy::NEXT_LEADERS,
+        }
     }
 }
 

@@ -115,7 +115,7 @@ mod tests {
 
     #[track_caller]
     fn check(sample: Sample, reward_lamports: u64, cost_units: u64) {
-        let transaction = crate::check(&samples::transfer(sample)).expect("good");
+        let transaction = samples::check(&samples::transfer(sample)).expect("good");
         assert_eq!(transaction.price(), Price { reward_lamports, cost_units });
     }
 
@@ -142,7 +142,7 @@ mod tests {
     fn a_budget_instruction_counts_with_extra_bytes_as_in_the_bank_but_not_when_it_is_cut() {
         let sample = Sample { unit_limit: Some(1_000), unit_price: 1_000_000, ..Sample::default() };
         let reward_after = |change: fn(&mut Vec<u8>)| {
-            let mut transaction = crate::check(&samples::transfer(sample)).expect("good").transaction().clone();
+            let mut transaction = samples::check(&samples::transfer(sample)).expect("good").transaction().clone();
             let VersionedMessage::Legacy(message) = &mut transaction.message else { panic!("a legacy message") };
             message.instructions.iter_mut().for_each(|instruction| change(&mut instruction.data));
             price(&transaction).reward_lamports

@@ -10,7 +10,7 @@ use std::time::Duration;
 use sundog_types::{Now, Signature};
 
 /// Slots between two sends of a transaction: 2 s at 400 ms.
-pub const RETRY_SLOTS: u32 = 5;
+pub(crate) const RETRY_SLOTS: u32 = 5;
 
 /// Transactions retried in one call; the rest are sent by the next call, which follows at once.
 pub(crate) const RETRIES_PER_CALL_MAX: usize = 256;
@@ -47,14 +47,12 @@ pub(crate) struct RetryPool {
     root_block_height: u64,
     /// Transactions that fault injection keeps out of our own blocks.
     forward_only: BTreeSet<Signature>,
-    /// Whether a client may resend a transaction that has used up its retries.
-    pub(crate) allows_resends: bool,
 }
 
 impl RetryPool {
     /// An empty table, for slots of this duration.
     pub(crate) fn new(slot: Duration) -> Self {
-        Self { slot, budget: RETRIES_PER_SLOT_MIN, allows_resends: true, ..Self::default() }
+        Self { slot, budget: RETRIES_PER_SLOT_MIN, ..Self::default() }
     }
 
     /// Keeps a transaction that has yet to be checked.
@@ -127,7 +125,7 @@ impl RetryPool {
     /// Whether a transaction was sent and has no retries left, so that a client's resend replaces it.
     pub(crate) fn accepts_resend(&self, signature: &Signature) -> bool {
         let is_spent = |waiting: &Waiting| waiting.transaction.is_some() && waiting.due.is_none();
-        self.allows_resends && self.waiting.get(signature).is_some_and(is_spent)
+        self.waiting.get(signature).is_some_and(is_spent)
     }
 
     pub(crate) fn set_forward_only(&mut self, signature: Signature, is_set: bool) {

@@ -1,6 +1,6 @@
 //! Transactions for tests.
 
-use crate::VerifiedTransaction;
+use crate::{DropReason, VerifiedTransaction, check_packets};
 use bytes::Bytes;
 use solana_keypair::Keypair;
 use solana_message::{Message, MessageHeader, VersionedMessage, compiled_instruction::CompiledInstruction, v1};
@@ -8,7 +8,12 @@ use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use sundog_types::transaction::encode_transaction;
 use sundog_types::vote::{VoteOnWire, tower_sync_transaction};
-use sundog_types::{Hash, Pubkey, Signature};
+use sundog_types::{Hash, Pubkey, Signature, sign::Verifier};
+
+/// Checks one packet.
+pub(crate) fn check(packet: &[u8]) -> Result<VerifiedTransaction, DropReason> {
+    check_packets(&[Bytes::copy_from_slice(packet)], &Verifier::without_memory()).remove(0)
+}
 
 /// The fields in which transfers may differ.
 #[derive(Clone, Copy)]

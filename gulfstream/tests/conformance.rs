@@ -4,8 +4,12 @@ use base64::Engine as _;
 use serde_json::Value;
 use solana_message::VersionedMessage;
 use std::path::PathBuf;
-use sundog_gulfstream::check;
-use sundog_types::{Pubkey, Signature, transaction::decode_whole_transaction};
+use sundog_gulfstream::{DropReason, VerifiedTransaction, check_packets};
+use sundog_types::{Pubkey, Signature, sign::Verifier, transaction::decode_whole_transaction};
+
+fn check(packet: &[u8]) -> Result<VerifiedTransaction, DropReason> {
+    check_packets(&[packet.to_vec().into()], &Verifier::without_memory()).remove(0)
+}
 
 fn load() -> Value {
     let directory = std::env::var_os("SUNDOG_VECTORS").map_or_else(
@@ -100,6 +104,6 @@ fn the_transfers_of_the_faucet_and_the_benchmarks_pass_the_checks() {
     for paid in
         [transfer(&payer, &payee, 5, Default::default()), numbered_transfer(&payer, &payee, 5, Default::default())]
     {
-        assert!(sundog_gulfstream::check(&bincode::serialize(&paid).expect("a transaction serialises")).is_ok());
+        assert!(check(&bincode::serialize(&paid).expect("a transaction serialises")).is_ok());
     }
 }

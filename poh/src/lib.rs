@@ -31,7 +31,6 @@
 //! ```
 
 mod chain;
-mod compat;
 mod mixin;
 mod ports;
 mod recorder;
@@ -40,8 +39,7 @@ mod verify;
 pub use chain::{Chain, Step};
 pub use mixin::{mixin, mixin_of};
 pub use ports::{RecorderConfig, RecorderEffect, RecorderInput, Refusal};
-pub use recorder::{HASHES_PER_CALL_MAX, MIXINS_PER_RECORD_MAX, Metrics, Recorder, TICKS_PER_CALL_MAX};
+pub use recorder::{Metrics, Recorder};
 pub use verify::{
-    EntryFault, LOW_POWER_HASHES_PER_TICK_MAX, TickFault, TickPosition, hash_budget, next_hash, verify_entries,
-    verify_tick_hash_count, verify_ticks,
+    EntryFault, TickPosition, hash_budget, next_hash, verify_entries, verify_tick_hash_count, verify_ticks,
 };

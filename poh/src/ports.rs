@@ -40,7 +40,7 @@ pub enum RecorderInput {
         id: u64,
         /// The slot of the block that the entries are for.
         slot: Slot,
-        /// At most [`MIXINS_PER_RECORD_MAX`](crate::MIXINS_PER_RECORD_MAX).
+        /// At most `MIXINS_PER_RECORD_MAX`.
         mixins: Vec<Hash>,
     },
     /// Stop ticking, and use this pace from the next start on.
@@ -50,7 +50,7 @@ pub enum RecorderInput {
 }
 
 /// An effect of a recorder.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RecorderEffect {
     /// A tick was made.
     Tick {
@@ -75,7 +75,6 @@ pub enum RecorderEffect {
 
 sundog_types::reasons! {
     /// Why mixins were not recorded. A normal outcome: the transactions go back to where they came from.
-    #[derive(serde::Serialize, serde::Deserialize)]
     pub enum Refusal {
         /// The recorder is not ticking.
         Asleep = "asleep",

@@ -7,14 +7,14 @@ use sundog_types::{Effects, Hash, Machine, Now, Slot, TickHeight, metrics::Tally
 
 /// The most ticks made in one call. A recorder that is late (or slept through skipped slots) catches up in steps of
 /// this many, one slot of a usual cluster, and asks to be called again at once.
-pub const TICKS_PER_CALL_MAX: u64 = 64;
+pub(crate) const TICKS_PER_CALL_MAX: u64 = 64;
 
 /// The most hashes made in one call, some milliseconds of work. The rest is made in the next call, which is due at
 /// once.
-pub const HASHES_PER_CALL_MAX: u64 = 65_536;
+pub(crate) const HASHES_PER_CALL_MAX: u64 = 65_536;
 
 /// The most mixins in one record: as many as the transactions that are ever executed in one batch. More are refused.
-pub const MIXINS_PER_RECORD_MAX: usize = 64;
+pub(crate) const MIXINS_PER_RECORD_MAX: usize = 64;
 
 /// Hashes that may fall due before the recorder wants to be called, so that a tick is never more than
 /// this much work behind its time.

@@ -10,7 +10,7 @@ use sundog_types::{
 
 /// Hashes that a tick may claim where the cluster does not count them. An honest leader makes one per
 /// tick and one per record there; this bounds what a lying one can make its followers compute.
-pub const LOW_POWER_HASHES_PER_TICK_MAX: u64 = 100_000;
+pub(crate) const LOW_POWER_HASHES_PER_TICK_MAX: u64 = 100_000;
 
 /// Why a chain of entries is wrong. The block can never become valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

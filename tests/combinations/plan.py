@@ -12,6 +12,7 @@ INDEPENDENT_FEATURES = {
     "long-blockhash": 0.3,
     "trace": 0.3,
     "watch": 0.3,
+    "regions": 0.25,
     "env-slots": 0.15,
     "env-mib": 0.15,
     "env-workers": 0.3,

@@ -79,6 +79,7 @@ class Session:
             "conditions": ["--conditions", profile],
             "limit": ["--limit-ledger-size", 1_000],
             "long-blockhash": ["--blockhash-blocks", 600],
+            "regions": ["--regions", "frankfurt,london,warsaw"],
             "trace": [],
             "watch": self.watch_flags(),
         }

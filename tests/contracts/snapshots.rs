@@ -1,10 +1,10 @@
 //! Reads snapshots that Agave wrote.
 
-use std::{fs::File, io::sink, path::Path, sync::Arc};
+use std::{fs::File, path::Path, sync::Arc};
 use sundog_ledger::MemoryStore;
 use sundog_runtime::{
     Bank,
-    snapshot::{Import, SnapshotError},
+    snapshot::{self, Import, SnapshotError},
 };
 use sundog_types::Hash;
 
@@ -37,8 +37,8 @@ fn import(archives: &[&str]) -> Result<Arc<Bank>, SnapshotError> {
 fn check(archives: &[&str], slot: u64, bank_hash: &str) {
     let bank = import(archives).unwrap_or_else(|why| panic!("{archives:?}: {why}"));
     assert_eq!((bank.slot().get(), bank.hash()), (slot, bank_hash.parse::<Hash>().expect("a hash")));
-    let accounts = bank.write_accounts(&mut sink()).expect("it goes nowhere");
-    let named = format!("-{}.tar.zst", bank.snapshot_parts(&accounts).hash);
+    let accounts = snapshot::write_parts(&bank, snapshot::PART_BYTES, &mut |_, _| Ok(())).expect("it goes nowhere");
+    let named = format!("-{}.tar.zst", snapshot::parts(&bank, &accounts).hash);
     assert!(archives.last().is_some_and(|name| name.ends_with(&named)), "{named}");
 }
 

@@ -5,24 +5,16 @@ use bytes::Bytes;
 use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use solana_keypair::Keypair;
-use std::{
-    collections::BTreeMap,
-    hint::black_box,
-    net::SocketAddr,
-    sync::{Arc, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, hint::black_box, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_gossip::{
-    Contact, CrdsData, CrdsValue, Effect, Gossip, GossipConfig, Input, check, check_with,
+    Contact, CrdsData, CrdsValue, Effect, Gossip, GossipConfig, Input, check,
     wire::{Protocol, Prune, contact::ContactInfo, duplicate::DuplicateProof},
 };
 use sundog_types::{
-    Machine as _, Now, Pubkey, Signature, Slot,
-    kernel::ed25519::Check,
+    Machine as _, Now, Pubkey, Signature, Slot, lock,
     peer::Addresses,
     ping::Pong,
-    sign::Verify,
-    sign::{Identity, Sign as _, SignRole},
+    sign::{Check, Identity, Sign as _, SignRole, Verifier, Verify},
 };
 
 /// Takes every signature for good, so that only the decoder's memory is counted.
@@ -58,7 +50,7 @@ fn read_datagram(bytes: &Bytes) -> bool {
         }
         Protocol::PruneMessage(..) | Protocol::PingMessage(_) | Protocol::PongMessage(_) => {}
     }
-    black_box(check_with(bytes, &Trusting).is_ok());
+    black_box(check(bytes, &Trusting).is_ok());
     true
 }
 
@@ -86,7 +78,7 @@ const RESTART: usize = 6 * 8 * 65_535;
 
 #[test]
 fn compressed_slot_lists_decode_within_bounds() {
-    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    let _turn = lock(&TURN);
     let samples = samples::gossip();
     let mut mutator = Mutator::new(setting("SUNDOG_FUZZ_SEED", 1), &samples);
     for case in 0..setting("SUNDOG_FUZZ_CASES", CASES) / SHARE {
@@ -188,7 +180,7 @@ impl Trial {
             assert!(bytes.len() <= 1_232, "a datagram of {} bytes", bytes.len());
             self.sent += 1;
             if self.sent.is_multiple_of(16) {
-                assert!(check(&bytes).is_ok(), "it sends what it would refuse");
+                assert!(check(&bytes, &Verifier::without_memory()).is_ok(), "it sends what it would refuse");
             }
             let node = usize::from(to.port().saturating_sub(9_000));
             if let (Ok(Protocol::PingMessage(ping)), true) = (Protocol::decode(&bytes), node < NODES) {
@@ -199,7 +191,7 @@ impl Trial {
     }
 
     fn datagram(&mut self, from: SocketAddr, bytes: &[u8]) -> bool {
-        let Ok(packet) = check(bytes) else {
+        let Ok(packet) = check(bytes, &Verifier::without_memory()) else {
             return false;
         };
         self.give(Input::Packet { from, packet });
@@ -211,7 +203,7 @@ impl Trial {
         for node in 0..NODES {
             let signer = &self.signers[node];
             let addresses = Addresses { gossip: Some(address(node)), ..Addresses::default() };
-            let mut info = ContactInfo::new(signer.identity(), node as u64, 4_711, &addresses);
+            let mut info = ContactInfo::new(signer.identity(), node as u64, 4_711, &addresses, None);
             info.wallclock = self.now.unix_ms;
             let value = CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), signer);
             let wire = Protocol::PushMessage(signer.identity(), vec![value]).encode();
@@ -277,7 +269,7 @@ impl Trial {
 
 #[test]
 fn a_gossip_machine_survives_any_accepted_packet_at_any_time() {
-    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    let _turn = lock(&TURN);
     let seed = setting("SUNDOG_FUZZ_SEED", 1);
     let samples = samples::gossip();
     let mut mutator = Mutator::new(seed, &samples);
@@ -313,7 +305,7 @@ fn a_gossip_machine_survives_any_accepted_packet_at_any_time() {
 
 #[test]
 fn huge_counts_allocate_nothing() {
-    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    let _turn = lock(&TURN);
     // A pull request starts with a list. Pull responses and pushes have theirs after the sender's key.
     for (tag, offset) in [(0_u32, 0), (1, 32), (2, 32)] {
         for count in [1 << 16, 1 << 24, u64::MAX] {

@@ -4,6 +4,7 @@ use super::{PerByte, survives};
 use serde_json::{Value, json};
 use std::hint::black_box;
 use sundog_idl::Idl;
+use sundog_types::lock;
 
 const IDL: &str = include_str!("../clients/cheatcodes/idl.json");
 
@@ -48,7 +49,7 @@ fn pointers(value: &Value, path: &str, found: &mut Vec<String>) {
 /// Mutated bytes are rarely JSON, so this replaces each part of an IDL with each other part, and with extreme values.
 #[test]
 fn idls_with_any_part_replaced_are_survived() {
-    let _turn = super::TURN.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+    let _turn = lock(&super::TURN);
     let old = json!({
         "version": "0.1.0",
         "name": "vault",

@@ -17,7 +17,7 @@ use std::{
     alloc::System,
     hint::black_box,
     panic::{AssertUnwindSafe, catch_unwind},
-    sync::{Mutex, PoisonError},
+    sync::Mutex,
 };
 use sundog_turbine::{
     Timeline,
@@ -26,7 +26,7 @@ use sundog_turbine::{
     window::duplicate_proof,
 };
 use sundog_types::{
-    Epoch, Pubkey, Slot,
+    Epoch, Pubkey, Slot, lock,
     shred::{FilterContext, Gates, Shred, View, filter},
     transaction,
 };
@@ -58,7 +58,7 @@ struct PerByte(usize);
 /// Gives a decoder mutated samples. `decode` returns whether it accepted them. At least one in a hundred must be
 /// accepted, or the test shows little beyond the first check.
 fn survives(samples: fn() -> Vec<Vec<u8>>, PerByte(factor): PerByte, decode: impl Fn(&Bytes) -> bool) {
-    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    let _turn = lock(&TURN);
     let seed = setting("SUNDOG_FUZZ_SEED", 1);
     let samples = samples();
     let mut mutator = Mutator::new(seed, &samples);

@@ -28,7 +28,7 @@ const CLAIMS: [u64; 20] = [
 ];
 
 /// Makes inputs from samples; the same seed gives the same inputs.
-pub struct Mutator<'a> {
+pub(crate) struct Mutator<'a> {
     samples: &'a [Vec<u8>],
     rng: ChaCha8Rng,
 }
@@ -36,7 +36,7 @@ pub struct Mutator<'a> {
 impl<'a> Mutator<'a> {
     /// # Panics
     /// If there are no samples.
-    pub fn new(seed: u64, samples: &'a [Vec<u8>]) -> Self {
+    pub(crate) fn new(seed: u64, samples: &'a [Vec<u8>]) -> Self {
         assert!(!samples.is_empty(), "there is nothing to mutate");
         Self { samples, rng: ChaCha8Rng::seed_from_u64(seed) }
     }
@@ -46,7 +46,7 @@ impl<'a> Mutator<'a> {
     }
 
     /// The next input: a sample changed in one to four ways, or sometimes an unchanged sample or noise.
-    pub fn next(&mut self) -> Vec<u8> {
+    pub(crate) fn next(&mut self) -> Vec<u8> {
         let mut bytes = self.sample().to_vec();
         match self.rng.gen_range(0..64) {
             0 => return bytes,

@@ -21,7 +21,7 @@ use sundog_turbine::{
     ports::Sender,
     sync::{Held, Hello, Message, PROTOCOL, PeerEntry, Refusal, Role, StoredBlock},
     window::duplicate_proof,
-    window::timeline::{Arrival, How, Timeline},
+    window::timeline::{Arrival, ArrivalPath, Timeline},
 };
 use sundog_types::{
     Hash, Pubkey, Slot,
@@ -62,7 +62,7 @@ fn strings(value: &Value, names: &[&str], found: &mut Vec<Vec<u8>>) {
 }
 
 /// Shreds of all kinds: every seventh of those made by Agave, and a set made by Sundog.
-pub fn shreds() -> Vec<Vec<u8>> {
+pub(crate) fn shreds() -> Vec<Vec<u8>> {
     let mut shreds = Vec::new();
     for name in ["one_full_set", "last_full_resigned", "far_parent", "slot_zero", "tiny"] {
         let bytes = std::fs::read(folder().join("shreds").join(name).with_extension("bin")).expect("a vector");
@@ -83,7 +83,7 @@ pub fn shreds() -> Vec<Vec<u8>> {
 }
 
 /// A legacy transfer, and version 1 transactions with one and with three signatures.
-pub fn transactions() -> Vec<Vec<u8>> {
+pub(crate) fn transactions() -> Vec<Vec<u8>> {
     let keys = [1, 2, 3].map(|byte| Keypair::new_from_array([byte; 32]));
     let [payer, program, buffer] = keys.each_ref().map(solana_signer::Signer::pubkey);
     let deploy = Deployment { payer, program, buffer }.deploy(&sbpf_v3(0));
@@ -96,7 +96,7 @@ pub fn transactions() -> Vec<Vec<u8>> {
 }
 
 /// Requests to the repair server, and pongs.
-pub fn repair_requests() -> Vec<Vec<u8>> {
+pub(crate) fn repair_requests() -> Vec<Vec<u8>> {
     let (mut found, family) = (Vec::new(), family("repair.json"));
     strings(&family["requests"], &["bytes"], &mut found);
     strings(&family["judged"], &["bytes"], &mut found);
@@ -105,7 +105,7 @@ pub fn repair_requests() -> Vec<Vec<u8>> {
 }
 
 /// What a repair requester may receive: shreds with nonces, pings, lists of ancestors.
-pub fn repair_responses() -> Vec<Vec<u8>> {
+pub(crate) fn repair_responses() -> Vec<Vec<u8>> {
     let (mut found, family) = (Vec::new(), family("repair.json"));
     strings(&family["shred_responses"], &["bytes"], &mut found);
     strings(&family["ancestor_hashes_responses"], &["bytes"], &mut found);
@@ -115,7 +115,7 @@ pub fn repair_responses() -> Vec<Vec<u8>> {
 }
 
 /// Gossip datagrams: every message with every kind of value, valid and invalid, and some that claim much in few bytes.
-pub fn gossip() -> Vec<Vec<u8>> {
+pub(crate) fn gossip() -> Vec<Vec<u8>> {
     let (mut found, family) = (Vec::new(), family("gossip.json"));
     strings(&family["messages"], &["bytes"], &mut found);
     strings(&family["judged"], &["bytes"], &mut found);
@@ -161,7 +161,7 @@ pub fn gossip() -> Vec<Vec<u8>> {
 }
 
 /// Pairs of shreds that gossip carries as duplicate proofs.
-pub fn proofs() -> Vec<Vec<u8>> {
+pub(crate) fn proofs() -> Vec<Vec<u8>> {
     let family = family("gossip.json");
     let cases = family["duplicate_proofs"]["cases"].as_array().expect("cases");
     let pair = |case: &Value| {
@@ -172,18 +172,18 @@ pub fn proofs() -> Vec<Vec<u8>> {
 }
 
 /// Timelines of a slot's shreds, with every kind of arrival.
-pub fn timelines() -> Vec<Vec<u8>> {
+pub(crate) fn timelines() -> Vec<Vec<u8>> {
     let from = Pubkey::new_from_array([3; 32]);
     let addresses = ["10.0.0.1:80", "[2001:db8::1]:9000"].map(|text| text.parse::<SocketAddr>().expect("an address"));
     let ways = [
-        How::Own,
-        How::Turbine { layer: 2, from: Sender::Peer(from) },
-        How::Turbine { layer: 0, from: Sender::Address(addresses[0]) },
-        How::Turbine { layer: 9, from: Sender::Address(addresses[1]) },
-        How::Repair { from },
-        How::Recovered,
-        How::Stored,
-        How::Synced { from },
+        ArrivalPath::Own,
+        ArrivalPath::Turbine { layer: 2, from: Sender::Peer(from) },
+        ArrivalPath::Turbine { layer: 0, from: Sender::Address(addresses[0]) },
+        ArrivalPath::Turbine { layer: 9, from: Sender::Address(addresses[1]) },
+        ArrivalPath::Repair { from },
+        ArrivalPath::Recovered,
+        ArrivalPath::Stored,
+        ArrivalPath::Synced { from },
     ];
     let arrival = |number: u32| Arrival {
         at_ms: number * 37,
@@ -204,7 +204,7 @@ pub fn timelines() -> Vec<Vec<u8>> {
 }
 
 /// Every message of bulk sync.
-pub fn sync_messages() -> Vec<Vec<u8>> {
+pub(crate) fn sync_messages() -> Vec<Vec<u8>> {
     let held = Held { root: Slot::new(900), highest: Slot::new(950), lowest: Slot::new(1) };
     let hash = Hash::new_from_array([4; 32]);
     let hello = Hello {
@@ -245,7 +245,7 @@ pub fn sync_messages() -> Vec<Vec<u8>> {
 }
 
 /// Offers of one to five transactions, and both kinds of rejection.
-pub fn bundles() -> Vec<Vec<u8>> {
+pub(crate) fn bundles() -> Vec<Vec<u8>> {
     let packets: Vec<_> = transactions().into_iter().map(bytes::Bytes::from).collect();
     let mut samples = Vec::new();
     for count in 1..=5 {

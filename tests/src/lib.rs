@@ -1,4 +1,4 @@
-//! Tests of whole clusters, wire formats, stock clients, released versions and this layout.
+//! Tests of whole clusters, wire formats, stock clients, stored data and this layout.
 //!
 //! # Design
 //! This library holds what the test executables share. `README.md` maps the tests.

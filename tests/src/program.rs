@@ -14,8 +14,9 @@ use std::{
 };
 use sundog_net::{
     bound::Bound,
-    client::{CallError, Client},
+    client::{Client, RequestError},
 };
+use sundog_rpc::error::METHOD_NOT_FOUND;
 use sundog_storage::files::write_keypair;
 
 /// The longest wait for anything, even on a busy machine.
@@ -66,7 +67,7 @@ pub fn until(what: &str, mut holds: impl FnMut() -> bool) {
 
 /// Flags that let the system choose all ports of a validator.
 pub fn any_ports() -> Vec<String> {
-    let defaults = sundog_shell::config::documented_defaults();
+    let defaults = sundog_config::documented_defaults();
     let keys = defaults.lines().filter_map(|line| line.split_once(" = ")).map(|(key, _)| key.trim_start_matches("# "));
     keys.filter(|key| key.ends_with("-port")).flat_map(|key| [format!("--{key}"), "0".to_owned()]).collect()
 }
@@ -382,7 +383,7 @@ impl Localnet {
     pub fn knows_method(&self, node: usize, method: &str) -> bool {
         match self.client(node).call(method, &json!([])) {
             Ok(_) => true,
-            Err(CallError::Refused { message, .. }) => !message.contains("Method not found"),
+            Err(RequestError::Refused { error, .. }) => error.code != METHOD_NOT_FOUND,
             Err(error) => panic!("node {node}: {error}"),
         }
     }
@@ -390,7 +391,7 @@ impl Localnet {
     /// A node's slot at a commitment. The node must respond.
     #[track_caller]
     pub fn slot(&self, node: usize, commitment: &str) -> u64 {
-        match self.client(node).call_as("getSlot", &json!([{"commitment": commitment}])) {
+        match self.client(node).request("getSlot", &json!([{"commitment": commitment}])) {
             Ok(slot) => slot,
             Err(error) => panic!("node {node} has no {commitment} slot: {error}"),
         }
@@ -398,7 +399,9 @@ impl Localnet {
 
     /// Like [`Self::slot`], for polling a node that may be down or starting.
     pub fn try_slot(&self, node: usize, commitment: &str) -> Option<u64> {
-        Client::new(self.cluster()["nodes"][node]["rpc"].as_str()?).slot(commitment).ok()
+        Client::new(self.cluster()["nodes"][node]["rpc"].as_str()?)
+            .request("getSlot", &json!([{"commitment": commitment}]))
+            .ok()
     }
 
     #[track_caller]
@@ -408,7 +411,7 @@ impl Localnet {
 
     /// Stops it as a user does; it must exit successfully.
     pub fn down(&mut self) {
-        self.ask(&["down"]);
+        self.ask(&["stop"]);
         until("the localnet's process ends", || self.process.try_wait().expect("it is ours").is_some());
         let status = self.process.wait().expect("it has ended");
         assert!(status.success(), "{status}: {}", self.said());

@@ -8,16 +8,13 @@ use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 use std::sync::Arc;
 use sundog_types::{Hash, Pubkey, Slot, compact::CompactSort, stakes::EpochStakes};
 
-#[doc(hidden)]
-pub use crate::compat::counted::Counted;
-
 /// Votes remembered per voter. A vote confirms its block within a few slots or not at all; a voter that
 /// floods pushes out only its own older votes.
-pub const MAX_VOTES_PER_VOTER: usize = 64;
+pub(crate) const MAX_VOTES_PER_VOTER: usize = 64;
 
 /// Electorates kept: those of the root's epoch and of the next are fixed by the root, and a fork that is not rooted yet may
 /// be some epochs ahead of it.
-pub const MAX_ELECTORATES: usize = 8;
+pub(crate) const MAX_ELECTORATES: usize = 8;
 
 /// Share of stake that shows that a block has spread, exclusive (protocol/votes.md#propagation).
 const PROPAGATED: f64 = 1.0 / 3.0;
@@ -113,7 +110,7 @@ impl Commitment {
     }
 
     /// Whether a voter counts for any slot from the root on, as far as is known.
-    pub fn has_stake(&self, voter: &Pubkey) -> bool {
+    pub(crate) fn has_stake(&self, voter: &Pubkey) -> bool {
         self.electorates.values().any(|electorate| electorate.stakes.of_vote_account(voter) > 0)
     }
 
@@ -272,7 +269,7 @@ impl Commitment {
     }
 
     /// How many votes are remembered.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.by_voter.values().map(BTreeSet::len).sum()
     }
 }
@@ -366,7 +363,7 @@ mod tests {
         assert_eq!(commitment.add_vote(key(2), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Unstaked));
         commitment.set_root(Slot::new(9));
         assert_eq!(commitment.add_vote(key(1), (Slot::new(4), HASH), Hash::default()), Err(DropReason::Stale));
-        assert!(commitment.is_empty());
+        assert_eq!(commitment.len(), 0);
     }
 
     #[test]

@@ -30,21 +30,20 @@
 #![doc = include_str!("../ESSAY.md")]
 
 pub mod commitment;
-mod compat;
 pub mod consensus;
 pub mod decision;
 pub mod fork_choice;
 mod fork_tree;
 pub mod lockouts;
-pub mod metrics;
-pub mod ports;
+mod metrics;
+mod ports;
 mod propagated;
-pub mod root_fork;
-pub mod saved;
+mod root_fork;
+mod saved;
 pub mod switch;
 pub mod threshold;
 pub mod tower;
-pub mod vote_history;
+mod vote_history;
 
 pub use consensus::{Checks, Consensus, ConsensusConfig, duplicate_repair::DuplicateRepair};
 pub use decision::{Decision, Reset, Verdict};
@@ -56,6 +55,3 @@ pub use root_fork::RootFork;
 pub use saved::{SavedError, SavedTower};
 pub use tower::{Abstain, Tower};
 pub use vote_history::Start;
-
-#[doc(hidden)]
-pub use compat::{RootBlock, block, forks, promises, propagation, standing, versions, versions::Versions};

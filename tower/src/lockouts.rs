@@ -3,7 +3,7 @@
 use sundog_types::Slot;
 
 /// The most votes on the stack; one more makes the oldest the root (protocol/votes.md#lockouts).
-pub const MAX_LOCKOUTS: usize = 31;
+pub(crate) const MAX_LOCKOUTS: usize = 31;
 
 /// A vote and how often it has been confirmed by votes on top of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -49,7 +49,7 @@ impl Lockouts {
     }
 
     /// A stack read from an account or a file. Entries that break the order of a stack (falling slots, at or below the
-    /// root, no confirmation, beyond [`MAX_LOCKOUTS`]) are left out.
+    /// root, no confirmation, beyond `MAX_LOCKOUTS`) are left out.
     #[must_use]
     pub fn from_parts(votes: &[(u64, u32)], root: Option<u64>) -> Self {
         // With room for one more vote, which most callers try at once.
@@ -117,7 +117,7 @@ impl Lockouts {
 
     /// The vote `depth` places below the newest one, which is at depth 0.
     #[must_use]
-    pub fn nth_recent(&self, depth: usize) -> Option<Lockout> {
+    pub(crate) fn nth_recent(&self, depth: usize) -> Option<Lockout> {
         self.votes.iter().rev().nth(depth).copied()
     }
 

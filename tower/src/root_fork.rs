@@ -9,7 +9,7 @@ use sundog_types::Slot;
 
 /// The most runs of skipped slots that are remembered. When full, the oldest is evicted, and nothing is known of the
 /// slots up to its end.
-pub const MAX_GAPS: usize = 4_096;
+pub(crate) const MAX_GAPS: usize = 4_096;
 
 /// A root, and the slots of its ancestors as far back as they are known.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -15,7 +15,7 @@ use sundog_types::{
 };
 
 /// Files larger than this are not read; a full tower takes under 3,000 bytes.
-pub const MAX_FILE_BYTES: usize = 4_096;
+pub(crate) const MAX_FILE_BYTES: usize = 4_096;
 
 /// The version tag that is written and read.
 const VERSION: u32 = 1;
@@ -54,12 +54,6 @@ pub struct SavedTower {
     pub last_vote: VoteInstruction,
     /// The slot of the newest vote with a timestamp, and the timestamp in seconds.
     pub last_timestamp: (u64, i64),
-}
-
-/// The name that Agave gives the file of this identity.
-#[must_use]
-pub fn file_name(identity: &Pubkey) -> String {
-    format!("tower-1_9-{identity}.bin")
 }
 
 impl SavedTower {

@@ -2,10 +2,9 @@
 //!
 // The README links these names to source files. The first definition wins, so rustdoc links them to the items.
 //! [`Turbine`]: crate::Turbine
-//! [`kernel`]: crate::kernel
 //! [`Shredder::shred`]: crate::Shredder::shred
 //! [`ClusterNodes::retransmit_peers`]: crate::ClusterNodes::retransmit_peers
-//! [`Codec::recover`]: crate::Codec::recover
+//! [`recover`]: crate::recover
 //! [`repair`]: crate::repair
 //! [`Serve::answer`]: crate::serve_repair::Serve::answer
 //! [`duplicate_proof`]: crate::window::duplicate_proof
@@ -19,7 +18,7 @@
 //! A leader shreds a batch into one FEC set. A validator that gets only the coding shreds recovers the data.
 //! ```
 //! use solana_keypair::Keypair;
-//! use sundog_turbine::{Codec, Shredder};
+//! use sundog_turbine::{Shredder, recover};
 //! use sundog_types::{Hash, Slot, sign::Identity};
 //!
 //! let leader = Identity::new(Keypair::new_from_array([1; 32]));
@@ -27,12 +26,13 @@
 //! let sets = shredder.shred(b"serialized entries", 0, false, &leader)?;
 //! assert_eq!((sets[0].data.len(), sets[0].code.len()), (32, 32));
 //!
-//! let recovered = Codec::new().recover(&sets[0].code)?;
+//! let recovered = recover(&sets[0].code)?;
 //! assert_eq!(recovered[0].data(), b"serialized entries");
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 
 // The stages.
+pub mod backlog;
 mod broadcast;
 pub mod cluster_nodes;
 pub mod filter;
@@ -40,17 +40,15 @@ pub mod repair;
 mod retransmit;
 pub mod serve_repair;
 pub mod shredder;
-pub mod sigverify;
+mod sigverify;
 pub mod sync;
 pub mod window;
 
 // The machine, and what its stages share.
-mod compat;
 pub mod config;
 mod context;
-pub mod kernel;
-pub mod machine;
-pub mod metrics;
+mod machine;
+mod metrics;
 pub mod ports;
 mod sender;
 mod set_id;
@@ -59,7 +57,7 @@ mod small_map;
 /// The most memory that a [`Turbine`] holds with the default capacities, in bytes, whatever arrives: some 440 MB if
 /// nothing is rooted for hours and all FEC sets are full, some 20 MB while blocks are rooted as they come. The part for
 /// trees assumes a cluster of 5,000 nodes. Repair and its server need some 20 MB on top, and repair by id up to
-/// [`BLOCKS_MAX`](repair::by_id::BLOCKS_MAX) blocks.
+/// `BLOCKS_MAX` blocks.
 pub const HELD_BYTES_MAX: usize =
     window::BYTES_MAX + sigverify::BYTES_MAX + retransmit::BYTES_MAX + cluster_nodes::BYTES_MAX;
 
@@ -72,13 +70,9 @@ pub use config::{ConfigError, TurbineConfig, Versions};
 pub use machine::Turbine;
 pub use metrics::{DropReason, Metrics, Refusal, SendKind};
 pub use ports::{DeadReason, DuplicateReason, Effect, EpochInfo, Input, RepairKind, Route, Sender, VerifyItem};
-pub use repair::peers::RepairPeer;
 pub use serve_repair::{ServedKind, ShredSource};
-pub use shredder::recover::{Codec, RecoverError};
-pub use shredder::{FecSet, Shredder, ShredderError};
+pub use shredder::recover::{RecoverError, recover};
+pub use shredder::{FecSet, Shredder};
 pub use window::block::Status;
 pub use window::recovery::RecoverJob;
 pub use window::timeline::{Arrival, ArrivalPath, Timeline, TimelineError};
-
-#[doc(hidden)]
-pub use compat::{How, Place, paths::*, ping};

@@ -3,14 +3,13 @@
 use std::fmt;
 use sundog_types::{metrics::Tally, shred::DropReason as ShredDrop};
 
-#[doc(hidden)]
-pub use crate::compat::PLACES;
-
 sundog_types::reasons! {
     /// Why a shred is sent.
     pub enum SendKind {
         /// From the leader to the root of the tree.
         Broadcast = "broadcast",
+        /// From the leader straight to the next leader.
+        NextLeader = "next_leader",
         /// Received, and passed on.
         Retransmit = "retransmit",
         /// Recovered by erasure decoding, and passed on.
@@ -173,14 +172,14 @@ sundog_types::metrics! {
             stray_sets = sets_of_other_versions,
         }
         /// Slots, FEC sets, marks and unverified shreds that Turbine currently holds in memory
-        turbine_held by what {
+        turbine_held_items by what {
             slots_held = slots,
             sets_held = sets,
             marks_held = marks,
             waiting = shreds_unchecked,
         }
         /// Shred verification and FEC decoding jobs currently in the worker pool
-        turbine_under_way by what { checks_under_way = checks, sets_decoding = decoding }
+        turbine_jobs by what { checks_under_way = checks, sets_decoding = decoding }
         /// Slots, FEC sets and marks evicted from Turbine's memory in favor of those closer to the root
         turbine_evicted by what { slots_evicted = slots, sets_evicted = sets, marks_forgotten = marks }
         /// Shreds and repair messages dropped, by reason

@@ -82,7 +82,7 @@ pub enum Input {
     /// The slot that the clock says is current.
     Tip(Slot),
     /// A peer says that it has these slots in full, so it is asked for them first. Only slots within
-    /// [`SLOTS_MAX`](crate::repair::announced::SLOTS_MAX) above the root are noted.
+    /// `SLOTS_MAX` above the root are noted.
     Announced { from: Pubkey, slots: Vec<Slot> },
     /// Slots to repair first, most important first: parents that replay lacks, slots that were voted for.
     Wanted(Vec<Slot>),

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use sundog_types::Pubkey;
 
 /// Who handed a shred to this node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sender {
     /// A peer, authenticated by its connection.
     Peer(Pubkey),

@@ -170,12 +170,14 @@ impl Pool {
             let stake = voted.map(|claim| self.support(claim)).chain(certified).max().unwrap_or(0);
             (u128::from(stake) * 1_000 / u128::from(ranks.total().max(1))) as u16
         };
-        let mut round = Round::default();
-        round.slot = slot.get();
-        round.notarize = most(|claim| matches!(claim, Claim::Notarize(_) | Claim::FastFinalize(_)));
-        round.notarize_fallback = most(|claim| claim.block().is_some());
-        round.finalize = most(|claim| matches!(claim, Claim::Finalize(_)));
-        round.skip = most(|claim| matches!(claim, Claim::Skip(_)));
+        let mut round = Round {
+            slot: slot.get(),
+            notarize: most(|claim| matches!(claim, Claim::Notarize(_) | Claim::FastFinalize(_))),
+            notarize_fallback: most(|claim| claim.block().is_some()),
+            finalize: most(|claim| matches!(claim, Claim::Finalize(_))),
+            skip: most(|claim| matches!(claim, Claim::Skip(_))),
+            ..Round::default()
+        };
         round.outcome = match self.fast {
             Some(true) => Outcome::Fast,
             Some(false) => Outcome::Slow,

@@ -4,19 +4,10 @@ use std::{error::Error, time::Duration};
 
 /// Why an export ends without all the blocks that were asked for.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum Unfinished {
+pub enum ExportError {
     /// Nothing failed, but the destination lacks some of those blocks.
     #[error("the export is incomplete: {0}")]
     Incomplete(String),
-    /// The node or the destination failed.
-    #[error(transparent)]
-    Failed(#[from] ExportError),
-}
-
-/// A failure of the node or the destination.
-#[derive(Debug, thiserror::Error)]
-pub enum ExportError {
     /// The node or the destination does not answer. An export that has begun waits for it.
     #[error("{what} is not available: {why}; check that it is running and that the address is correct")]
     Unavailable { what: &'static str, why: String },

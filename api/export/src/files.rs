@@ -50,7 +50,7 @@ pub(crate) fn open(directory: &Path) -> Result<Opened, ExportError> {
             return Err(io::Error::other("it is a file; specify a directory"));
         }
         create_durably(directory)?;
-        let lock = File::create(directory.join(".lock"))?;
+        let lock = File::options().create(true).append(true).open(directory.join(".lock"))?;
         lock.try_lock()
             .map_err(|_| io::Error::other("another export is writing there; stop it, or use another directory"))?;
         let files = Files { directory: directory.into(), held: Vec::new(), since: Instant::now(), _lock: lock };

@@ -2,7 +2,7 @@
 
 use crate::{
     Destination, ExportError, continuity,
-    error::{Unfinished, explained, within},
+    error::{explained, within},
     files, nats, postgres,
     rows::{Cursor, Rows, slot_before},
     sink::{Opened, Sink},
@@ -56,7 +56,7 @@ impl Export {
     /// If the node or the destination cannot be reached at the start, or going on would leave a gap or repeat a
     /// slot. Also if it is stopped before the last slot, or while it cannot continue the destination.
     #[must_use]
-    pub fn run_until<'a>(&'a self, stop: LocalBoxFuture<'a, ()>) -> LocalBoxFuture<'a, Result<Exported, Unfinished>> {
+    pub fn run<'a>(&'a self, stop: LocalBoxFuture<'a, ()>) -> LocalBoxFuture<'a, Result<Exported, ExportError>> {
         Box::pin(async {
             let stop = stop.shared();
             let interrupted = stop.clone().then(|()| tokio::time::sleep(OPEN_GRACE));
@@ -65,7 +65,7 @@ impl Export {
                 opened = self.open() => opened?,
                 () = interrupted => {
                     let why = "interrupted while opening it".to_owned();
-                    return Err(ExportError::Unavailable { what: DESTINATION, why }.into());
+                    return Err(ExportError::Unavailable { what: DESTINATION, why });
                 }
             };
             let mut run = Run {
@@ -116,20 +116,14 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    async fn persist(&mut self) -> Result<(), Unfinished> {
+    async fn persist(&mut self) -> Result<(), ExportError> {
         self.check_start().await?;
         let mut last = String::new();
         loop {
             let why = match self.attempt().await {
-                Err(Unfinished::Failed(error @ ExportError::Unavailable { .. })) if self.from.is_some() => {
-                    error.to_string()
-                }
+                Err(error @ ExportError::Unavailable { .. }) if self.from.is_some() => error.to_string(),
                 // The node removes its first blocks while they are asked for.
-                Err(Unfinished::Failed(ExportError::Gone(_)))
-                    if self.cursor.is_none() && self.export.from_slot.is_none() =>
-                {
-                    last.clone()
-                }
+                Err(ExportError::Gone(_)) if self.cursor.is_none() && self.export.from_slot.is_none() => last.clone(),
                 ended => return ended,
             };
             if why != last {
@@ -142,7 +136,7 @@ impl Run<'_> {
     }
 
     /// A destination only grows at its end, so it can never get the slots before its oldest block.
-    async fn check_start(&mut self) -> Result<(), Unfinished> {
+    async fn check_start(&mut self) -> Result<(), ExportError> {
         let Export { from_slot, to_slot, .. } = *self.export;
         let Some((wanted, next)) = from_slot.or(to_slot).zip(self.next()) else { return Ok(()) };
         // Old rows may have been deleted, which must not stop an endless export from resuming.
@@ -151,7 +145,7 @@ impl Run<'_> {
             && wanted.max(1) <= slot_before(slot, parent)
         {
             let why = format!("the destination starts at slot {slot}; export slot {wanted} into a new one");
-            return Err(Unfinished::Incomplete(why));
+            return Err(ExportError::Incomplete(why));
         }
         if from_slot.is_some_and(|from| from != next) {
             tracing::warn!(next, "the destination is not empty, so the export resumes instead of using --from-slot");
@@ -159,16 +153,16 @@ impl Run<'_> {
         Ok(())
     }
 
-    async fn interrupted(&self) -> Result<(), Unfinished> {
+    async fn interrupted(&self) -> Result<(), ExportError> {
         if self.sink.is_none() {
             let silent =
-                |_| Unfinished::Incomplete("the destination is not responding; run it again to resume".to_owned());
+                |_| ExportError::Incomplete("the destination is not responding; run it again to resume".to_owned());
             tokio::time::timeout(OPEN_GRACE, self.export.open()).await.map_err(silent)??;
         }
         match (&self.obstacle, self.export.to_slot) {
-            (Some(why), _) => Err(Unfinished::Incomplete(why.clone())),
+            (Some(why), _) => Err(ExportError::Incomplete(why.clone())),
             (None, Some(end)) => {
-                Err(Unfinished::Incomplete(format!("it was stopped before slot {end}; run it again to resume")))
+                Err(ExportError::Incomplete(format!("it was stopped before slot {end}; run it again to resume")))
             }
             (None, None) => Ok(()),
         }
@@ -178,7 +172,7 @@ impl Run<'_> {
         self.sink.take().map_or(Ok(()), |mut sink| sink.flush())
     }
 
-    async fn attempt(&mut self) -> Result<(), Unfinished> {
+    async fn attempt(&mut self) -> Result<(), ExportError> {
         if self.sink.is_none() {
             let (sink, cursor) = self.export.open().await?;
             (self.sink, self.cursor) = (Some(sink), cursor);
@@ -194,7 +188,7 @@ impl Run<'_> {
             let result = continuity::trim(&mut blocks, self.cursor.as_ref(), end);
             self.write(blocks).await?;
             if let Some(result) = result {
-                return Ok(result?);
+                return result;
             }
         }
     }
@@ -209,7 +203,7 @@ impl Run<'_> {
         &self,
         last: &Cursor,
         updates: &mut Streaming<proto::SubscribeUpdate>,
-    ) -> Result<(), Unfinished> {
+    ) -> Result<(), ExportError> {
         let compared = async {
             loop {
                 match self.arrived(updates).await.map(|blocks| blocks.into_iter().next()) {
@@ -223,21 +217,21 @@ impl Run<'_> {
                 }
             }
         };
-        let Some(why) = &self.obstacle else { return Ok(compared.await?) };
+        let Some(why) = &self.obstacle else { return compared.await };
         let Ok(result) = tokio::time::timeout(CATCH_UP_GRACE, compared).await else {
-            return Err(Unfinished::Incomplete(why.clone()));
+            return Err(ExportError::Incomplete(why.clone()));
         };
-        Ok(result?)
+        result
     }
 
-    async fn subscribe(&mut self) -> Result<Streaming<proto::SubscribeUpdate>, Unfinished> {
+    async fn subscribe(&mut self) -> Result<Streaming<proto::SubscribeUpdate>, ExportError> {
         let client = GeyserClient::connect(self.export.node.clone()).await;
         let client = client.map_err(|error| ExportError::Unavailable { what: NODE, why: explained(&error) })?;
         let mut client = client.max_decoding_message_size(BLOCK_BYTES_MAX);
         let genesis_hash = match client.get_version(proto::GetVersionRequest {}).await {
             Ok(response) => genesis_hash_in(&response.get_ref().version),
             Err(status) if status.code() == Code::Unimplemented => None,
-            Err(status) => return Err(self.failed(&status).into()),
+            Err(status) => return Err(self.failed(&status)),
         };
         self.check_chain(genesis_hash)?;
         let commitment = Some(proto::CommitmentLevel::Finalized.into());
@@ -264,11 +258,11 @@ impl Run<'_> {
     }
 
     /// The slot to subscribe from, on a node that has the finalized blocks from `oldest` to `newest`.
-    fn choose_start(&mut self, oldest: u64, newest: u64) -> Result<u64, Unfinished> {
+    fn choose_start(&mut self, oldest: u64, newest: u64) -> Result<u64, ExportError> {
         if let Some(end) =
             self.export.to_slot.filter(|end| self.cursor.is_none() && self.export.from_slot.is_none() && *end < oldest)
         {
-            return Err(Unfinished::Incomplete(format!(
+            return Err(ExportError::Incomplete(format!(
                 "the node's oldest block is in slot {oldest}; export from a node that keeps slot {end}"
             )));
         }

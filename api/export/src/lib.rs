@@ -18,7 +18,6 @@
 //! # What this crate does not know
 //! Forks, and the node: it is a client like any other.
 
-mod compat;
 mod continuity;
 mod destination;
 mod error;
@@ -30,5 +29,5 @@ mod rows;
 mod sink;
 
 pub use destination::Destination;
-pub use error::{ExportError, Unfinished};
+pub use error::ExportError;
 pub use follow::{Export, Exported};

@@ -21,10 +21,11 @@ use hyper_util::{
 use std::{
     convert::Infallible,
     pin::pin,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
 use sundog_rpc::budget::Charge;
+use sundog_types::lock;
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     time::timeout,
@@ -78,7 +79,7 @@ impl CallState {
 
 impl Call {
     fn state(&self) -> MutexGuard<'_, CallState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
     fn received(&self, bytes: usize) -> Result<(), Status> {

@@ -72,6 +72,11 @@ impl Filters {
         })
     }
 
+    /// The accounts that the filters name one by one.
+    pub(crate) fn listed_accounts(&self) -> Vec<Pubkey> {
+        self.accounts.iter().flat_map(|(_, filter)| &filter.addresses.listed).copied().collect()
+    }
+
     pub(crate) fn wants_content(&self) -> bool {
         let Self { accounts, transactions, statuses, entries, blocks, metas, .. } = self;
         accounts.len() + transactions.len() + statuses.len() + entries.len() + blocks.len() + metas.len() > 0

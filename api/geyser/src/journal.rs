@@ -8,7 +8,8 @@ use std::{
         atomic::{AtomicBool, Ordering},
     },
 };
-use sundog_rpc::{ChainEvent, Commitment, subscriptions::FrozenBlock};
+use sundog_ledger::FrozenBlock;
+use sundog_rpc::{ChainEvent, Commitment};
 use sundog_types::{
     Hash, Slot,
     bounded::{BoundedMap, Evict},

@@ -7,7 +7,9 @@ use crate::{
     updates::{self, Updates},
 };
 use std::sync::{Arc, Weak};
-use sundog_rpc::{Commitment, chain::Timeline, subscriptions::FrozenBlock};
+use sundog_cheats::Timeline;
+use sundog_ledger::FrozenBlock;
+use sundog_rpc::Commitment;
 use sundog_types::{Hash, Slot};
 use tokio::sync::watch;
 use yellowstone_grpc_proto::tonic::Status;
@@ -16,7 +18,7 @@ use yellowstone_grpc_proto::tonic::Status;
 #[derive(Clone)]
 pub(crate) struct Reader {
     pub(crate) journal: watch::Receiver<Journal>,
-    source: Arc<dyn Source>,
+    pub(crate) source: Arc<dyn Source>,
     filters: Arc<Filters>,
     /// The number of the next event; `None` while blocks come from the ledger.
     position: Option<u64>,

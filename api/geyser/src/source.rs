@@ -1,8 +1,10 @@
 //! What streams need from the node: its stored blocks and its newest banks.
 
 use std::sync::Arc;
-use sundog_rpc::{BankView, Commitment, chain::Timeline, subscriptions::FrozenBlock};
-use sundog_types::{Hash, Slot};
+use sundog_cheats::Timeline;
+use sundog_ledger::FrozenBlock;
+use sundog_rpc::{BankView, Commitment};
+use sundog_types::{Hash, Pubkey, Slot};
 
 /// The node as streams see it, apart from its journal. A level is a commitment level. Calls may wait for the disk.
 pub trait Source: Send + Sync {
@@ -17,6 +19,13 @@ pub trait Source: Send + Sync {
     /// The chain's genesis hash, which `GetVersion` reports.
     fn genesis_hash(&self) -> Option<Hash> {
         None
+    }
+    /// Imports accounts that a stream watches, if the node forks a cluster. It may wait for that cluster.
+    ///
+    /// # Errors
+    /// Why they could not be fetched.
+    fn fetch(&self, _addresses: Vec<Pubkey>) -> Result<(), String> {
+        Ok(())
     }
     /// How clients number the ledger's slots. The other methods and the journal use the ledger's.
     fn timeline(&self) -> Arc<Timeline> {

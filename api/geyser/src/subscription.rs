@@ -157,7 +157,15 @@ impl Task {
         }
         let from = request.from_slot.map(Slot::new);
         let filters = self.in_turn(|| Filters::new(request).map_err(Status::invalid_argument)).await?;
+        let listed = filters.listed_accounts();
         self.reader.ask(filters, from);
+
+        // The stream has its position by now, so it misses nothing while a fork waits for its source.
+        if !listed.is_empty() {
+            let source = Arc::clone(&self.reader.source);
+            let fetched = tokio::task::spawn_blocking(move || source.fetch(listed)).await;
+            fetched.map_err(shutting_down)?.map_err(Status::unavailable)?;
+        }
         Ok(())
     }
 

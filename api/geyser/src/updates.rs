@@ -8,11 +8,11 @@ use crate::{
 };
 use solana_account::ReadableAccount as _;
 use std::{sync::Arc, time::SystemTime};
+use sundog_cheats::Timeline;
+use sundog_ledger::FrozenBlock;
 use sundog_rpc::{
     Commitment,
-    chain::Timeline,
     rewards::{self, CommissionUnit},
-    subscriptions::FrozenBlock,
 };
 use sundog_types::{Slot, block::AccountWrite, vote::is_simple_vote};
 use yellowstone_grpc_proto::prelude::{self as proto, SubscribeUpdate, subscribe_update::UpdateOneof as Kind};

@@ -3,7 +3,7 @@
 use crate::submission::SubmitRefusal;
 use serde::{Deserialize, Serialize};
 use solana_transaction::versioned::VersionedTransaction;
-use std::{fmt::Write as _, time::Duration};
+use std::time::Duration;
 use sundog_types::{Pubkey, Signature, executed::StatusMeta};
 
 /// The most transactions in a bundle.
@@ -13,16 +13,11 @@ pub const TRANSACTIONS_MAX: usize = 5;
 #[must_use]
 pub fn id_of(signatures: &[Signature]) -> String {
     let texts: Vec<String> = signatures.iter().map(Signature::to_string).collect();
-    let mut id = String::new();
-    for byte in ring::digest::digest(&ring::digest::SHA256, texts.join(",").as_bytes()).as_ref() {
-        write!(id, "{byte:02x}").expect("writing to a string does not fail");
-    }
-    id
+    hex::encode(ring::digest::digest(&ring::digest::SHA256, texts.join(",").as_bytes()))
 }
 
 /// What is kept of a bundle that RPC accepted.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Receipt {
     pub id: String,
     /// The first signature of each transaction, in order.
@@ -37,7 +32,6 @@ pub struct Receipt {
 
 /// The result of `sundog_getBundle`.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct BundleReport {
     pub bundle_id: String,
     pub status: BundleStatus,
@@ -51,7 +45,6 @@ pub struct BundleReport {
 
 /// What became of a bundle. Greater is further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum BundleStatus {
     Failed,
     Pending,
@@ -60,7 +53,6 @@ pub enum BundleStatus {
 
 /// How far the node has come with a bundle. Whether it has landed is read from the chain.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Progress {
     /// It can still land, and waits for this.
     Pending(String),

@@ -112,7 +112,7 @@ impl Charge {
     }
 
     /// Takes more bytes however little is left: for a few bytes that must be written.
-    pub fn overdraw(&mut self, bytes: usize) {
+    pub(crate) fn overdraw(&mut self, bytes: usize) {
         self.purse.budget.taken.fetch_add(bytes, Ordering::Relaxed);
         self.purse.taken.fetch_add(bytes, Ordering::Relaxed);
         self.bytes += bytes;

@@ -1,10 +1,6 @@
 //! What the RPC needs from the node: a few facts, three banks, a history, and two actions.
 
-use crate::{
-    commitment::Commitment,
-    peers::PeerList,
-    votes::{ForksFacts, TowerFacts},
-};
+use crate::{commitment::Commitment, peers::PeerList};
 use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_message::{
     VersionedMessage,
@@ -13,14 +9,15 @@ use solana_message::{
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::{AddressLoaderError, TransactionError};
 use std::sync::Arc;
+use sundog_types::consensus_report::{ForksFacts, TowerFacts};
 use sundog_types::{
     Epoch, Hash, Pubkey, Signature, Slot, executed::StatusMeta, peer::Peer, schedule::Leaders, stakes::EpochStakes,
 };
 
 pub use crate::history::{AddressWindow, History};
 pub use crate::submission::{AirdropRefusal, Submission, SubmitRefusal};
-pub use sundog_cheats::Timeline;
-pub use sundog_types::health::{Health, Leaderless, Readiness};
+use sundog_cheats::Timeline;
+use sundog_types::health::{Health, Readiness};
 
 /// What never changes while a node runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +37,7 @@ pub struct NodeFacts {
 impl NodeFacts {
     /// Whether its chain has the rules of Agave 3.1. It then answers as that release does.
     #[must_use]
-    pub fn follows_3_1(&self) -> bool {
+    pub(crate) fn follows_3_1(&self) -> bool {
         self.version.starts_with("3.")
     }
 }
@@ -368,7 +365,7 @@ pub trait BankView: Send + Sync {
     fn epoch_stakes(&self, _epoch: Epoch) -> Option<Arc<EpochStakes>> {
         None
     }
-    /// The same as [`NodeFacts::follows_3_1`].
+    /// The same as `NodeFacts::follows_3_1`.
     fn follows_3_1(&self) -> bool {
         true
     }

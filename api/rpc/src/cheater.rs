@@ -1,6 +1,9 @@
 //! What the RPC needs from a node whose chain has cheatcodes. Unlike the rest of [`Chain`](crate::Chain), it waits.
 
-use crate::{Commitment, fork_source::ForkSource};
+use crate::{
+    Commitment,
+    fork::{ForkSource, Needs, Presence},
+};
 use solana_transaction::versioned::VersionedTransaction;
 use sundog_cheats::Cheat;
 use sundog_types::{Pubkey, Signature, Slot};
@@ -45,15 +48,15 @@ pub trait Cheater: Send + Sync {
         None
     }
 
-    /// Whether the source may have an account that this node's bank lacks, or a newer state of a streamed one. It does
-    /// not wait.
-    fn is_missing(&self, address: &Pubkey, commitment: Commitment) -> bool;
+    /// What the bank with this commitment knows about an address. It does not wait.
+    fn presence(&self, address: &Pubkey, commitment: Commitment) -> Presence;
 
-    /// Imports the accounts that the source has, and waits until the bank with this commitment shows them.
+    /// Imports the accounts that the source has, and waits until the bank with this commitment shows them. Requests go
+    /// through [`Footprint::fetch`](crate::fork::Footprint::fetch) instead, which knows who may ask.
     ///
     /// # Errors
     /// If the source or the cluster fails.
-    fn import(&self, addresses: &[Pubkey], commitment: Commitment) -> Result<(), CheatError>;
+    fn import(&self, needs: &Needs, commitment: Commitment) -> Result<(), CheatError>;
 }
 
 /// What a chain with cheatcodes does for its clients' transactions.

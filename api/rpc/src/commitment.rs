@@ -27,7 +27,7 @@ impl Commitment {
 
     /// The level's name on the wire. Solana's early names are still accepted (protocol/rpc.md#shapes).
     #[must_use]
-    pub fn modern_name(name: &str) -> Option<&'static str> {
+    pub(crate) fn modern_name(name: &str) -> Option<&'static str> {
         match name {
             "processed" | "recent" => Some("processed"),
             "confirmed" | "single" | "singleGossip" => Some("confirmed"),

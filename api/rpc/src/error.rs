@@ -3,9 +3,6 @@
 use serde_json::{Value, json};
 use sundog_cheats::Refusal;
 
-#[doc(hidden)]
-pub use crate::compat::SIGNATURE_VERIFICATION_FAILURE;
-
 /// A JSON-RPC error object (protocol/rpc.md#errors).
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 #[error("{message} ({code})")]
@@ -21,9 +18,9 @@ pub struct RpcError {
 }
 
 /// The body is not JSON.
-pub const PARSE_ERROR: i64 = -32_700;
+pub(crate) const PARSE_ERROR: i64 = -32_700;
 /// The JSON is not a request.
-pub const INVALID_REQUEST: i64 = -32_600;
+pub(crate) const INVALID_REQUEST: i64 = -32_600;
 /// There is no such method.
 pub const METHOD_NOT_FOUND: i64 = -32_601;
 /// The method cannot be called with these parameters.
@@ -33,11 +30,11 @@ pub const TOO_MANY_REQUESTS: u16 = 429;
 /// The node failed; the request was fine.
 pub const INTERNAL_ERROR: i64 = -32_603;
 /// The block is older than what the node keeps.
-pub const BLOCK_CLEANED_UP: i64 = -32_001;
+pub(crate) const BLOCK_CLEANED_UP: i64 = -32_001;
 /// A transaction would fail.
 pub const PREFLIGHT_FAILURE: i64 = -32_002;
 /// The block is not there yet.
-pub const BLOCK_NOT_AVAILABLE: i64 = -32_004;
+pub(crate) const BLOCK_NOT_AVAILABLE: i64 = -32_004;
 /// The node does not keep up.
 pub const NODE_UNHEALTHY: i64 = -32_005;
 /// The slot has no block.
@@ -45,17 +42,17 @@ pub const SLOT_SKIPPED: i64 = -32_007;
 /// The node has no snapshot.
 pub const NO_SNAPSHOT: i64 = -32_008;
 /// The scan would be too large.
-pub const SCAN_ERROR: i64 = -32_012;
+pub(crate) const SCAN_ERROR: i64 = -32_012;
 /// The caller does not know this transaction version.
-pub const UNSUPPORTED_TRANSACTION_VERSION: i64 = -32_015;
+pub(crate) const UNSUPPORTED_TRANSACTION_VERSION: i64 = -32_015;
 /// The bank is older than the caller asked for.
-pub const MIN_CONTEXT_SLOT_NOT_REACHED: i64 = -32_016;
+pub(crate) const MIN_CONTEXT_SLOT_NOT_REACHED: i64 = -32_016;
 /// The epoch's stake rewards are still being paid.
-pub const EPOCH_REWARDS_PERIOD_ACTIVE: i64 = -32_017;
+pub(crate) const EPOCH_REWARDS_PERIOD_ACTIVE: i64 = -32_017;
 /// The `before` or `until` signature of an address's history is not known.
-pub const FILTER_TRANSACTION_NOT_FOUND: i64 = -32_020;
+pub(crate) const FILTER_TRANSACTION_NOT_FOUND: i64 = -32_020;
 /// The identity has no leader slot in the epoch.
-pub const IDENTITY_NOT_SCHEDULED: i64 = -32_022;
+pub(crate) const IDENTITY_NOT_SCHEDULED: i64 = -32_022;
 
 impl RpcError {
     /// An error with nothing beyond its code and sentence.
@@ -65,30 +62,30 @@ impl RpcError {
 
     /// The same error with details.
     #[must_use]
-    pub fn with_data(mut self, data: Value) -> Self {
+    pub(crate) fn with_data(mut self, data: Value) -> Self {
         self.data = Some(data);
         self
     }
 
     /// The method cannot be called with these parameters.
-    pub fn invalid_params(message: impl Into<String>) -> Self {
+    pub(crate) fn invalid_params(message: impl Into<String>) -> Self {
         Self::new(INVALID_PARAMS, message)
     }
 
     /// Too many of something in a list.
     #[must_use]
-    pub fn too_many(max: usize) -> Self {
+    pub(crate) fn too_many(max: usize) -> Self {
         Self::invalid_params(format!("Too many inputs provided; max {max}"))
     }
 
     /// The JSON is not a request.
-    pub fn invalid_request(message: impl Into<String>) -> Self {
+    pub(crate) fn invalid_request(message: impl Into<String>) -> Self {
         Self::new(INVALID_REQUEST, message)
     }
 
     /// The node has no memory left for this answer.
     #[must_use]
-    pub fn over_budget() -> Self {
+    pub(crate) fn over_budget() -> Self {
         Self::internal("The response needs more memory than this node has available; request less data, or retry later")
     }
 
@@ -99,13 +96,13 @@ impl RpcError {
 
     /// There is no such method.
     #[must_use]
-    pub fn method_not_found() -> Self {
+    pub(crate) fn method_not_found() -> Self {
         Self::new(METHOD_NOT_FOUND, "Method not found")
     }
 
     /// The node is this many slots behind, or does not know how many.
     #[must_use]
-    pub fn unhealthy(behind: Option<u64>) -> Self {
+    pub(crate) fn unhealthy(behind: Option<u64>) -> Self {
         let message = match behind {
             Some(slots) => format!("Node is behind by {slots} slots"),
             None => "Node is unhealthy".to_owned(),
@@ -122,7 +119,7 @@ impl RpcError {
 
     /// The cluster has no leaders left.
     #[must_use]
-    pub fn leaderless(leaderless: sundog_types::health::Leaderless) -> Self {
+    pub(crate) fn leaderless(leaderless: sundog_types::health::Leaderless) -> Self {
         Self::new(NODE_UNHEALTHY, leaderless.to_string()).with_data(json!({ "numSlotsBehind": null }))
     }
 
@@ -135,14 +132,14 @@ impl RpcError {
 
     /// The bank is only at `slot`.
     #[must_use]
-    pub fn min_context_slot(slot: u64) -> Self {
+    pub(crate) fn min_context_slot(slot: u64) -> Self {
         Self::new(MIN_CONTEXT_SLOT_NOT_REACHED, "Minimum context slot has not been reached")
             .with_data(json!({ "contextSlot": slot }))
     }
 
     /// A transaction of a version that the caller did not say it knows.
     #[must_use]
-    pub fn unsupported_version(version: u8) -> Self {
+    pub(crate) fn unsupported_version(version: u8) -> Self {
         Self::new(
             UNSUPPORTED_TRANSACTION_VERSION,
             format!(

@@ -11,11 +11,11 @@ use solana_account_decoder::parse_account_data::ParsedAccount;
 use std::{
     collections::{BTreeMap, VecDeque},
     io::Read as _,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 use sundog_cheats::Cheat;
 use sundog_idl::Idl;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, lock};
 
 /// The owner of the accounts that hold IDLs. No program has this address.
 const OWNER: Pubkey = Pubkey::from_str_const("SundogSchemas111111111111111111111111111111");
@@ -44,7 +44,7 @@ impl Versions {
 
     fn cached(data: &[u8]) -> Self {
         let hash = blake3::hash(data);
-        let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = lock(&CACHE);
         if let Some((_, versions)) = cache.iter().find(|(known, _)| *known == hash) {
             return versions.clone();
         }

@@ -43,7 +43,7 @@ impl Params {
     ///
     /// # Errors
     /// If there are fewer or more.
-    pub fn arity(&mut self, required: usize, total: usize) -> Result<(), RpcError> {
+    pub(crate) fn arity(&mut self, required: usize, total: usize) -> Result<(), RpcError> {
         while self.0.last().is_some_and(Value::is_null) {
             self.0.pop();
         }
@@ -102,7 +102,7 @@ impl Params {
 ///
 /// # Errors
 /// If it is not base58 or not 32 bytes.
-pub fn parse_address(text: &str) -> Result<Pubkey, RpcError> {
+pub(crate) fn parse_address(text: &str) -> Result<Pubkey, RpcError> {
     text.parse().map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))
 }
 
@@ -110,7 +110,7 @@ pub fn parse_address(text: &str) -> Result<Pubkey, RpcError> {
 ///
 /// # Errors
 /// If there are more than `max`, or one is not an address.
-pub fn parse_addresses(texts: &[String], max: usize) -> Result<Vec<Pubkey>, RpcError> {
+pub(crate) fn parse_addresses(texts: &[String], max: usize) -> Result<Vec<Pubkey>, RpcError> {
     if texts.len() > max {
         return Err(RpcError::too_many(max));
     }
@@ -121,7 +121,7 @@ pub fn parse_addresses(texts: &[String], max: usize) -> Result<Vec<Pubkey>, RpcE
 ///
 /// # Errors
 /// If it is not base58 or not 64 bytes.
-pub fn parse_signature(text: &str) -> Result<Signature, RpcError> {
+pub(crate) fn parse_signature(text: &str) -> Result<Signature, RpcError> {
     text.parse().map_err(|e| RpcError::invalid_params(format!("Invalid param: {e:?}")))
 }
 
@@ -129,7 +129,7 @@ pub fn parse_signature(text: &str) -> Result<Signature, RpcError> {
 ///
 /// # Errors
 /// If it is not base58 or not 32 bytes.
-pub fn parse_hash(text: &str) -> Result<Hash, RpcError> {
+pub(crate) fn parse_hash(text: &str) -> Result<Hash, RpcError> {
     text.parse().map_err(|e| RpcError::invalid_params(format!("{e:?}")))
 }
 
@@ -137,7 +137,7 @@ pub fn parse_hash(text: &str) -> Result<Hash, RpcError> {
 ///
 /// # Errors
 /// If that bank is older than the caller can use.
-pub fn bank_of(
+pub(crate) fn bank_of(
     chain: &dyn Chain,
     commitment: Option<CommitmentConfig>,
     min_context_slot: Option<u64>,
@@ -149,7 +149,7 @@ pub fn bank_of(
 ///
 /// # Errors
 /// If that bank is older than the caller can use.
-pub fn bank_at(
+pub(crate) fn bank_at(
     chain: &dyn Chain,
     commitment: Commitment,
     min_context_slot: Option<u64>,
@@ -166,7 +166,7 @@ pub fn bank_at(
 ///
 /// # Errors
 /// If the caller asks for `processed`.
-pub fn at_least_confirmed(commitment: Option<CommitmentConfig>) -> Result<Commitment, RpcError> {
+pub(crate) fn at_least_confirmed(commitment: Option<CommitmentConfig>) -> Result<Commitment, RpcError> {
     match Commitment::of(commitment) {
         Commitment::Processed => Err(RpcError::invalid_params("Method does not support commitment below `confirmed`")),
         commitment => Ok(commitment),

@@ -10,7 +10,6 @@ pub const PATH: &str = "/api/v1/node/peers";
 /// The other nodes that a node knows from gossip.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PeerList {
     pub count: usize,
     /// How many of them the node is connected to.
@@ -38,7 +37,6 @@ impl PeerList {
 /// What a node knows of one peer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct PeerFacts {
     /// In base58.
     pub identity: String,

@@ -8,10 +8,11 @@ use serde_json::Value;
 use std::{
     collections::VecDeque,
     fmt, mem,
-    sync::{Arc, Mutex, PoisonError, Weak},
+    sync::{Arc, Mutex, Weak},
 };
+use sundog_types::lock;
 
-/// A batch fills the lanes of signature verification.
+/// A batch shares some of the work of verifying signatures.
 const BATCH_MAX: usize = 8;
 /// Calls that a batch can find. When full, the oldest is forgotten, and runs in its own turn.
 const QUEUED_MAX: usize = 1_024;
@@ -39,7 +40,7 @@ pub(crate) struct Preflights(Mutex<VecDeque<Weak<QueuedSend>>>);
 impl Preflights {
     pub(crate) fn queue(&self, params: Option<Value>) -> Arc<QueuedSend> {
         let send = Arc::new(QueuedSend(Mutex::new(State { params, ..State::default() })));
-        let mut queued = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queued = lock(&self.0);
         if queued.len() == QUEUED_MAX {
             queued.pop_front();
         }
@@ -61,7 +62,7 @@ impl Preflights {
     }
 
     fn pop_others(&self, own: &Arc<QueuedSend>) -> Vec<Arc<QueuedSend>> {
-        let mut queued = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut queued = lock(&self.0);
         let mut others = Vec::new();
         while others.len() + 1 < BATCH_MAX
             && let Some(other) = queued.pop_front()

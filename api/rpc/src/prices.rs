@@ -5,12 +5,13 @@ use solana_message::{VersionedMessage, v0::LoadedAddresses};
 use solana_sdk_ids::{compute_budget, ed25519_program, secp256k1_program, secp256r1_program};
 use std::{
     collections::BTreeSet,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex},
 };
 use sundog_types::{
     Pubkey, Slot,
     bounded::{BoundedMap, Evict},
     executed::ExecutedTransaction,
+    lock,
     transaction::Requested,
     vote::is_simple_vote,
 };
@@ -49,7 +50,7 @@ impl Prices {
     }
 
     fn of_block(&self, history: &dyn History, slot: Slot) -> Option<Arc<BlockPrices>> {
-        let blocks = || self.blocks.lock().unwrap_or_else(PoisonError::into_inner);
+        let blocks = || lock(&self.blocks);
         if let Some(known) = blocks().get(&slot) {
             return Some(Arc::clone(known));
         }
@@ -72,25 +73,25 @@ impl FromIterator<u64> for Sample {
 
 impl Sample {
     /// How many amounts were sampled.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.0.len()
     }
 
     /// The average, or `None` for an empty sample.
-    pub fn mean(&self) -> Option<f64> {
+    pub(crate) fn mean(&self) -> Option<f64> {
         let sum: f64 = self.0.iter().map(|amount| *amount as f64).sum();
         (self.count() > 0).then(|| sum / self.count() as f64)
     }
 
     /// The sample standard deviation, which needs two amounts.
-    pub fn deviation(&self) -> Option<f64> {
+    pub(crate) fn deviation(&self) -> Option<f64> {
         let mean = self.mean().filter(|_| self.count() > 1)?;
         let squares: f64 = self.0.iter().map(|amount| (*amount as f64 - mean).powi(2)).sum();
         Some((squares / (self.count() - 1) as f64).sqrt())
     }
 
     /// A percentile, or 0 for an empty sample. It is interpolated, and rounded up because clients need an integer.
-    pub fn at(&self, basis_points: u16) -> u64 {
+    pub(crate) fn at(&self, basis_points: u16) -> u64 {
         const WHOLE: usize = 10_000;
         assert!(usize::from(basis_points) <= WHOLE);
         let Some(last) = self.0.len().checked_sub(1) else { return 0 };

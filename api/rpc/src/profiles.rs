@@ -14,12 +14,12 @@ use solana_transaction_error::TransactionError;
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
 };
 use sundog_ledger::Located;
-use sundog_types::{Pubkey, Signature, compact::CompactCollect, executed::StatusMeta};
+use sundog_types::{Pubkey, Signature, compact::CompactCollect, executed::StatusMeta, lock};
 
 /// The most profiles of simulated transactions, and of sent ones, and the most bytes of each kind. The oldest are
 /// evicted. Surfpool keeps 200.
@@ -257,10 +257,6 @@ pub(crate) struct Profiles {
     simulated: Mutex<Recent>,
     sent: Mutex<Recent>,
     keys: AtomicU64,
-}
-
-fn lock(recent: &Mutex<Recent>) -> MutexGuard<'_, Recent> {
-    recent.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Profiles {

@@ -3,9 +3,6 @@
 use crate::{error::PARSE_ERROR, error::RpcError, params::Params};
 use serde_json::{Value, json};
 
-#[doc(hidden)]
-pub use crate::compat::batch_limits::*;
-
 /// The longest body that is parsed, in bytes (protocol/rpc.md#http).
 pub const BODY_BYTES_MAX: usize = 50 * 1024;
 /// The same for a body of cheatcodes, which may hold the largest account in hex.

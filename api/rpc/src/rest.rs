@@ -1,13 +1,17 @@
 //! Answers to plain GET requests.
 
 use crate::{
-    chain::{Chain, Health, Readiness},
+    chain::Chain,
     commitment::Commitment,
     methods::{circulating_supply, providers::jito::tips::tip_floor},
     peers,
 };
 use serde_json::{Value, json};
-use sundog_types::vote::is_simple_vote;
+use sundog_types::{
+    Sol,
+    health::{Health, Readiness},
+    vote::is_simple_vote,
+};
 
 /// Where a node says whether it follows its cluster.
 pub const READY_PATH: &str = "/ready";
@@ -119,5 +123,5 @@ fn latest_block(chain: &dyn Chain) -> Option<Value> {
 
 /// Lamports as a decimal number of SOL, exactly.
 fn lamports_as_sol(lamports: u64) -> String {
-    format!("{}.{:09}", lamports / 1_000_000_000, lamports % 1_000_000_000)
+    format!("{:#}", Sol::from_lamports(lamports))
 }

@@ -12,7 +12,6 @@ const BASIS_POINTS_GATE: Pubkey = Pubkey::from_str_const("Eg7tXEwMZzS98xaZ1YHUbd
 
 /// The unit in which a block's rewards state their commission. Agave fills in one field or the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CommissionUnit {
     Percent,
     BasisPoints,

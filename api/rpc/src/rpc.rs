@@ -1,12 +1,14 @@
 //! Answers request bodies with replies.
 
 use crate::{
+    Origin,
     budget::{Charge, Purse},
     chain::{Chain, Delay},
     error::{INVALID_PARAMS, RpcError},
+    fork,
     methods::{
         self, METHODS, Method,
-        cheats::{fork, switches::Switches},
+        cheats::switches::Switches,
         providers::{jito, out_of_scope},
     },
     params::Params,
@@ -42,8 +44,7 @@ pub struct Reply {
 /// What the server knows about the sender of a body.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Caller {
-    /// Whether it is a web page from another machine. Such a page may read and send, but not cheat or import.
-    pub is_foreign: bool,
+    pub origin: Origin,
     /// Whether it may send cheatcodes in a body beyond the usual limit.
     pub may_send_large: bool,
 }
@@ -60,8 +61,7 @@ pub struct Work {
     status: u16,
     /// The memory charged for calls that are not answered yet.
     parsed: Option<Charge>,
-    /// Whether its sender is no foreign web page, which must neither impersonate nor spend the quota at a fork's source.
-    is_local: bool,
+    origin: Origin,
     /// Whether its URL is one of Jito's.
     has_engine_path: bool,
     /// Whether its URL makes each transaction a bundle of one.
@@ -94,7 +94,9 @@ impl Work {
         if method == "requestAirdrop" && chain.has_remote_faucet() {
             return true;
         }
-        let imports = || self.is_local && fork::needs_source(chain, method, params.as_ref());
+        // A website is refused at once.
+        let footprint = || fork::of_call(chain, method, params.as_ref());
+        let imports = || self.origin != Origin::Website && footprint().is_some_and(|it| it.needs_source(chain));
         chain.cheater().is_some() && (call.is_cheat() || methods::may_wait(chain, method) || imports())
     }
 
@@ -214,7 +216,8 @@ impl Rpc {
         if is_large && calls.iter().any(|call| matches!(call, Call::Method { .. }) && !call.is_cheat()) {
             return Err(too_large());
         }
-        for call in calls.iter_mut().filter(|call| caller.is_foreign && (call.is_cheat() || call.impersonates())) {
+        let is_foreign = caller.origin != Origin::Local;
+        for call in calls.iter_mut().filter(|call| is_foreign && (call.is_cheat() || call.impersonates())) {
             let Call::Method { id, .. } = call else { continue };
             let error = RpcError::invalid_request(
                 "Cheatcodes are refused from a foreign Origin; serve the page from localhost",
@@ -228,7 +231,7 @@ impl Rpc {
             text,
             status: 200,
             parsed,
-            is_local: !caller.is_foreign,
+            origin: caller.origin,
             has_engine_path: false,
             is_bundle_only: false,
             bundle_ids: Vec::new(),
@@ -275,11 +278,12 @@ impl Rpc {
             Call::Notification => return,
             Call::Invalid { id, error } => (id, Err(error)),
             Call::Method { id, method, mut params } => {
-                if work.is_local {
+                if work.origin == Origin::Local {
                     methods::apply_default_signing(chain, &method, &mut params);
                 }
                 methods::providers::fees::list_named_params(&method, &mut params);
-                let prepared = if work.is_local { fork::prepare(chain, &method, params.as_ref()) } else { Ok(()) };
+                let footprint = fork::of_call(chain, &method, params.as_ref());
+                let prepared = footprint.map_or(Ok(()), |footprint| footprint.fetch(chain, work.origin));
                 let written = prepared.and_then(|()| Params::new(params)).and_then(|params| {
                     text.raw(between)?;
                     text.raw(r#"{"jsonrpc":"2.0","result":"#)?;

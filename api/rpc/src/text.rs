@@ -29,6 +29,15 @@ pub struct Text {
     bytes: usize,
 }
 
+/// Texts are equal if their bytes are, however those are split into pieces.
+impl PartialEq for Text {
+    fn eq(&self, other: &Self) -> bool {
+        self.to_vec() == other.to_vec()
+    }
+}
+
+impl Eq for Text {}
+
 impl Text {
     /// Its length in bytes.
     #[must_use]
@@ -87,7 +96,7 @@ impl AsRef<[u8]> for Charged {
 
 /// Writes a text for a reader; the text is charged to the reader's purse as it grows.
 #[derive(Debug)]
-pub struct Writer {
+pub(crate) struct Writer {
     purse: Arc<Purse>,
     /// Expires once nobody waits for the text any more.
     wanted: Weak<()>,
@@ -104,14 +113,14 @@ pub struct Writer {
 impl Writer {
     /// An empty text for a reader who waits for as long as `wanted` lives.
     #[must_use]
-    pub fn new(purse: &Arc<Purse>, wanted: Weak<()>) -> Self {
+    pub(crate) fn new(purse: &Arc<Purse>, wanted: Weak<()>) -> Self {
         let (purse, done, open) = (Arc::clone(purse), Text::default(), Vec::new());
         Self { purse, wanted, done, open, first: FIRST_BYTES, charge: None, refused: false, must: false }
     }
 
     /// Whether somebody still waits for the text. Long work checks this from time to time, and stops if not.
     #[must_use]
-    pub fn is_wanted(&self) -> bool {
+    pub(crate) fn is_wanted(&self) -> bool {
         self.wanted.strong_count() > 0
     }
 
@@ -119,19 +128,19 @@ impl Writer {
     ///
     /// # Errors
     /// If that would leave too little for others.
-    pub fn borrow(&self, bytes: usize) -> Result<Charge, RpcError> {
+    pub(crate) fn borrow(&self, bytes: usize) -> Result<Charge, RpcError> {
         self.purse.take(bytes).ok_or_else(RpcError::over_budget)
     }
 
     /// Its length so far, in bytes.
     #[must_use]
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.done.bytes + self.open.len()
     }
 
     /// Whether nothing has been written.
     #[must_use]
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
@@ -139,13 +148,13 @@ impl Writer {
     ///
     /// # Errors
     /// If the text has become too long for the budget, or nobody waits for it any more.
-    pub fn raw(&mut self, text: &str) -> Result<(), RpcError> {
+    pub(crate) fn raw(&mut self, text: &str) -> Result<(), RpcError> {
         io::Write::write_all(self, text.as_bytes()).map_err(|_| RpcError::over_budget())
     }
 
     /// Adds text that is JSON already, beyond the budget if need be: for refusals, which are short, and for the end of
     /// a list.
-    pub fn must(&mut self, text: &str) {
+    pub(crate) fn must(&mut self, text: &str) {
         self.must = true;
         // It fails only if nobody waits any more.
         let _ = self.raw(text);
@@ -156,7 +165,7 @@ impl Writer {
     ///
     /// # Errors
     /// If the text has become too long for the budget, nobody waits for it any more, or the value has no JSON.
-    pub fn json(&mut self, value: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
+    pub(crate) fn json(&mut self, value: &(impl Serialize + ?Sized)) -> Result<(), RpcError> {
         serde_json::to_writer(&mut *self, value).map_err(|error| match self.refused {
             true => RpcError::over_budget(),
             false => RpcError::internal(format!("Internal error: {error}")),
@@ -167,7 +176,7 @@ impl Writer {
     ///
     /// # Errors
     /// Those of [`Self::json`].
-    pub fn fields(&mut self, value: &impl Serialize) -> Result<(), RpcError> {
+    pub(crate) fn fields(&mut self, value: &impl Serialize) -> Result<(), RpcError> {
         let text = serde_json::to_string(value).map_err(|e| RpcError::internal(format!("Internal error: {e}")))?;
         self.raw(text.trim_start_matches('{').strip_suffix('}').unwrap_or_default())
     }
@@ -176,7 +185,7 @@ impl Writer {
     ///
     /// # Errors
     /// Those of `write` and [`Self::raw`].
-    pub fn list<T>(
+    pub(crate) fn list<T>(
         &mut self,
         members: impl IntoIterator<Item = T>,
         mut write: impl FnMut(&mut Self, T) -> Result<(), RpcError>,
@@ -195,7 +204,7 @@ impl Writer {
     ///
     /// # Errors
     /// Those of [`Self::raw`].
-    pub fn share(&mut self, text: &Text) -> Result<(), RpcError> {
+    pub(crate) fn share(&mut self, text: &Text) -> Result<(), RpcError> {
         if text.len() <= COPIED_BYTES {
             let copied = text.pieces.iter().try_for_each(|piece| io::Write::write_all(self, piece));
             return copied.map_err(|_| RpcError::over_budget());
@@ -207,7 +216,7 @@ impl Writer {
     }
 
     /// Removes everything after the first `len` bytes.
-    pub fn rewind(&mut self, len: usize) {
+    pub(crate) fn rewind(&mut self, len: usize) {
         self.refused = false;
         if len >= self.done.bytes {
             self.open.truncate(len - self.done.bytes);
@@ -227,7 +236,7 @@ impl Writer {
 
     /// The finished text.
     #[must_use]
-    pub fn finish(mut self) -> Text {
+    pub(crate) fn finish(mut self) -> Text {
         self.seal();
         self.done
     }

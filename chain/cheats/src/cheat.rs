@@ -8,7 +8,6 @@ use sundog_types::Pubkey;
 
 /// One change to a chain's state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Cheat {
     /// Changes, creates or removes an account.
     SetAccount { address: Pubkey, change: AccountChange },
@@ -32,7 +31,8 @@ pub enum Cheat {
     },
     /// Sets or removes a program's upgrade authority.
     SetProgramAuthority { program: Pubkey, authority: Option<Pubkey> },
-    /// Creates an account from another cluster, unless it exists or was closed on this chain.
+    /// Creates an account from another cluster, unless it exists or was closed on this chain. A provisional account is
+    /// merged with it.
     Import { address: Pubkey, account: AccountChange },
     /// Like [`Self::SetAccount`], but a new account without a balance gets the rent-exempt minimum, so that it exists.
     PutAccount { address: Pubkey, change: AccountChange },
@@ -48,6 +48,10 @@ pub enum Cheat {
     /// Makes a feature gate pending, so that the next epoch activates it. With `travel`, the clock also moves to where
     /// the gate has its whole effect.
     ActivateFeature { gate: Pubkey, travel: bool },
+    /// Makes an address [provisional](crate::provisional), so that a fork can fund it without its source.
+    AssumeAbsent(Pubkey),
+    /// Ends that assumption, because the source has no account there.
+    ConfirmAbsent(Pubkey),
 }
 
 /// New values for an account. Fields that are `None` keep theirs.
@@ -60,6 +64,14 @@ pub struct AccountChange {
     pub owner: Option<Pubkey>,
     pub executable: Option<bool>,
     pub rent_epoch: Option<u64>,
+}
+
+impl AccountChange {
+    /// Whether the result does not depend on the account's earlier state.
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        self.lamports == Some(0) || (self.lamports.is_some() && self.data.is_some() && self.owner.is_some())
+    }
 }
 
 impl From<Account> for AccountChange {
@@ -98,7 +110,6 @@ pub enum Destination {
 
 /// Why cheats cannot be applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Refusal {
     #[error(
         "consensus depends on account {0}; cheats cannot change sysvars, builtins, feature gates, the faucet, or \

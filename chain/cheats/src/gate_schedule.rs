@@ -17,7 +17,6 @@ const SLOT_TIME_NOTICE_SLOTS: u64 = 12;
 
 /// When an inactive gate can take effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum GateTiming {
     /// The chain's rules already behave as if it were active.
     Always,
@@ -31,7 +30,6 @@ pub enum GateTiming {
 
 /// One requested gate. Its slots are the ledger's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ScheduledGate {
     pub gate: Pubkey,
     /// The first block in or after this slot activates it. Afterward, this is that block's slot.

@@ -25,6 +25,7 @@ pub mod gate_schedule;
 mod payload;
 mod plan;
 pub mod program;
+pub mod provisional;
 mod state;
 #[cfg(test)]
 mod tests;

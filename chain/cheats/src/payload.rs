@@ -20,7 +20,6 @@ const LOADED_BYTES: u32 = 32 << 10;
 
 /// What one cheat transaction carries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Payload {
     /// Applies these cheats.
     Apply(Vec<Cheat>),
@@ -104,7 +103,7 @@ impl Payload {
 
     /// Whether this finishes an upload whose first part is staged. Applying it removes that part.
     #[must_use]
-    pub fn is_staged(&self, state: &dyn State) -> bool {
+    pub(crate) fn is_staged(&self, state: &dyn State) -> bool {
         let (Self::Finish { sender, .. } | Self::FinishCompressed { sender, .. }) = self else { return false };
         state.account(&part_address(*sender, 0)).is_some_and(|part| *part.owner() == PROGRAM)
     }

@@ -355,3 +355,60 @@ proptest! {
         }
     }
 }
+
+impl Accounts {
+    /// Funds an address as a transaction does, after a fork has failed to ask its source about it.
+    fn fund_offline(&mut self, address: Pubkey, account: Account) {
+        self.apply(Cheat::AssumeAbsent(address)).unwrap();
+        self.0.insert(address, account);
+    }
+}
+
+#[test]
+fn an_import_adds_the_sources_account_to_a_provisional_one_exactly_once() {
+    let mut accounts = Accounts::new();
+    accounts.fund_offline(A, Account { lamports: 1, ..Account::default() });
+    let mint = Account { lamports: 100, data: vec![7; 82], owner: B, ..Account::default() };
+    for _ in 0..2 {
+        accounts.apply(Cheat::Import { address: A, account: mint.clone().into() }).unwrap();
+        accounts.apply(Cheat::AssumeAbsent(A)).unwrap();
+        assert_eq!(accounts.0[&A], Account { lamports: 101, ..mint.clone() });
+        assert!(!provisional::is_provisional(&accounts, &A));
+    }
+}
+
+#[test]
+fn a_balance_that_a_cheat_set_offline_replaces_the_sources_and_keeps_its_data() {
+    let mut accounts = Accounts::new();
+    accounts.apply(Cheat::AssumeAbsent(A)).unwrap();
+    let change = AccountChange { lamports: Some(5), ..AccountChange::default() };
+    accounts.apply(Cheat::PutAccount { address: A, change }).unwrap();
+
+    let mint = Account { lamports: 100, data: vec![7; 82], owner: B, ..Account::default() };
+    accounts.apply(Cheat::Import { address: A, account: mint.clone().into() }).unwrap();
+    assert_eq!(accounts.0[&A], Account { lamports: 5, ..mint });
+}
+
+#[test]
+fn an_account_that_was_initialized_offline_keeps_its_state_and_gains_a_wallets_balance() {
+    let created = Account { lamports: 1, data: vec![1], owner: B, ..Account::default() };
+    for (source_owner, lamports) in [(Pubkey::default(), 101), (B, 1)] {
+        let mut accounts = Accounts::new();
+        accounts.fund_offline(A, created.clone());
+        let account = Account { lamports: 100, owner: source_owner, ..Account::default() }.into();
+        accounts.apply(Cheat::Import { address: A, account }).unwrap();
+        assert_eq!(accounts.0[&A], Account { lamports, ..created.clone() });
+    }
+}
+
+#[test]
+fn an_account_stops_being_provisional_when_it_is_confirmed_reset_or_overwritten() {
+    let whole = Cheat::SetAccount { address: A, change: Account { lamports: 9, ..Account::default() }.into() };
+    for cheat in [Cheat::ConfirmAbsent(A), Cheat::ResetAccount(A), whole] {
+        let mut accounts = Accounts::new();
+        accounts.fund_offline(A, Account { lamports: 1, ..Account::default() });
+        assert!(provisional::is_provisional(&accounts, &A));
+        accounts.apply(cheat.clone()).unwrap();
+        assert!(!provisional::is_provisional(&accounts, &A), "{cheat:?}");
+    }
+}

@@ -1,17 +1,17 @@
-//! SHA-256, Ed25519 and BLS in batches, with SIMD backends chosen at run time.
+//! Ed25519 and BLS signatures with their caches, and SHA-256 of many messages at once.
 //!
 //! # Design
-//! [`kernel`] has the SHA-256 and Ed25519 backends. [`sign`] is what the rest of the node calls: strict verification,
-//! batching, and a cache of verified signatures. [`kernel::bls`] wraps the library for Alpenglow's signatures.
+//! [`sign`] signs with the node's keys and verifies Ed25519 signatures, with `ed25519-dalek` and `curve25519-dalek`.
+//! [`bls`] wraps `solana-bls-signatures` for Alpenglow. [`kernel`] has Sundog's only SIMD code, which is for SHA-256.
 //!
 //! # Invariants
-//! - Every backend gives the same result as `sha2` and `ed25519-dalek`, and a differential test checks that.
-//! - A backend runs only on a CPU that has its instructions.
+//! - A signature is valid exactly if `ed25519-dalek`'s `verify_strict` accepts it. No cache changes an answer.
+//! - Every SHA-256 backend gives the same result as `sha2`, and runs only on a CPU that has its instructions.
 //!
 //! # What this crate does not know
 //! What is hashed or signed.
 
-mod compat;
+pub mod bls;
 pub mod kernel;
 pub mod sign;
 

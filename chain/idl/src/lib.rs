@@ -14,7 +14,7 @@
 //!
 //! # Invariants
 //! - Both the IDL and the data are untrusted. Neither can cause a panic, deep recursion or a long loop.
-//! - A decoded value takes memory in proportion to its data, and never more than [`VALUE_BYTES_MAX`].
+//! - A decoded value takes memory in proportion to its data, and never more than `VALUE_BYTES_MAX`.
 //!
 //! # What this crate does not know
 //! Where IDLs are stored, and which program owns an account.
@@ -34,11 +34,10 @@ use std::collections::BTreeMap;
 /// The largest IDL, in bytes of compact JSON. Those of the largest protocols have about half a megabyte.
 pub const IDL_BYTES_MAX: usize = 2 << 20;
 /// The most memory that one decoded value takes, in bytes.
-pub const VALUE_BYTES_MAX: usize = 16 << 20;
+pub(crate) const VALUE_BYTES_MAX: usize = 16 << 20;
 
 /// Why a JSON value is not a usable IDL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ParseError {
     #[error("the IDL is larger than {IDL_BYTES_MAX} bytes; remove its docs")]
     TooLarge,
@@ -50,7 +49,6 @@ pub enum ParseError {
 
 /// Why data could not be decoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum DecodeError {
     #[error("the data starts with no discriminator of the IDL")]
     UnknownDiscriminator,
@@ -68,7 +66,6 @@ pub enum DecodeError {
 
 /// A decoded account or instruction.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Decoded<'a> {
     /// The name of the account's type, or of the instruction.
     pub name: &'a str,

@@ -18,7 +18,6 @@ const ACCOUNTS: usize = 16;
 
 /// What a program and one of its instructions are called.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct InstructionName {
     pub program: String,
     /// `None` if the program has no names for its instructions, as the memo program has none.

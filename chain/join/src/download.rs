@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_types::{Effects, Hash, Machine, Now, Slot};
 
 /// Roots of one peer that are looked at, the newest first.
-pub const ROOTS_MAX: usize = 8;
+pub(crate) const ROOTS_MAX: usize = 8;
 /// How long slow peers are waited for before a root is chosen, and again before one is taken.
 const GRACE: Duration = Duration::from_secs(1);
 /// A root that is so many slots older than another proven one is not taken: the blocks after it may be gone.

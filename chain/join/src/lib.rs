@@ -23,6 +23,6 @@ mod download;
 mod offer;
 mod ports;
 
-pub use download::{Download, ROOTS_MAX};
-pub use offer::{Checked, Draft, OFFER_BYTES_MAX, Offer, part_id, stakes_of};
+pub use download::Download;
+pub use offer::{Checked, Draft, OFFER_BYTES_MAX, Offer, stakes_of};
 pub use ports::{Effect, Input};

@@ -41,7 +41,7 @@ pub fn stakes_of(bank: &Bank, epoch: Epoch) -> Option<Stakes> {
 
 /// Names a part by what it holds, whichever peer or root it comes from.
 #[must_use]
-pub fn part_id(part: &Subtotal) -> Hash {
+pub(crate) fn part_id(part: &Subtotal) -> Hash {
     Hash::new_from_array(Sha256::digest(wire::encode(part)).into())
 }
 

@@ -4,7 +4,7 @@ use crate::SlotMeta;
 use sundog_types::{Slot, executed::ExecutedTransaction};
 
 /// The most transactions read from one block: three times what fits into a block's compute limit.
-pub const TRANSACTIONS_PER_BLOCK_MAX: usize = 1 << 17;
+pub(crate) const TRANSACTIONS_PER_BLOCK_MAX: usize = 1 << 17;
 
 /// A block as it was executed.
 #[derive(Clone, Debug, PartialEq)]

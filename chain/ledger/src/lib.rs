@@ -83,7 +83,8 @@ mod transactions;
 mod versions;
 mod write;
 
-pub use block::{Block, Located, TRANSACTIONS_PER_BLOCK_MAX};
+pub(crate) use block::TRANSACTIONS_PER_BLOCK_MAX;
+pub use block::{Block, Located};
 pub use details::{put_block, put_header};
 pub use error::LedgerError;
 pub use frozen::FrozenBlock;
@@ -96,13 +97,5 @@ pub use recovery::{copy_shreds, slot_of_row};
 pub use restarts::{Restarts, put_restarts};
 pub use single::SingleShreds;
 pub use standalone::put_transactions;
-pub use stretch::{RootedBlock, Stretch};
-pub use sundog_types::executed::{Reward, RewardKind};
 pub use versions::{put_alternate, put_outline};
 pub use write::{put_duplicate, put_led, put_meta, put_settled, put_shreds, put_timeline, set_root};
-
-#[doc(hidden)]
-pub use sundog_types::executed::{
-    ExecutedTransaction as TransactionRecord, InnerInstruction, InnerInstructions, LoadedAddresses, StatusMeta,
-    TokenBalance,
-};

@@ -2,11 +2,8 @@
 
 use crate::{Ledger, LedgerError, packed_set};
 use bytes::Bytes;
-use std::{
-    collections::VecDeque,
-    sync::{Mutex, PoisonError},
-};
-use sundog_types::{ShredIndex, Slot};
+use std::{collections::VecDeque, sync::Mutex};
+use sundog_types::{ShredIndex, Slot, lock};
 
 /// Sets that stay unpacked, about 40 kB each. When full, the oldest goes.
 const UNPACKED_MAX: usize = 16;
@@ -45,7 +42,7 @@ impl SingleShreds {
     /// If the store fails or the shred does not decode.
     pub fn get(&self, slot: Slot, index: ShredIndex) -> Result<Option<Bytes>, LedgerError> {
         self.ledger.data_shred_from(slot, index, |set, place| {
-            let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut last = lock(&self.last);
             // The slot may have got another version of its block in the meantime, so the place alone proves nothing.
             if let Some(known) = last.iter().find(|known| known.stored == set) {
                 return Ok(known.shreds[place].clone());

@@ -99,15 +99,3 @@ impl Ledger {
         Indexes { ledger: self }.merge()
     }
 }
-
-mod compat {
-    use super::{Ledger, LedgerError, Signature, Slot};
-
-    #[doc(hidden)]
-    impl Ledger {
-        /// The earlier name of `positions`.
-        pub fn places(&self, signature: &Signature) -> Result<Vec<(Slot, u32)>, LedgerError> {
-            self.positions(signature)
-        }
-    }
-}

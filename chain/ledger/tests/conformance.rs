@@ -8,7 +8,8 @@ use sundog_ledger::*;
 use sundog_types::{
     Hash, Pubkey, ShredIndex, Signature, Slot,
     executed::{
-        ExecutedTransaction, InnerInstruction, InnerInstructions, LoadedAddresses, ReturnData, StatusMeta, TokenBalance,
+        ExecutedTransaction, InnerInstruction, InnerInstructions, LoadedAddresses, ReturnData, Reward, RewardKind,
+        StatusMeta, TokenBalance,
     },
     shred::{Kind, Shred, Signed},
     store::{Batch, Space, Store, Write},

@@ -19,11 +19,11 @@ use sundog_types::{
     store::{Batch, Space, Store, StoreError},
 };
 
-pub use crate::layers::Stored;
+pub(crate) use crate::layers::Stored;
 
 /// The capacity of the account cache: enough for a localnet's programs and about 150,000 busy accounts. When it is
 /// full, accounts that were not used recently are evicted.
-pub const CACHE_BYTES_MAX: usize = 64 << 20;
+pub(crate) const CACHE_BYTES_MAX: usize = 64 << 20;
 
 /// The size of a cache entry without its data.
 pub(crate) const ENTRY_BYTES: usize = 160;
@@ -72,7 +72,7 @@ struct Unwritten {
 }
 
 impl RootedAccounts {
-    /// Reads from `store`, with a cache of [`CACHE_BYTES_MAX`].
+    /// Reads from `store`, with a cache of `CACHE_BYTES_MAX`.
     #[must_use]
     pub fn new(store: Arc<dyn Store>) -> Self {
         Self::with_capacity(store, CACHE_BYTES_MAX)
@@ -195,7 +195,7 @@ impl RootedAccounts {
 
     /// Bytes of account data in the cache.
     #[must_use]
-    pub fn cached_bytes(&self) -> usize {
+    pub(crate) fn cached_bytes(&self) -> usize {
         let cache = self.cache.read().expect("no panic while the cache is locked");
         cache.young_bytes + cache.old_bytes
     }

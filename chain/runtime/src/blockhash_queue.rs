@@ -64,7 +64,7 @@ impl BlockhashQueue {
 
     /// How many blocks ago a hash was registered.
     #[must_use]
-    pub fn age(&self, hash: &Hash) -> Option<u64> {
+    pub(crate) fn age(&self, hash: &Hash) -> Option<u64> {
         self.hashes.get(hash).map(|registered| self.last_index - registered.index)
     }
 

@@ -1,15 +1,11 @@
 //! The lattice hash: a sum over all accounts that can be updated for changed accounts without reading the others
 //! (protocol/banks.md#bank-hash).
 
-use crate::kernel::lattice::{Kernel, Sum};
 use rayon::prelude::*;
-use solana_account::AccountSharedData;
+use solana_account::{AccountSharedData, ReadableAccount as _};
 use solana_lattice_hash::lt_hash::LtHash;
 use std::{collections::BTreeMap, ops::Range, sync::Arc};
 use sundog_types::{Pubkey, header::LatticeSum};
-
-#[doc(hidden)]
-pub use sundog_types::header::LATTICE_BYTES;
 
 /// Address, the account before a change (`None` where it did not exist), and after.
 pub(crate) type Change<'a> = (&'a Pubkey, Option<AccountSharedData>, &'a AccountSharedData);
@@ -44,16 +40,19 @@ impl Lattice {
     /// Updates the sum for `count` changes: address, the account before (`None` if it did not exist) and after. Since
     /// the order of a sum does not matter, threads may share the work.
     pub(crate) fn apply<'a>(&mut self, count: usize, change: &(dyn Fn(usize) -> Change<'a> + Sync)) {
-        let kernel = Kernel::best();
         let sum = |places: Range<usize>| {
-            let mut sum = Sum::new(kernel);
+            let mut sum = LtHash::identity();
             for (key, before, after) in places.map(change) {
                 if before.as_ref() != Some(after) {
-                    before.iter().for_each(|before| sum.mix(key, before, true));
-                    sum.mix(key, after, false);
+                    if let Some(old) = before.and_then(|before| element(key, &before)) {
+                        sum.mix_out(&old);
+                    }
+                    if let Some(new) = element(key, after) {
+                        sum.mix_in(&new);
+                    }
                 }
             }
-            sum.finish()
+            sum
         };
         let threads = rayon::current_num_threads();
         if count < PARALLEL_FROM || threads == 1 {
@@ -90,6 +89,21 @@ impl Lattice {
         let elements: Vec<u16> = elements.iter().map(|two| u16::from_le_bytes(*two)).collect();
         rest.is_empty().then_some(Self(Box::new(LtHash(elements.try_into().ok()?))))
     }
+}
+
+/// What an account adds to the sum. An account without lamports adds nothing.
+fn element(key: &Pubkey, account: &AccountSharedData) -> Option<LtHash> {
+    if account.lamports() == 0 {
+        return None;
+    }
+
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&account.lamports().to_le_bytes());
+    hasher.update(account.data());
+    hasher.update(&[u8::from(account.executable())]);
+    hasher.update(account.owner().as_ref());
+    hasher.update(key.as_ref());
+    Some(LtHash::with(&hasher))
 }
 
 /// The elements that a few large accounts last added to a sum, so that removing them again takes no hashing.

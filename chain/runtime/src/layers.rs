@@ -10,7 +10,7 @@ use std::{
 use sundog_types::{Hash, Pubkey};
 
 /// An account with the slot in which it was last written.
-pub type Stored = (AccountSharedData, u64);
+pub(crate) type Stored = (AccountSharedData, u64);
 
 /// Accounts by address, in the order in which they were first written.
 pub(crate) type Accounts = IndexMap<Pubkey, AccountSharedData, Seeded>;

@@ -22,7 +22,7 @@
 //! - The SVM reads a transaction through `svm::view`, which borrows it, and gets many transactions in each call.
 //! - An account that a bank did not change may be in any of the unrooted banks below. `layers` finds it with an index
 //!   over all of them. The status cache finds signatures in a similar way, with `runs`.
-//! - Freezing a bank hashes what the block changed, sixteen accounts at a time: `kernel`.
+//! - Freezing a bank hashes only the accounts that the block changed: `lattice`.
 //! - Account data is shared and never copied for reading. Compiled programs are shared by all banks.
 //!
 //! A chain follows the [`Rules`] of the Agave release that its genesis names. One bank serves all of them, and asks
@@ -40,14 +40,12 @@
 //! Shreds, sockets, what votes mean for forks, who leads when, and whether a transaction's signatures are valid (except
 //! in [`verify_signatures`]).
 
-pub mod accounts;
+mod accounts;
 pub mod bank;
 pub mod blockhash_queue;
 mod clock;
-mod compat;
 pub mod genesis;
 mod inflation;
-mod kernel;
 pub mod lattice;
 mod layers;
 mod owners;
@@ -57,21 +55,17 @@ pub mod rules;
 mod runs;
 mod shared_queue;
 mod slot_history;
-pub mod stakes;
+mod stakes;
 mod status_cache;
 mod svm;
 mod transaction;
 
 pub use accounts::RootedAccounts;
-pub use bank::{Bank, BankError, Executed, Fees, MarkerError, RestoreError, Simulation, VoteAccount, snapshot};
+pub use bank::{Bank, Executed, MarkerError, RestoreError, Simulation, VoteAccount, snapshot};
 pub use genesis::GenesisConfig;
 pub use inflation::InflationRate;
-pub use rules::{FEATURE_SET, Rules};
+pub use rules::Rules;
 pub use status_cache::Status;
 #[doc(inline)]
-pub use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
 pub use svm::Quote;
-pub use transaction::{verify_messages, verify_signatures, verify_signatures_under};
-
-#[doc(hidden)]
-pub use compat::{Balances, Committed, TokenBalance, Tx};
+pub use transaction::{verify_messages, verify_signatures};

@@ -12,14 +12,11 @@ use sundog_types::{
     compact::CompactCollect,
     stakes::{EpochStakes, VoteStake},
 };
-pub use svm_stake::stake_history::StakeHistory;
+pub(crate) use svm_stake::stake_history::StakeHistory;
 use svm_stake::{
     stake_history::{MAX_ENTRIES, StakeHistoryEntry},
     state::{Delegation, Stake, StakeStateV2},
 };
-
-#[doc(hidden)]
-pub use crate::compat::HistoryEntry;
 
 /// A vote account, as clients and the tower see it.
 #[derive(Clone, Debug, PartialEq, Eq)]

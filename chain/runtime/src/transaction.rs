@@ -41,17 +41,11 @@ pub(crate) fn pick(
 /// transaction that is not signed by all its signers. The verifier remembers transactions that this node already
 /// verified, from a client or in another block.
 ///
-/// # Errors
-/// If a signature is invalid or missing.
-pub fn verify_signatures(transactions: &[VersionedTransaction], verifier: &Verifier) -> Result<(), usize> {
-    verify_signatures_under(None, transactions, verifier)
-}
-
-/// Like [`verify_signatures`], on a chain whose genesis may name a cheat authority that can sign for other accounts.
+/// A genesis may name a cheat `authority`, which can sign for other accounts.
 ///
 /// # Errors
 /// If a signature is missing, or is neither its signer's nor the authority's.
-pub fn verify_signatures_under(
+pub fn verify_signatures(
     authority: Option<Pubkey>,
     transactions: &[VersionedTransaction],
     verifier: &Verifier,
@@ -60,10 +54,10 @@ pub fn verify_signatures_under(
     verify_messages(authority, transactions, &messages.iter().map(Vec::as_slice).collect::<Vec<_>>(), verifier)
 }
 
-/// Like [`verify_signatures_under`], for a caller that has the bytes of each message.
+/// Like [`verify_signatures`], for a caller that has the bytes of each message.
 ///
 /// # Errors
-/// As [`verify_signatures_under`].
+/// As [`verify_signatures`].
 pub fn verify_messages(
     authority: Option<Pubkey>,
     transactions: &[VersionedTransaction],
@@ -84,10 +78,10 @@ pub fn verify_messages(
 
 fn first_unsigned(transactions: &[VersionedTransaction], messages: &[&[u8]], verifier: &Verifier) -> Option<usize> {
     if transactions.len() < 2 * VERIFIED_TOGETHER {
-        return verifier.first_unsigned_with(transactions, messages);
+        return verifier.first_unsigned(transactions, messages);
     }
     transactions.par_chunks(VERIFIED_TOGETHER).enumerate().find_map_first(|(chunk, some)| {
         let start = chunk * VERIFIED_TOGETHER;
-        Some(start + verifier.first_unsigned_with(some, &messages[start..][..some.len()])?)
+        Some(start + verifier.first_unsigned(some, &messages[start..][..some.len()])?)
     })
 }

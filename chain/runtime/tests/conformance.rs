@@ -10,9 +10,10 @@ use std::{
     path::PathBuf,
     sync::{Arc, RwLock},
 };
-use sundog_runtime::{Bank, Cost, GenesisConfig, RootedAccounts, lattice::Lattice};
+use sundog_runtime::{Bank, GenesisConfig, RootedAccounts, lattice::Lattice};
 use sundog_types::{
     Hash, Pubkey, Slot,
+    cost::Cost,
     executed::Reward,
     sign::Verifier,
     store::{Batch, Space, Store, StoreError, Write},
@@ -179,7 +180,7 @@ fn check_transaction(bank: &mut Bank, listed: &Value, at: &str) {
     let transaction: VersionedTransaction = bincode::deserialize(&bytes(&listed["bytes"])).expect("a transaction");
     let payer = transaction.message.static_account_keys()[0];
     assert_eq!(
-        sundog_runtime::verify_signatures(std::slice::from_ref(&transaction), &Verifier::default()),
+        sundog_runtime::verify_signatures(None, std::slice::from_ref(&transaction), &Verifier::default()),
         Ok(()),
         "{at}"
     );

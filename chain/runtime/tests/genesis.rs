@@ -3,9 +3,12 @@
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
-use sundog_runtime::genesis::{
-    BuildError, FEATURE_GATES, GenesisConfig, GenesisError, GenesisValidator, LocalnetGenesis, MAX_GENESIS_BYTES,
-    program_accounts,
+use sundog_runtime::{
+    Rules,
+    genesis::{
+        BuildError, FEATURE_GATES, GenesisConfig, GenesisError, GenesisRules, GenesisValidator, LocalnetGenesis,
+        MAX_GENESIS_BYTES, program_accounts,
+    },
 };
 use sundog_types::Pubkey;
 
@@ -133,7 +136,7 @@ fn reference_localnet(genesis: &Value) -> LocalnetGenesis {
 fn the_builder_makes_the_reference_genesis_and_adds_only_programs() {
     let genesis = genesis();
     let (expected, bytes) = configs(&genesis).swap_remove(0);
-    let mut built = reference_localnet(&genesis).build().expect("a genesis");
+    let mut built = reference_localnet(&genesis).build(&GenesisRules::new(Rules::V3_1)).expect("a genesis");
     let reference = GenesisConfig::decode(&bytes).unwrap();
     let full = built.encode();
     assert_eq!(GenesisConfig::decode(&full).expect("our own genesis"), built);
@@ -165,21 +168,24 @@ fn the_builder_makes_the_reference_genesis_and_adds_only_programs() {
 #[test]
 fn what_people_bring_along_replaces_programs_and_no_validator() {
     let mut localnet = reference_localnet(&genesis());
-    let plain = localnet.build().expect("a genesis");
+    let plain = localnet.build(&GenesisRules::new(Rules::V3_1)).expect("a genesis");
     let (memo, new) = ("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr".parse().unwrap(), Pubkey::new_from_array([7; 32]));
     localnet.brought.extend([memo, new].iter().flat_map(|address| program_accounts(*address, b"code", None)));
-    let built = localnet.build().expect("a genesis");
+    let built = localnet.build(&GenesisRules::new(Rules::V3_1)).expect("a genesis");
     assert_eq!(built.accounts.len(), plain.accounts.len() + 3, "one is there anyway");
     assert!(localnet.brought.iter().all(|(address, account)| built.accounts[address] == *account));
     let taken = localnet.validators[1].identity;
     localnet.brought.insert(taken, built.accounts[&new].clone());
-    assert_eq!(localnet.build(), Err(BuildError::SameKey(taken)));
+    assert_eq!(localnet.build(&GenesisRules::new(Rules::V3_1)), Err(BuildError::SameKey(taken)));
 }
 
 #[test]
 fn the_leaders_of_short_epochs_can_be_fixed_several_epochs_ahead() {
     let localnet = reference_localnet(&genesis());
-    let ahead = |slots| LocalnetGenesis { slots_per_epoch: 32, leaders_ahead: Some(slots), ..localnet.clone() }.build();
+    let ahead = |slots| {
+        LocalnetGenesis { slots_per_epoch: 32, leaders_ahead: Some(slots), ..localnet.clone() }
+            .build(&GenesisRules::new(Rules::V3_1))
+    };
     assert_eq!(ahead(128).expect("a genesis").epoch_schedule.get_leader_schedule_epoch(32), 5);
     assert!(ahead(129).is_err() && ahead(0).is_err());
 }
@@ -191,7 +197,7 @@ fn the_builder_names_what_is_wrong() {
     let refused = |change: &dyn Fn(&mut LocalnetGenesis)| {
         let mut localnet = good.clone();
         change(&mut localnet);
-        localnet.build().expect_err("a refusal")
+        localnet.build(&GenesisRules::new(Rules::V3_1)).expect_err("a refusal")
     };
     let first = good.validators[0].clone();
     assert_eq!(refused(&|l| l.validators.clear()), BuildError::NoValidator);

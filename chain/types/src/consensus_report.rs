@@ -138,7 +138,6 @@ pub struct ForkBlock {
 /// How far the votes on one slot have come under Alpenglow. Stake is in thousandths of the total.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Round {
     pub slot: u64,
     /// Notarize votes for the strongest block.

@@ -78,7 +78,6 @@ pub fn decode_batch(bytes: &[u8]) -> Result<Vec<Entry>, EntryError> {
 
 /// The bytes that a transaction was decoded from.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct WireTransaction<'a> {
     pub bytes: &'a [u8],
     /// The signed part of them.

@@ -39,7 +39,6 @@ pub struct Leaderless {
 ///
 /// [`Health`] compares a node with the last votes that it heard, so it cannot tell that they have stopped coming.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Readiness {
     /// It confirms the cluster's new blocks.
     Following,

@@ -34,6 +34,9 @@ pub struct Addresses {
     pub rpc_pubsub: Option<SocketAddr>,
 }
 
+/// Sundog's [client id](Version::client) in gossip.
+pub const CLIENT_ID: u16 = 99;
+
 /// A node's software version, as reported by the node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Version {

@@ -16,9 +16,9 @@ use std::{
 /// How long a pong proves an address.
 pub const PROOF_LASTS: Duration = Duration::from_secs(1_280);
 /// A proof older than this is renewed at the next contact with the node.
-pub const PROOF_AGES: Duration = Duration::from_secs(160);
+pub(crate) const PROOF_AGES: Duration = Duration::from_secs(160);
 /// A ping can be answered for at least this long, and for at most twice as long.
-pub const TOKEN_LASTS: Duration = Duration::from_secs(60);
+pub(crate) const TOKEN_LASTS: Duration = Duration::from_secs(60);
 
 const PONG_PREFIX: &[u8] = b"SOLANA_PING_PONG";
 

@@ -4,7 +4,6 @@ use std::fmt;
 
 /// A share of the total stake. It is displayed as its boundary, such as "two thirds" or "60 %".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum StakeThreshold {
     OverOneThird,
     OverTwoThirds,

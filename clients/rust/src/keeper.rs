@@ -39,20 +39,20 @@ const NOT_RUNNABLE: [&str; 2] = ["126\n", "127\n"];
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 #[derive(Debug)]
-pub struct Keeper {
+pub(crate) struct Keeper {
     shell: Mutex<Child>,
     scratch: TempDir,
 }
 
 impl Keeper {
     /// The command for [`Self::spawn`]. The caller adds the binary's arguments.
-    pub fn command(scratch: &Path, binary: &Path) -> Command {
+    pub(crate) fn command(scratch: &Path, binary: &Path) -> Command {
         let mut command = Command::new("/bin/sh");
         command.args(["-c", SCRIPT, "sh"]).args([scratch, binary]).env("SUNDOG_EVENTS", scratch.join(EVENTS));
         command
     }
 
-    pub fn spawn(mut command: Command, scratch: TempDir) -> io::Result<Self> {
+    pub(crate) fn spawn(mut command: Command, scratch: TempDir) -> io::Result<Self> {
         let log = File::create(scratch.path().join(LOG))?;
         // The script signals its whole group, and must survive Ctrl-C to clean up.
         command.process_group(0).stdin(Stdio::piped()).stdout(log.try_clone()?).stderr(log);
@@ -60,7 +60,7 @@ impl Keeper {
     }
 
     /// Also prints the start's warnings, such as those about flags that have no effect.
-    pub fn wait_until_ready(&self, timeout: Duration) -> Result<(), Error> {
+    pub(crate) fn wait_until_ready(&self, timeout: Duration) -> Result<(), Error> {
         let started = Instant::now();
         let is_ready = |line: &str| serde_json::from_str::<Value>(line).is_ok_and(|event| event["event"] == "ready");
         while !self.read(EVENTS).lines().any(is_ready) {
@@ -85,13 +85,13 @@ impl Keeper {
     }
 
     /// Whether the localnet has exited, or the shell that would report that is gone.
-    pub fn has_ended(&self) -> bool {
+    pub(crate) fn has_ended(&self) -> bool {
         let mut shell = self.shell.lock().unwrap_or_else(PoisonError::into_inner);
         !self.read(EXIT).is_empty() || matches!(shell.try_wait(), Ok(Some(_)))
     }
 
     /// An error that quotes the localnet's warnings and errors.
-    pub fn failure(&self, summary: &str) -> Error {
+    pub(crate) fn failure(&self, summary: &str) -> Error {
         Error::new(format!("{summary}\n{}", self.read(LOG)).trim_end())
     }
 

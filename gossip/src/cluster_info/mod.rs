@@ -6,7 +6,7 @@
 //! A value's *origin* is the node that signed it, and its *label* is its key in the table. An *instance* is one run of
 //! a node, and a contact info's `outset` is the time when that run started.
 
-pub mod registry;
+pub(crate) mod registry;
 mod roster;
 
 use crate::table::{Offered, Stakes, Table, is_fresh, is_from_the_future};

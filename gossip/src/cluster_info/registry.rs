@@ -11,7 +11,7 @@ use sundog_types::{Now, Pubkey, peer::Peer};
 const HEARTBEAT_REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The nodes with our shred version, including this one, sorted by identity.
-pub struct Registry {
+pub(crate) struct Registry {
     peers: Arc<Vec<Peer>>,
     space: AddressSpace,
     outdated: Outdated,
@@ -20,7 +20,7 @@ pub struct Registry {
 
 /// How much of the peer list is out of date, from least to most.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Outdated {
+pub(crate) enum Outdated {
     /// The list is current.
     No,
     /// Only a peer's `last_seen` or `lowest_slot` has changed, which can wait.
@@ -32,23 +32,23 @@ pub enum Outdated {
 impl Registry {
     /// Serves `peers` until the first refresh. Later lists omit the addresses outside `space`.
     #[must_use]
-    pub const fn new(space: AddressSpace, now: Now, peers: Arc<Vec<Peer>>) -> Self {
+    pub(crate) const fn new(space: AddressSpace, now: Now, peers: Arc<Vec<Peer>>) -> Self {
         Self { peers, space, outdated: Outdated::Peers, refreshed_at: now }
     }
 
     /// The list as of the last [`Self::refresh`].
     #[must_use]
-    pub const fn peers(&self) -> &Arc<Vec<Peer>> {
+    pub(crate) const fn peers(&self) -> &Arc<Vec<Peer>> {
         &self.peers
     }
 
     /// Marks the list as out of date.
-    pub fn outdate(&mut self, level: Outdated) {
+    pub(crate) fn outdate(&mut self, level: Outdated) {
         self.outdated = self.outdated.max(level);
     }
 
     /// Returns a new list if one is due.
-    pub fn refresh(&mut self, now: Now, table: &Table, shred_version: u16) -> Option<Arc<Vec<Peer>>> {
+    pub(crate) fn refresh(&mut self, now: Now, table: &Table, shred_version: u16) -> Option<Arc<Vec<Peer>>> {
         let peers = match self.outdated {
             Outdated::Peers => table.origins().filter_map(|id| self.read_peer(now, id, table, shred_version)).collect(),
             Outdated::Seen if now.since(self.refreshed_at) >= HEARTBEAT_REFRESH_INTERVAL => self.with_heartbeats(table),
@@ -87,7 +87,7 @@ impl Registry {
 
     /// The memory of the current list, in bytes. Older lists that readers still hold are not counted.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         self.peers.capacity() * size_of::<Peer>()
     }
 }

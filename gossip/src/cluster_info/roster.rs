@@ -25,7 +25,7 @@ impl Roster {
 
     /// A member's gossip address.
     #[must_use]
-    pub fn gossip_of(&self, node: &Pubkey) -> Option<SocketAddr> {
+    pub(crate) fn gossip_of(&self, node: &Pubkey) -> Option<SocketAddr> {
         let index = self.peers.binary_search_by_key(node, |peer| peer.identity).ok()?;
         self.peers[index].addresses.gossip
     }

@@ -11,10 +11,10 @@ use sundog_types::{Now, Pubkey, bounded::held_by, compact::CompactSort, ping::Pl
 
 /// How many peers we sample. Further ones are ignored until an entry expires, so that a flood of new identities cannot
 /// evict established peers.
-pub const CLOCKS_MAX: usize = 64;
+pub(crate) const CLOCKS_MAX: usize = 64;
 
 /// The largest skew at which two nodes still accept each other's values, in milliseconds.
-pub const SKEW_MAX_MS: i64 = 15_000;
+pub(crate) const SKEW_MAX_MS: i64 = 15_000;
 
 /// How long we remember a peer that sends no more samples.
 const PEER_TIMEOUT: Duration = Duration::from_secs(60);
@@ -24,7 +24,7 @@ const WINDOW: Duration = Duration::from_secs(15);
 
 /// The skew between our clock and each sampled peer's.
 #[derive(Default)]
-pub struct Clocks {
+pub(crate) struct Clocks {
     peers: BTreeMap<Pubkey, PeerClock>,
 }
 
@@ -57,7 +57,7 @@ impl PeerClock {
 
 impl Clocks {
     /// Records a sample of a peer's wallclock, in milliseconds since the Unix epoch.
-    pub fn note(&mut self, now: Now, (identity, address): Place, wallclock: u64) {
+    pub(crate) fn note(&mut self, now: Now, (identity, address): Place, wallclock: u64) {
         if self.peers.len() >= CLOCKS_MAX && !self.peers.contains_key(&identity) {
             return;
         }
@@ -76,7 +76,7 @@ impl Clocks {
 
     /// Reports our clock as wrong if most peers find it too far off in the same direction.
     #[must_use]
-    pub fn off(&self, is_trusted: impl Fn(&Pubkey) -> bool) -> Option<ClockOff> {
+    pub(crate) fn off(&self, is_trusted: impl Fn(&Pubkey) -> bool) -> Option<ClockOff> {
         // A lone peer is as likely to be wrong as we are, unless the caller has a reason to trust it.
         if self.peers.len() == 1 && !self.peers.keys().all(is_trusted) {
             return None;
@@ -92,34 +92,34 @@ impl Clocks {
     }
 
     /// The peers whose clocks are too far behind ours.
-    pub fn behind_ours(&self) -> impl Iterator<Item = Place> {
+    pub(crate) fn behind_ours(&self) -> impl Iterator<Item = Place> {
         let behind = self.peers.iter().filter(|(_, clock)| clock.skew_ms() > SKEW_MAX_MS);
         behind.map(|(identity, clock)| (*identity, clock.address))
     }
 
     /// Forgets the peers that have gone silent.
-    pub fn forget_old(&mut self, now: Now) {
+    pub(crate) fn forget_old(&mut self, now: Now) {
         self.peers.retain(|_, clock| now.since(clock.sampled_at) < PEER_TIMEOUT);
     }
 
     /// Forgets all samples.
-    pub fn forget(&mut self) {
+    pub(crate) fn forget(&mut self) {
         self.peers.clear();
     }
 
     /// An upper bound on the memory in use, in bytes.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         held_by::<Pubkey, PeerClock>(self.peers.len())
     }
 }
 
 /// The maximum of [`Clocks::held_bytes`].
-pub const CLOCKS_BYTES_MAX: usize = held_by::<Pubkey, PeerClock>(CLOCKS_MAX);
+pub(crate) const CLOCKS_BYTES_MAX: usize = held_by::<Pubkey, PeerClock>(CLOCKS_MAX);
 
 /// Our time minus a peer's wallclock, in milliseconds. It saturates, because the peer can claim any time.
 #[must_use]
-pub fn skew_ms(now: Now, wallclock: u64) -> i64 {
+pub(crate) fn skew_ms(now: Now, wallclock: u64) -> i64 {
     let skew = i128::from(now.unix_ms) - i128::from(wallclock);
     i64::try_from(skew).unwrap_or(if skew < 0 { i64::MIN } else { i64::MAX })
 }

@@ -3,9 +3,9 @@
 //! Peers drop such a node's messages without a word, and Agave only counts the drops. Here, [`clocks`] compares our
 //! time with our peers', [`promptness`] rules out that we are merely slow, and [`trouble`] words the warnings.
 
-pub mod clocks;
-pub mod promptness;
-pub mod trouble;
+pub(crate) mod clocks;
+pub(crate) mod promptness;
+pub(crate) mod trouble;
 
 use crate::ping::{Pings, gossip_node, send_ping};
 use crate::{cluster_info::ClusterInfo, context::Context, ports::Effect, table::Table};

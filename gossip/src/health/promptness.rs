@@ -8,7 +8,7 @@ use std::time::Duration;
 use sundog_types::{Now, ping::Place};
 
 /// How many peers a probe pings. One pong is enough, and the others cover packet loss.
-pub const PROBE_PEERS_MAX: usize = 3;
+pub(crate) const PROBE_PEERS_MAX: usize = 3;
 
 /// The time between probes. It is long, so that a late pong is not mistaken for a quick response to the next probe.
 const PROBE_INTERVAL: Duration = Duration::from_secs(15);
@@ -24,7 +24,7 @@ const PROMPT_TTL: Duration = Duration::from_secs(20);
 
 /// Whether this node handles messages as they arrive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reception {
+pub(crate) enum Reception {
     /// A recent probe came back quickly.
     Prompt,
     /// We were recently delayed by this much.
@@ -35,7 +35,7 @@ pub enum Reception {
 
 /// The latest probe, and the evidence for a [`Reception`].
 #[derive(Debug, Default)]
-pub struct Promptness {
+pub(crate) struct Promptness {
     /// The peers of the latest probe, until one of them responds.
     probed: Vec<Place>,
     probed_at: Option<Now>,
@@ -47,7 +47,7 @@ pub struct Promptness {
 impl Promptness {
     /// The current verdict. A recent delay outweighs a quick pong.
     #[must_use]
-    pub fn reception(&self, now: Now) -> Reception {
+    pub(crate) fn reception(&self, now: Now) -> Reception {
         if let Some(delay) = self.recent_delay(now) {
             return Reception::Late(delay);
         }
@@ -57,7 +57,7 @@ impl Promptness {
     }
 
     /// Records how late a timer fired, or how long a probe took.
-    pub fn note(&mut self, now: Now, delay: Duration) {
+    pub(crate) fn note(&mut self, now: Now, delay: Duration) {
         if delay >= LATE_THRESHOLD {
             // Delays shrink as a backlog drains, but the operator needs to see the longest.
             let longest = self.recent_delay(now).unwrap_or_default().max(delay);
@@ -68,18 +68,18 @@ impl Promptness {
 
     /// Whether it is time for another probe.
     #[must_use]
-    pub fn is_ping_due(&self, now: Now) -> bool {
+    pub(crate) fn is_ping_due(&self, now: Now) -> bool {
         self.probed_at.is_none_or(|at| now.since(at) >= PROBE_INTERVAL)
     }
 
     /// Starts timing a probe of these peers.
-    pub fn note_pings(&mut self, now: Now, peers: Vec<Place>) {
+    pub(crate) fn note_pings(&mut self, now: Now, peers: Vec<Place>) {
         self.probed_at = Some(now);
         self.probed = peers;
     }
 
     /// Records a peer's pong. Returns whether it changed the verdict from unknown to prompt.
-    pub fn note_answer(&mut self, now: Now, peer: &Place) -> bool {
+    pub(crate) fn note_answer(&mut self, now: Now, peer: &Place) -> bool {
         let Some(probed_at) = self.probed_at.filter(|_| self.probed.contains(peer)) else { return false };
         self.probed.clear();
 

@@ -5,7 +5,7 @@ use std::{fmt, net::SocketAddr, time::Duration};
 use sundog_types::Now;
 
 /// The shortest time between two warnings of one kind. A lasting problem would otherwise flood the log.
-pub const REPORT_EVERY: Duration = Duration::from_secs(60);
+pub(crate) const REPORT_EVERY: Duration = Duration::from_secs(60);
 
 sundog_types::reasons! {
     /// A [`Trouble`] without its details. It labels the metric, and keys the rate limit.
@@ -116,11 +116,11 @@ impl fmt::Display for Trouble {
 
 /// Rate limits warnings, by remembering when each kind was last reported.
 #[derive(Default)]
-pub struct Reports([Option<Now>; TroubleKind::COUNT]);
+pub(crate) struct Reports([Option<Now>; TroubleKind::COUNT]);
 
 impl Reports {
     /// Whether a warning of this kind may be logged now. If so, the next one has to wait for [`REPORT_EVERY`].
-    pub fn allow(&mut self, now: Now, kind: TroubleKind) -> bool {
+    pub(crate) fn allow(&mut self, now: Now, kind: TroubleKind) -> bool {
         let last_report = &mut self.0[kind as usize];
         if last_report.is_some_and(|at| now.since(at) < REPORT_EVERY) {
             return false;

@@ -4,7 +4,8 @@
 //! known value would decode to exactly that value. The cache therefore saves time, and never changes a result.
 
 use crate::wire::value::CrdsValue;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
+use sundog_types::lock;
 
 /// The votes that 2,000 validators cast in 200 ms. The values are shared with the table, or else take up to 3 MB.
 const VALUES_MAX: usize = 1_024;
@@ -45,7 +46,7 @@ impl ValueCache {
 
     /// Poisoning can be ignored, because each place changes in one step.
     fn places(&self) -> MutexGuard<'_, Vec<Option<CrdsValue>>> {
-        self.places.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.places)
     }
 }
 
@@ -57,11 +58,11 @@ fn place(bytes: &[u8]) -> Option<usize> {
 mod tests {
     use super::*;
     use crate::wire::{Protocol, kinds::LowestSlot, value::CrdsData};
-    use crate::{DropReason, check_all_cached};
+    use crate::{DropReason, check_all};
     use solana_keypair::Keypair;
     use std::cell::Cell;
     use sundog_types::sign::{Identity, Sign as _, Verifier, Verify};
-    use sundog_types::{Pubkey, Signature, kernel::ed25519::Check};
+    use sundog_types::{Pubkey, Signature, sign::Check};
 
     #[derive(Default)]
     struct Counting(Cell<usize>);
@@ -90,7 +91,7 @@ mod tests {
     fn a_value_is_verified_once_whichever_datagrams_carry_it() {
         let (cache, verifier) = (ValueCache::default(), Counting::default());
         for (datagrams, verified) in [([push(&[1, 2]), push(&[2, 1])], 2), ([push(&[2]), push(&[3, 1])], 3)] {
-            let results = check_all_cached(&datagrams, &verifier, &cache);
+            let results = check_all(&datagrams, &verifier, &cache);
             let encoded = results.into_iter().map(|checked| checked.expect("it is signed").message().encode());
             assert!(encoded.eq(datagrams));
             assert_eq!(verifier.0.get(), verified);
@@ -105,7 +106,7 @@ mod tests {
         forged[lowest_byte_of_wallclock] = 9;
 
         for _ in 0..2 {
-            let results = check_all_cached(&[&push(&[1]), &forged, &forged, &push(&[2])], &Counting::default(), &cache);
+            let results = check_all(&[&push(&[1]), &forged, &forged, &push(&[2])], &Counting::default(), &cache);
             let errors = Vec::from_iter(results.into_iter().map(Result::err));
             assert_eq!(errors, [None, Some(DropReason::BadSignature), Some(DropReason::BadSignature), None]);
         }

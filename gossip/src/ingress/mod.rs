@@ -4,14 +4,13 @@
 //! verify its signatures. Everything after the rate limiter is a pure function, so it can run on a thread pool.
 
 mod cache;
-pub mod rate_limiter;
-pub mod sanitize;
+pub(crate) mod rate_limiter;
+pub(crate) mod sanitize;
 
 use crate::drops::DropReason;
 use crate::wire::Protocol;
 use crate::wire::value::{CrdsData, CrdsValue};
-use sundog_types::kernel::ed25519::Check;
-use sundog_types::sign::{Verifier, Verify};
+use sundog_types::sign::{Check, Verify};
 
 pub use cache::ValueCache;
 
@@ -37,27 +36,14 @@ impl Checked {
 /// # Errors
 /// [`DropReason::Undecodable`], [`DropReason::OutOfBounds`], [`DropReason::NothingLeft`] or
 /// [`DropReason::BadSignature`].
-pub fn check(bytes: &[u8]) -> Result<Checked, DropReason> {
-    check_with(bytes, &Verifier::without_memory())
+pub fn check(bytes: &[u8], verifier: &impl Verify) -> Result<Checked, DropReason> {
+    check_all(&[bytes], verifier, ValueCache::disabled()).pop().expect("every datagram has a result")
 }
 
-/// Like [`check`], with the caller's verifier. Most values arrive several times, so one with a cache saves work.
-///
-/// # Errors
-/// The same as [`check`].
-pub fn check_with(bytes: &[u8], verifier: &impl Verify) -> Result<Checked, DropReason> {
-    check_all(&[bytes], verifier).pop().expect("every datagram has a result")
-}
-
-/// Like [`check_with`], but verifies the values of many datagrams in one batch. Returns a result for each datagram.
+/// Like [`check`] for each datagram, but verifies their values in one batch. It skips the values in `cache`, and adds the
+/// new ones to it.
 #[must_use]
-pub fn check_all<B: AsRef<[u8]>>(datagrams: &[B], verifier: &impl Verify) -> Vec<Result<Checked, DropReason>> {
-    check_all_cached(datagrams, verifier, ValueCache::disabled())
-}
-
-/// Like [`check_all`], and with the same results, but skips the values in `cache` and adds the new ones to it.
-#[must_use]
-pub fn check_all_cached<B: AsRef<[u8]>>(
+pub fn check_all<B: AsRef<[u8]>>(
     datagrams: &[B],
     verifier: &impl Verify,
     cache: &ValueCache,

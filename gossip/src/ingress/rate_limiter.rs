@@ -18,13 +18,13 @@ use sundog_types::{Now, Pubkey};
 ///
 /// In these names, a *peer* has a verified address and a *stranger* does not. An *introduction* is a contact info that
 /// makes us ping a new address.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PacketLimits {
     /// Datagrams from one verified host. Relaying every vote of 2,000 validators takes about 1,500 a second.
     pub of_peer: Rate,
     /// Datagrams from one unverified host.
     pub of_stranger: Rate,
-    /// Signatures from all unverified hosts together, as [`estimate_signatures`] counts them. Recently pinged hosts
+    /// Signatures from all unverified hosts together, as `estimate_signatures` counts them. Recently pinged hosts
     /// get a second budget of this size. Each budget can cost half a core.
     pub of_strangers: Rate,
     /// Datagrams from all hosts together: as many as a few cores can verify.
@@ -76,17 +76,17 @@ impl Default for PacketLimits {
 }
 
 /// How many hosts or nodes get their own bucket for each limit, which covers a cluster of 10,000. The rest share one.
-pub const HOSTS_MAX: usize = 16_384;
+pub(crate) const HOSTS_MAX: usize = 16_384;
 
 /// How many pairs of origin and kind get their own bucket, which covers a full table. The rest share one.
-pub const ORIGIN_KINDS_MAX: usize = 65_536;
+pub(crate) const ORIGIN_KINDS_MAX: usize = 65_536;
 
 /// How many addresses we remember pulling from: half a minute's worth at the fastest rate. The oldest is evicted, and
 /// its response then counts as unsolicited.
-pub const REQUESTED_MAX: usize = 4_096;
+pub(crate) const REQUESTED_MAX: usize = 4_096;
 
 /// How many addresses we remember pinging. The oldest is evicted, and falls back to [`Trust::Stranger`].
-pub const PINGED_MAX: usize = 16_384;
+pub(crate) const PINGED_MAX: usize = 16_384;
 
 /// How long we wait for a pull response or a pong.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -96,7 +96,7 @@ const BYTES_PER_SIGNATURE: usize = 132;
 
 /// How far we trust a source address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Trust {
+pub(crate) enum Trust {
     /// It has answered a ping, or we chose to pull from it.
     Peer,
     /// We are waiting for its pong. It may still be spoofed, because any pull request gets its source pinged.
@@ -107,14 +107,14 @@ pub enum Trust {
 
 /// The source of a datagram, which decides the buckets that pay for it.
 #[derive(Clone, Copy, Debug)]
-pub struct Sender {
+pub(crate) struct Sender {
     pub host: Host,
     pub trust: Trust,
 }
 
 /// Enforces the [`PacketLimits`]. [`Self::accept`] and each `allows_` method spend tokens, so call them only once for
 /// each message or value.
-pub struct RateLimiter {
+pub(crate) struct RateLimiter {
     limits: PacketLimits,
     all_datagrams: Bucket,
     /// Indexed by [`Trust`], so that spoofed hosts cannot fill the map that verified ones use.
@@ -138,7 +138,7 @@ pub struct RateLimiter {
 impl RateLimiter {
     /// Starts with full buckets.
     #[must_use]
-    pub fn new(limits: PacketLimits) -> Self {
+    pub(crate) fn new(limits: PacketLimits) -> Self {
         Self {
             limits,
             all_datagrams: Bucket::new(),
@@ -159,7 +159,7 @@ impl RateLimiter {
 
     /// Classifies a source address. `is_verified` says whether it has answered a ping.
     #[must_use]
-    pub fn sender(&self, now: Now, from: &SocketAddr, is_verified: bool) -> Sender {
+    pub(crate) fn sender(&self, now: Now, from: &SocketAddr, is_verified: bool) -> Sender {
         let trust = if is_verified || self.was_requested(now, from) {
             Trust::Peer
         } else if self.was_pinged(now, from) {
@@ -175,7 +175,7 @@ impl RateLimiter {
     /// # Errors
     /// [`DropReason::Undecodable`] if it is oversized. Otherwise, the limit that it exceeds:
     /// [`DropReason::AddressRate`], [`DropReason::StrangerRate`] or [`DropReason::PacketRate`].
-    pub fn accept(&mut self, now: Now, sender: Sender, bytes: usize) -> Result<(), DropReason> {
+    pub(crate) fn accept(&mut self, now: Now, sender: Sender, bytes: usize) -> Result<(), DropReason> {
         if bytes > PACKET_BYTES {
             return Err(DropReason::Undecodable);
         }
@@ -197,7 +197,7 @@ impl RateLimiter {
     }
 
     /// Whether to answer a ping.
-    pub fn allows_ping(&mut self, now: Now, sender: Sender) -> bool {
+    pub(crate) fn allows_ping(&mut self, now: Now, sender: Sender) -> bool {
         if !self.pings.take(now, sender.host, self.limits.pings_of_host) {
             return false;
         }
@@ -208,7 +208,7 @@ impl RateLimiter {
     }
 
     /// Whether to ping a new address that this sender advertised.
-    pub fn allows_introduction(&mut self, now: Now, sender: Sender) -> bool {
+    pub(crate) fn allows_introduction(&mut self, now: Now, sender: Sender) -> bool {
         if sender.trust == Trust::Peer {
             return self.introductions.take(now, sender.host, self.limits.introductions_of_peer);
         }
@@ -216,17 +216,17 @@ impl RateLimiter {
     }
 
     /// Whether to serve a pull request from a verified node.
-    pub fn allows_pull(&mut self, now: Now, caller: Pubkey) -> bool {
+    pub(crate) fn allows_pull(&mut self, now: Now, caller: Pubkey) -> bool {
         self.pulls.take(now, caller, self.limits.pulls_of_peer)
     }
 
     /// Whether to apply a prune message from this node.
-    pub fn allows_prune(&mut self, now: Now, peer: Pubkey) -> bool {
+    pub(crate) fn allows_prune(&mut self, now: Now, peer: Pubkey) -> bool {
         self.prunes.take(now, peer, self.limits.prunes_of_peer)
     }
 
     /// Whether to insert another new value of this kind from a known origin.
-    pub fn allows_value(&mut self, now: Now, origin: Pubkey, kind: Kind) -> bool {
+    pub(crate) fn allows_value(&mut self, now: Now, origin: Pubkey, kind: Kind) -> bool {
         let rate = match kind {
             Kind::Vote => self.limits.votes_of_origin,
             Kind::EpochSlots => self.limits.epoch_slots_of_origin,
@@ -237,35 +237,35 @@ impl RateLimiter {
     }
 
     /// Records that we sent a pull request, so that the response is treated as a peer's.
-    pub fn note_asked(&mut self, now: Now, address: SocketAddr) {
+    pub(crate) fn note_asked(&mut self, now: Now, address: SocketAddr) {
         self.requested.note(now, address, ());
     }
 
     /// Records that we sent a ping, so that a flood from other addresses cannot crowd out the pong.
-    pub fn note_pinged(&mut self, now: Now, address: SocketAddr) {
+    pub(crate) fn note_pinged(&mut self, now: Now, address: SocketAddr) {
         self.pinged.note(now, address, ());
     }
 
     /// Whether we recently sent a pull request to this address.
     #[must_use]
-    pub fn was_requested(&self, now: Now, address: &SocketAddr) -> bool {
+    pub(crate) fn was_requested(&self, now: Now, address: &SocketAddr) -> bool {
         self.requested.get(address).is_some_and(|(sent_at, ())| now.since(sent_at) < RESPONSE_TIMEOUT)
     }
 
     /// Whether we recently sent a ping to this address.
-    pub fn was_pinged(&self, now: Now, address: &SocketAddr) -> bool {
+    pub(crate) fn was_pinged(&self, now: Now, address: &SocketAddr) -> bool {
         self.pinged.get(address).is_some_and(|(sent_at, ())| now.since(sent_at) < RESPONSE_TIMEOUT)
     }
 
     /// Forgets the requests and pings that have timed out.
-    pub fn forget_old(&mut self, now: Now) {
+    pub(crate) fn forget_old(&mut self, now: Now) {
         self.requested.forget_before(before(now, RESPONSE_TIMEOUT));
         self.pinged.forget_before(before(now, RESPONSE_TIMEOUT));
     }
 
     /// An upper bound on the memory in use, in bytes.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         let by_host = self.datagrams.iter().chain([&self.pings, &self.introductions]).map(Buckets::held_bytes);
         let by_identity = self.pulls.held_bytes() + self.prunes.held_bytes() + self.values.held_bytes();
         by_host.sum::<usize>() + by_identity + self.requested.held_bytes() + self.pinged.held_bytes()
@@ -273,7 +273,7 @@ impl RateLimiter {
 }
 
 /// The maximum of [`RateLimiter::held_bytes`].
-pub const RATE_LIMITER_BYTES_MAX: usize = 5 * Buckets::<Host>::held_bytes_at(HOSTS_MAX)
+pub(crate) const RATE_LIMITER_BYTES_MAX: usize = 5 * Buckets::<Host>::held_bytes_at(HOSTS_MAX)
     + 2 * Buckets::<Pubkey>::held_bytes_at(HOSTS_MAX)
     + Buckets::<(Pubkey, Kind)>::held_bytes_at(ORIGIN_KINDS_MAX)
     + Recent::<SocketAddr, ()>::held_bytes_at(REQUESTED_MAX)
@@ -281,7 +281,7 @@ pub const RATE_LIMITER_BYTES_MAX: usize = 5 * Buckets::<Host>::held_bytes_at(HOS
 
 /// How many signatures a datagram of this size may contain. A full one can cost ten times as much to verify as a ping.
 #[must_use]
-pub fn estimate_signatures(bytes: usize) -> u32 {
+pub(crate) fn estimate_signatures(bytes: usize) -> u32 {
     u32::try_from(bytes.div_ceil(BYTES_PER_SIGNATURE)).unwrap_or(u32::MAX).max(1)
 }
 

@@ -6,16 +6,16 @@ use crate::wire::slots::{Bitmap, CompressedSlots, SLOTS_PER_PART};
 use crate::wire::{Protocol, retired::LEGACY_CONTACT_INFO, value::CrdsData};
 
 /// Wallclocks and slots must be below this, so that later arithmetic on them cannot overflow.
-pub const BOUND: u64 = 1_000_000_000_000_000;
+pub(crate) const BOUND: u64 = 1_000_000_000_000_000;
 
 /// How many indexes an origin may use for its votes.
-pub const VOTE_INDEXES: u8 = 32;
+pub(crate) const VOTE_INDEXES: u8 = 32;
 
 /// How many indexes an origin may use for its `EpochSlots`.
-pub const EPOCH_SLOTS_INDEXES: u8 = 255;
+pub(crate) const EPOCH_SLOTS_INDEXES: u8 = 255;
 
 /// How many indexes an origin may use for the chunks of its duplicate block proofs.
-pub const DUPLICATE_INDEXES: u16 = 512;
+pub(crate) const DUPLICATE_INDEXES: u16 = 512;
 
 /// Whether a message and all of its values are well formed.
 pub(super) fn is_sane_message(message: &Protocol) -> bool {
@@ -32,7 +32,7 @@ pub(super) fn is_sane_message(message: &Protocol) -> bool {
 
 /// Whether a value's fields are within bounds and consistent with each other.
 #[must_use]
-pub fn is_sane(data: &CrdsData) -> bool {
+pub(crate) fn is_sane(data: &CrdsData) -> bool {
     let is_well_formed = match data {
         // The decoder has already checked the vote's transaction.
         CrdsData::Vote(index, _) => *index < VOTE_INDEXES,

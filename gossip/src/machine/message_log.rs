@@ -19,7 +19,6 @@ const CHUNKS_MAX: usize = 32;
 
 /// A message that the node accepted.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Message {
     /// When it arrived, in milliseconds since the Unix epoch.
     pub at: u64,
@@ -31,7 +30,6 @@ pub struct Message {
 
 /// What a message carried.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Body {
     Push(Arc<[LoggedValue]>),
     /// Holds the number of values that we sent in response.
@@ -43,7 +41,6 @@ pub enum Body {
 
 /// A value in a message, and whether it entered the table.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct LoggedValue {
     pub origin: Pubkey,
     pub kind: Kind,
@@ -54,7 +51,6 @@ pub struct LoggedValue {
 
 /// Each kind has its own history, so that pushes do not evict the rare prunes. A clone copies no message.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct MessageLog {
     pub pushes: Arc<History>,
     pub pull_requests: Arc<History>,

@@ -11,7 +11,14 @@ use crate::config::{ConfigError, GossipConfig};
 use crate::health::{HealthMonitor, Trouble};
 use crate::pull::{Pull, entrypoints::Entrypoints};
 use crate::push::{Push, View};
-use crate::{cluster_info::ClusterInfo, duplicates::Duplicates, peer_slots::PeerSlots, ping::Pings, table::Table};
+use crate::{
+    cluster_info::ClusterInfo,
+    duplicates::Duplicates,
+    peer_slots::PeerSlots,
+    ping::Pings,
+    ports::{Effect, Input},
+    table::Table,
+};
 use crate::{context::Context, drops::DropReason, metrics::Metrics, wire::contact::ALPENGLOW_KEY};
 use message_log::{MessageLog, Recorder};
 use rand::{Rng as _, SeedableRng as _};
@@ -21,8 +28,6 @@ use std::{net::SocketAddr, sync::Arc};
 use sundog_types::{Effects, Machine, Now, Pubkey, machine::earliest, peer::Peer, sign::Sign};
 
 pub use crate::ping::WAITING_MAX;
-#[doc(hidden)]
-pub use crate::ports::{Effect, Input};
 
 /// Learns which nodes exist and what they publish, and publishes our own values.
 pub struct Gossip {
@@ -56,7 +61,7 @@ impl Gossip {
             cluster: ClusterInfo::new(&config, signer.clone(), now),
             pings: Pings::new(signer.clone(), ping_secret).with_config(&config),
             push: Push::new(config.fanout),
-            pull: Pull::from_config(&config, now),
+            pull: Pull::new(&config, now),
             entrypoints: Entrypoints::new(&config, &signer.identity(), now),
             peer_slots: PeerSlots::new(config.limits.origins),
             duplicates: Duplicates::default(),
@@ -165,7 +170,7 @@ impl Gossip {
     /// Refusals are counted.
     ///
     /// # Errors
-    /// The same as [`RateLimiter::accept`](crate::ingress::rate_limiter::RateLimiter::accept).
+    /// The same as `RateLimiter::accept`.
     pub fn accept(&mut self, now: Now, from: SocketAddr, bytes: usize) -> Result<(), DropReason> {
         let sender = self.cx.rate_limiter.sender(now, &from, self.pings.has_proven(&from));
         self.cx.rate_limiter.accept(now, sender, bytes).inspect_err(|why| self.cx.metrics.dropped[*why] += 1)

@@ -34,7 +34,7 @@ impl AddressSpace {
 
 /// The identity and gossip address in a contact info, if we may send to that address.
 #[must_use]
-pub fn gossip_node(contact: &ContactInfo, space: AddressSpace) -> Option<Place> {
+pub(crate) fn gossip_node(contact: &ContactInfo, space: AddressSpace) -> Option<Place> {
     let address = contact.gossip().filter(|address| space.allows(address))?;
     Some((contact.from, address))
 }

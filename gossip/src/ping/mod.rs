@@ -14,7 +14,6 @@
 //! A pong verifies one identity at one address. In this file, a `node` is such a pair, and its type is [`Place`].
 
 mod address_space;
-mod compat;
 #[cfg(test)]
 mod tests;
 
@@ -22,14 +21,12 @@ use crate::wire::{Protocol, value::CrdsValue};
 use crate::{config::GossipConfig, context::Context, drops::DropReason, ingress::rate_limiter::Sender, table::Table};
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::bounded::{Recent, before};
-use sundog_types::ping::{AddressProofs, Ping, PingPause, Pong};
+use sundog_types::ping::{AddressProofs, Ping, PingPause, Place, Pong};
 use sundog_types::rate::{Buckets, Host, Rate};
 use sundog_types::{Now, sign::Sign};
 
-pub use address_space::{AddressSpace, gossip_node};
-#[doc(hidden)]
-pub use compat::{HEARSAY_MAX, HEARSAY_OF_ADDRESS, HEARSAY_OF_HOST, HOST_PROVEN_MAX, PROOF_LASTS, PongError, Standing};
-pub use sundog_types::ping::Place;
+pub use address_space::AddressSpace;
+pub(crate) use address_space::gossip_node;
 
 /// How many verified nodes we remember, and how many outstanding pings. This is Agave's figure, 15 times the table's
 /// capacity. The oldest node is evicted, and will be pinged again.
@@ -48,7 +45,7 @@ pub const ADVERTISED_ADDRESS_RATE: Rate = Rate { per_second: 1, burst: 8 };
 pub const ADVERTISED_HOST_RATE: Rate = Rate { per_second: 8, burst: 64 };
 
 /// How many advertised addresses, and how many hosts, get their own token bucket. The rest share one.
-pub const ADVERTISED_MAX: usize = 16_384;
+pub(crate) const ADVERTISED_MAX: usize = 16_384;
 
 /// How many contact infos may wait for a pong: twice what one sender may advertise before they time out. The oldest is
 /// evicted, and comes again with a later push or pull.
@@ -100,13 +97,13 @@ impl Pings {
 
     /// Whether this identity has recently answered a ping at this address.
     #[must_use]
-    pub fn is_verified(&self, now: Now, node: &Place) -> bool {
+    pub(crate) fn is_verified(&self, now: Now, node: &Place) -> bool {
         self.trusts_everyone || self.proofs.status(now, node).proven
     }
 
     /// Whether any identity is verified at this address.
     #[must_use]
-    pub fn has_proven(&self, address: &SocketAddr) -> bool {
+    pub(crate) fn has_proven(&self, address: &SocketAddr) -> bool {
         self.trusts_everyone || self.proofs.has_proven(address)
     }
 
@@ -175,12 +172,12 @@ impl Pings {
     }
 
     /// Like [`Self::ping`], unless the node's last pong or our last ping is still fresh.
-    pub fn ping_if_due(&mut self, now: Now, node: Place) -> Option<Ping> {
+    pub(crate) fn ping_if_due(&mut self, now: Now, node: Place) -> Option<Ping> {
         self.is_ping_due(now, &node).then(|| self.ping(now, node))
     }
 
     /// Like [`Self::ping_if_due`], within the rate limits for an address that a contact info names.
-    pub fn ping_if_named(&mut self, now: Now, node @ (_, address): Place, is_staked: bool) -> Option<Ping> {
+    pub(crate) fn ping_if_named(&mut self, now: Now, node @ (_, address): Place, is_staked: bool) -> Option<Ping> {
         let is_exempt = is_staked || self.is_verified(now, &node);
         let may_ping = self.is_ping_due(now, &node) && (is_exempt || self.take_advertised_token(now, address));
         may_ping.then(|| self.ping(now, node))
@@ -214,7 +211,7 @@ impl Pings {
     /// # Errors
     /// [`DropReason::Unexpected`] if it matches none of our recent pings, and [`DropReason::HostFull`] if the sender's
     /// host has reached [`NODES_PER_HOST_MAX`].
-    pub fn pong(&mut self, now: Now, from: SocketAddr, pong: &Pong, is_staked: bool) -> Result<(), DropReason> {
+    pub(crate) fn pong(&mut self, now: Now, from: SocketAddr, pong: &Pong, is_staked: bool) -> Result<(), DropReason> {
         let node = (pong.from, from);
         if !self.awaits_pong(&node) || !self.proofs.expects(now, &node, &pong.hash) {
             return Err(DropReason::Unexpected);
@@ -240,7 +237,7 @@ impl Pings {
     }
 
     /// Forgets the pings, pongs and waiting contact infos that have expired.
-    pub fn forget_old(&mut self, now: Now) {
+    pub(crate) fn forget_old(&mut self, now: Now) {
         self.proofs.forget_old(now);
         self.waiting.forget_before(before(now, WAITING_TIMEOUT));
     }
@@ -258,7 +255,7 @@ impl Pings {
 }
 
 /// The maximum of [`Pings::held_bytes`].
-pub const PINGS_BYTES_MAX: usize = AddressProofs::held_bytes_at(ADDRESSES_MAX)
+pub(crate) const PINGS_BYTES_MAX: usize = AddressProofs::held_bytes_at(ADDRESSES_MAX)
     + Buckets::<SocketAddr>::held_bytes_at(ADVERTISED_MAX)
     + Buckets::<Host>::held_bytes_at(ADVERTISED_MAX)
     + Recent::<Place, CrdsValue>::held_bytes_at(WAITING_MAX)

@@ -16,12 +16,12 @@ use sundog_types::{Now, bounded::held_by};
 
 /// How often, at most, values that lose against earlier ones are republished: two instances with one identity must not
 /// outbid each other at the speed of the network.
-pub const DEFEND_EVERY: Duration = Duration::from_secs(1);
+pub(crate) const DEFEND_EVERY: Duration = Duration::from_secs(1);
 
 /// What was received under our own identity. Bounded by the number of labels that a node can have,
 /// [`VALUES_PER_ORIGIN`].
 #[derive(Debug, Default)]
-pub struct Earlier {
+pub(crate) struct Earlier {
     floors: BTreeMap<(Kind, u16), u64>,
     losing: BTreeSet<(Kind, u16)>,
     defended: Option<Now>,
@@ -30,7 +30,7 @@ pub struct Earlier {
 impl Earlier {
     /// Handles a value under our identity. `present`: what we have published in its place. Returns whether the value is
     /// from an earlier run, and this one has published nothing in its place.
-    pub fn note(&mut self, now: Now, value: &CrdsValue, present: Option<&CrdsValue>) -> bool {
+    pub(crate) fn note(&mut self, now: Now, value: &CrdsValue, present: Option<&CrdsValue>) -> bool {
         let (key, wallclock) = (key(&value.label()), value.wallclock());
         let known = |present: &CrdsValue| present.hash() == value.hash() || present.wallclock() > wallclock;
         // Nobody would pass on a value that is newer than one from the future. Such a one stays until time catches up.
@@ -48,24 +48,24 @@ impl Earlier {
     }
 
     /// Our clock was corrected: forgets wallclocks that are too far ahead for us to publish anything later.
-    pub fn forget_future(&mut self, now: Now) {
+    pub(crate) fn forget_future(&mut self, now: Now) {
         self.floors.retain(|_, wallclock| !is_from_the_future(now, *wallclock));
     }
 
     /// Bytes held, at most.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         held_by::<(Kind, u16), u64>(self.floors.len()) + held_by::<(Kind, u16), ()>(self.losing.len())
     }
 
     /// The latest wallclock received under a label.
     #[must_use]
-    pub fn floor(&self, label: &Label) -> Option<u64> {
+    pub(crate) fn floor(&self, label: &Label) -> Option<u64> {
         self.floors.get(&key(label)).copied()
     }
 
     /// The labels whose values we must republish now.
-    pub fn losing(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
+    pub(crate) fn losing(&mut self, now: Now) -> BTreeSet<(Kind, u16)> {
         let soon = self.defended.is_some_and(|defended| now.since(defended) < DEFEND_EVERY);
         if soon || self.losing.is_empty() {
             return BTreeSet::new();
@@ -76,7 +76,7 @@ impl Earlier {
 }
 
 /// What [`Earlier::held_bytes`] never exceeds: [`crate::check()`] lets no more labels through.
-pub const EARLIER_BYTES_MAX: usize =
+pub(crate) const EARLIER_BYTES_MAX: usize =
     held_by::<(Kind, u16), u64>(VALUES_PER_ORIGIN) + held_by::<(Kind, u16), ()>(VALUES_PER_ORIGIN);
 
 const fn key(label: &Label) -> (Kind, u16) {

@@ -35,7 +35,7 @@ struct OwnLowest {
 }
 
 /// Signs our values and remembers which places the next ones take.
-pub struct Publisher {
+pub(crate) struct Publisher {
     signer: Arc<dyn Sign>,
     me: Pubkey,
     contact: Contact,
@@ -52,21 +52,18 @@ pub struct Publisher {
     earlier: Earlier,
     /// Whether our vote port is also advertised for votes that validators send straight to each other.
     advertises_direct_votes: bool,
-    /// Whether a vote postpones the announcement of its slot. Only old recordings turn this off.
-    pub(crate) defers_voted_slots: bool,
 }
 
 impl Publisher {
     /// A publisher with the signer's identity.
     #[must_use]
-    pub fn new(config: &GossipConfig, signer: Arc<dyn Sign>, now: Now) -> Self {
+    pub(crate) fn new(config: &GossipConfig, signer: Arc<dyn Sign>, now: Now) -> Self {
         Self {
             me: signer.identity(),
             signer,
             contact: config.contact,
             stake: None,
             advertises_direct_votes: false,
-            defers_voted_slots: true,
             votes: OwnVotes::default(),
             slots: OwnSlots::new(now),
             lowest: OwnLowest::default(),
@@ -79,20 +76,20 @@ impl Publisher {
 
     /// Bytes held, at most.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         let duplicates = self.duplicates.capacity() * size_of::<Option<Slot>>();
         self.slots.held_bytes() + self.earlier.held_bytes() + duplicates
     }
 
     /// Changes our addresses. We then count as a new instance: otherwise our own contact info with the old address
     /// could come back and look like that of another instance.
-    pub const fn move_to(&mut self, addresses: &Addresses) {
+    pub(crate) const fn move_to(&mut self, addresses: &Addresses) {
         self.contact.addresses = *addresses;
         self.contact.outset_us = self.contact.outset_us.saturating_add(1);
     }
 
     /// Starts again as a later instance, after our clock was far ahead and is corrected.
-    pub fn restart(&mut self, now: Now) {
+    pub(crate) fn restart(&mut self, now: Now) {
         self.contact.outset_us = self.contact.outset_us.saturating_add(1);
         self.votes.restart();
         self.slots.turn_page();
@@ -100,7 +97,7 @@ impl Publisher {
     }
 
     /// Sets the stakes. Only nodes with stake publish which slots they have.
-    pub fn set_stakes(&mut self, stakes: &Stakes) {
+    pub(crate) fn set_stakes(&mut self, stakes: &Stakes) {
         self.stake = (!stakes.is_empty()).then(|| stakes.get(&self.me).copied().unwrap_or(0));
     }
 
@@ -115,28 +112,26 @@ impl Publisher {
 
     /// Our contact info for a chain.
     #[must_use]
-    pub fn contact(&self, shred_version: u16) -> CrdsData {
+    pub(crate) fn contact(&self, shred_version: u16) -> CrdsData {
         let Contact { addresses, version, outset_us } = &self.contact;
         let alpenglow = if self.advertises_direct_votes { addresses.tpu_vote } else { None };
-        let mut info = ContactInfo::with_alpenglow(self.me, *outset_us, shred_version, addresses, alpenglow);
+        let mut info = ContactInfo::new(self.me, *outset_us, shred_version, addresses, alpenglow);
         info.version = *version;
         CrdsData::ContactInfo(Box::new(info))
     }
 
     /// Our vote in its place. `None` if the transaction is not a legacy vote transaction.
     #[must_use]
-    pub fn vote(&mut self, now: Now, transaction: VersionedTransaction, slot: Slot) -> Option<CrdsData> {
+    pub(crate) fn vote(&mut self, now: Now, transaction: VersionedTransaction, slot: Slot) -> Option<CrdsData> {
         let vote = Vote::new(self.me, transaction.into_legacy_transaction()?, 0)?;
-        if self.defers_voted_slots {
-            self.slots.voted(now, slot);
-        }
+        self.slots.voted(now, slot);
         Some(CrdsData::Vote(self.votes.place(slot, now.unix_ms), vote))
     }
 
     /// The chunks of a proof that the leader of `slot` made two versions of it, in their places. Empty if a proof for
     /// this slot was already published and its places have not been reused: one for each slot is enough.
     #[must_use]
-    pub fn duplicate(&mut self, slot: Slot, proof: &DuplicateProof) -> Vec<CrdsData> {
+    pub(crate) fn duplicate(&mut self, slot: Slot, proof: &DuplicateProof) -> Vec<CrdsData> {
         if self.duplicates.contains(&Some(slot)) {
             return Vec::new();
         }
@@ -220,14 +215,14 @@ impl Publisher {
 
     /// The label under which `data` will be stored.
     #[must_use]
-    pub fn label(&self, data: &CrdsData) -> Label {
+    pub(crate) fn label(&self, data: &CrdsData) -> Label {
         Label { origin: self.me, ..data.label() }
     }
 
     /// Signs `data` as ours, with the current wallclock or a later one: it must be later than `before`, the last one
     /// under this label. `None` if others would not accept it, or if it does not fit a datagram.
     #[must_use]
-    pub fn sign(&self, now: Now, mut data: CrdsData, before: Option<u64>) -> Option<CrdsValue> {
+    pub(crate) fn sign(&self, now: Now, mut data: CrdsData, before: Option<u64>) -> Option<CrdsValue> {
         let wallclock = before.map_or(now.unix_ms, |before| now.unix_ms.max(before + 1));
         data.restamp(self.me, wallclock);
         let mut content = Vec::new();
@@ -238,7 +233,7 @@ impl Publisher {
 }
 
 /// What [`Publisher::held_bytes`] never exceeds.
-pub const PUBLISHER_BYTES_MAX: usize =
+pub(crate) const PUBLISHER_BYTES_MAX: usize =
     slots::OWN_SLOTS_BYTES_MAX + earlier::EARLIER_BYTES_MAX + DUPLICATE_INDEXES as usize * size_of::<Option<Slot>>();
 
 #[cfg(test)]

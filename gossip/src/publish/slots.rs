@@ -14,17 +14,17 @@ use sundog_types::{
 };
 
 /// Bytes of the epoch slots in one value (Agave's `MAX_CRDS_OBJECT_SIZE`).
-pub const OBJECT_BYTES_MAX: usize = 928;
+pub(crate) const OBJECT_BYTES_MAX: usize = 928;
 
 /// Bytes of epoch slots around their parts: origin, number of parts, wallclock.
 const FRAME_BYTES: usize = 32 + 8 + 8;
 
 /// Slots that wait to be published: as many as one part holds, far more than complete within [`EVERY`]. Full: the
 /// lowest is dropped, since higher ones matter more.
-pub const PENDING_MAX: usize = SLOTS_PER_PART as usize;
+pub(crate) const PENDING_MAX: usize = SLOTS_PER_PART as usize;
 
 /// Slots that complete within this time are published together: each value must be signed and travels to everybody.
-pub const EVERY: Duration = Duration::from_millis(200);
+pub(crate) const EVERY: Duration = Duration::from_millis(200);
 
 /// How long a voting node expects to vote for a slot that it has completed, and so does not announce it.
 const VOTE_WAIT: Duration = Duration::from_millis(300);
@@ -35,7 +35,7 @@ const VOTED_WAIT: Duration = Duration::from_secs(5);
 
 /// How long a new instance listens before it publishes slots. Others may hold epoch slots of an earlier run, after
 /// which it continues. They come with the first pulls.
-pub const LISTEN_FIRST: Duration = Duration::from_secs(2);
+pub(crate) const LISTEN_FIRST: Duration = Duration::from_secs(2);
 
 /// A bitmap under construction. Its first slot is a multiple of eight.
 #[derive(Clone, Debug, Default)]
@@ -87,11 +87,11 @@ impl Part {
 }
 
 /// A place, and what is published in it.
-pub type Page = (u8, Vec<CompressedSlots>);
+pub(crate) type Page = (u8, Vec<CompressedSlots>);
 
 /// Our slots that wait to be published, and the place where the newest ones go.
 #[derive(Debug)]
-pub struct OwnSlots {
+pub(crate) struct OwnSlots {
     /// Each slot with the time by which it must be published.
     pub pending: BoundedMap<u64, Now>,
     due: Now,
@@ -111,7 +111,7 @@ pub struct OwnSlots {
 impl OwnSlots {
     /// The state at the start of an instance, with nothing published.
     #[must_use]
-    pub fn new(now: Now) -> Self {
+    pub(crate) fn new(now: Now) -> Self {
         Self {
             pending: BoundedMap::new(PENDING_MAX, Evict::Lowest),
             due: now.after(LISTEN_FIRST),
@@ -128,13 +128,13 @@ impl OwnSlots {
 
     /// Bytes held, at most.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         let closed = self.closed.capacity() * size_of::<CompressedSlots>() + 2 * self.closed_bytes;
         self.pending.held_bytes() + closed + self.open.bits.capacity()
     }
 
     /// Queues these slots to be published.
-    pub fn complete(&mut self, now: Now, slots: &[Slot]) {
+    pub(crate) fn complete(&mut self, now: Now, slots: &[Slot]) {
         let is_voting = self.last_vote.is_some_and(|at| now.since(at) < VOTED_WAIT);
         let deadline = if is_voting { now.after(VOTE_WAIT) } else { now };
         for slot in slots {
@@ -144,7 +144,7 @@ impl OwnSlots {
     }
 
     /// Notes that we have published a vote for this slot.
-    pub fn voted(&mut self, now: Now, slot: Slot) {
+    pub(crate) fn voted(&mut self, now: Now, slot: Slot) {
         self.last_vote = Some(now);
         if let Some(deadline) = self.pending.get_mut(&slot.get()) {
             *deadline = now.after(VOTED_WAIT);
@@ -153,7 +153,7 @@ impl OwnSlots {
 
     /// Notes that others hold epoch slots of an earlier run in this place. We start after the newest of them, so that
     /// they stay available until the ring comes round.
-    pub fn note_earlier(&mut self, place: u8, wallclock: u64) {
+    pub(crate) fn note_earlier(&mut self, place: u8, wallclock: u64) {
         if !self.published && self.earlier.is_none_or(|earlier| earlier < (wallclock, place)) {
             self.earlier = Some((wallclock, place));
             self.place = next(place);
@@ -161,7 +161,7 @@ impl OwnSlots {
     }
 
     /// The values to publish now; none if it is too soon.
-    pub fn due(&mut self, now: Now) -> Vec<Page> {
+    pub(crate) fn due(&mut self, now: Now) -> Vec<Page> {
         if !now.reached(self.due) || !self.pending.values().any(|deadline| now.reached(*deadline)) {
             return Vec::new();
         }
@@ -228,7 +228,7 @@ impl OwnSlots {
     }
 
     /// Moves on to the next place.
-    pub fn turn_page(&mut self) {
+    pub(crate) fn turn_page(&mut self) {
         self.closed.clear();
         self.closed_bytes = 0;
         self.open = Part::default();
@@ -250,7 +250,7 @@ fn encoded_len(part: &CompressedSlots) -> usize {
 const PART_BYTES_MIN: usize = 4 + 8 + 8 + 8 + 1;
 
 /// What [`OwnSlots::held_bytes`] never exceeds. A growing list may have room for twice its content.
-pub const OWN_SLOTS_BYTES_MAX: usize = held_by::<u64, Now>(PENDING_MAX)
+pub(crate) const OWN_SLOTS_BYTES_MAX: usize = held_by::<u64, Now>(PENDING_MAX)
     + 2 * (OBJECT_BYTES_MAX / PART_BYTES_MIN + 1) * size_of::<CompressedSlots>()
     + 2 * OBJECT_BYTES_MAX
     + SLOTS_PER_PART as usize / 8 * 2;

@@ -4,7 +4,7 @@ use crate::ingress::sanitize::VOTE_INDEXES;
 use sundog_types::Slot;
 
 /// Places for votes that a publisher uses (protocol/gossip.md#kinds).
-pub const VOTES: u8 = 12;
+pub(crate) const VOTES: u8 = 12;
 
 #[derive(Clone, Copy, Debug)]
 struct Cast {
@@ -16,7 +16,7 @@ struct Cast {
 
 /// The votes in our places. Full: a newer vote takes the place of the oldest.
 #[derive(Debug, Default)]
-pub struct OwnVotes {
+pub(crate) struct OwnVotes {
     /// The first of our places. Others accept votes in more places than a publisher uses.
     first: u8,
     places: [Option<Cast>; VOTES as usize],
@@ -26,7 +26,7 @@ impl OwnVotes {
     /// The place for a vote for `slot` that is published at `wallclock`. If a vote for this slot is sent again, it
     /// keeps its place. Else it is a free place; else that of the oldest vote, by wallclock, for a smaller slot. If
     /// there is none, which can only happen when an earlier run voted further, it is simply that of the oldest.
-    pub fn place(&mut self, slot: Slot, wallclock: u64) -> u8 {
+    pub(crate) fn place(&mut self, slot: Slot, wallclock: u64) -> u8 {
         let cast = |place: u8| self.places[usize::from(place)];
         let oldest = |smaller: bool| {
             let casts = (0..VOTES).filter_map(|place| Some((place, cast(place)?)));
@@ -41,12 +41,12 @@ impl OwnVotes {
     }
 
     /// Moves on to other places, since others may refuse votes in the current ones.
-    pub fn restart(&mut self) {
+    pub(crate) fn restart(&mut self) {
         *self = Self { first: (self.first + VOTES) % VOTE_INDEXES, ..Self::default() };
     }
 
     /// Notes that others hold a vote of an earlier run in this place. Votes of this run stay.
-    pub fn note_earlier(&mut self, place: u8, slot: Slot, wallclock: u64) {
+    pub(crate) fn note_earlier(&mut self, place: u8, slot: Slot, wallclock: u64) {
         let place = (place + VOTE_INDEXES - self.first) % VOTE_INDEXES;
         if let Some(known) = self.places.get_mut(usize::from(place))
             && known.is_none_or(|cast| cast.earlier && cast.wallclock < wallclock)

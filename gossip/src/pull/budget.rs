@@ -12,7 +12,7 @@ use sundog_types::rate::{Bucket, Buckets, Host, Rate};
 pub(super) const SCAN_RATE: Rate = Rate { per_second: 500_000, burst: 131_072 };
 
 /// How many hosts get their own token bucket. The rest share one.
-pub const CALLERS_MAX: usize = 4_096;
+pub(crate) const CALLERS_MAX: usize = 4_096;
 
 /// The maximum of [`Budget::held_bytes`].
 pub(super) const BUDGET_BYTES_MAX: usize = Buckets::<Host>::held_bytes_at(CALLERS_MAX);

@@ -155,7 +155,7 @@ impl Entrypoints {
 
     /// Whether to repeat our request to a node that has just pinged us. It dropped the first one, because it had not
     /// verified our address yet.
-    pub fn ask_after_ping(&mut self, now: Now, from: SocketAddr) -> bool {
+    pub(crate) fn ask_after_ping(&mut self, now: Now, from: SocketAddr) -> bool {
         if self.probed.take_if(|probed| *probed == from).is_some() {
             return true;
         }
@@ -170,7 +170,7 @@ impl Entrypoints {
     }
 
     /// Learns an entrypoint's identity from a newly inserted contact info. Returns whether it belongs to an entrypoint.
-    pub fn note_contact(&mut self, contact: &ContactInfo) -> bool {
+    pub(crate) fn note_contact(&mut self, contact: &ContactInfo) -> bool {
         let Some(address) = contact.gossip() else { return false };
         let Some(entrypoint) = self.entrypoints.iter_mut().find(|each| each.address == address) else { return false };
 
@@ -180,7 +180,7 @@ impl Entrypoints {
     }
 
     /// Starts over with each entrypoint whose node has gone silent or moved to another address.
-    pub fn forget_silent(&mut self, now: Now, table: &Table) {
+    pub(crate) fn forget_silent(&mut self, now: Now, table: &Table) {
         for entrypoint in &mut self.entrypoints {
             let Some(node) = entrypoint.identity else { continue };
             let has_moved = table.contact(&node).and_then(ContactInfo::gossip) != Some(entrypoint.address);
@@ -196,7 +196,7 @@ impl Entrypoints {
     }
 
     /// How long all entrypoints have been silent. Returns `None` if one is responding, or if there are none.
-    pub fn silent_for(&self, now: Now) -> Option<Duration> {
+    pub(crate) fn silent_for(&self, now: Now) -> Option<Duration> {
         self.silent_since.filter(|_| !self.is_empty()).map(|since| now.since(since))
     }
 
@@ -209,7 +209,7 @@ impl Entrypoints {
 
     /// Whether an entrypoint has this address.
     #[must_use]
-    pub fn has_address(&self, address: SocketAddr) -> bool {
+    pub(crate) fn has_address(&self, address: SocketAddr) -> bool {
         self.entrypoints.iter().any(|entrypoint| entrypoint.address == address)
     }
 
@@ -230,7 +230,7 @@ impl Entrypoints {
     }
 
     /// The number of known peers.
-    pub fn known_len(&self) -> usize {
+    pub(crate) fn known_len(&self) -> usize {
         self.known.len()
     }
 }
@@ -286,7 +286,7 @@ mod tests {
     fn contact(secret: u8, port: u16) -> (ContactInfo, CrdsValue) {
         let signer = Identity::new(Keypair::new_from_array([secret; 32]));
         let addresses = Addresses { gossip: Some(at(port)), ..Addresses::default() };
-        let mut info = ContactInfo::new(signer.identity(), 1, 1, &addresses);
+        let mut info = ContactInfo::new(signer.identity(), 1, 1, &addresses, None);
         info.wallclock = START.unix_ms + u64::from(port);
         let value = CrdsValue::sign(CrdsData::ContactInfo(Box::new(info.clone())), &signer);
         (info, value)

@@ -15,13 +15,13 @@ const SAMPLE_RATE: usize = 8;
 const FILTERS_MIN: usize = 8;
 
 /// The most filters in a round: one in eight of a full table's 512 partitions. Agave allows 1,024.
-pub const FILTERS_MAX: usize = 64;
+pub(crate) const FILTERS_MAX: usize = 64;
 
 /// The smallest filter has room for this many hashes, which keeps the requests of a new node small.
 const ITEMS_MIN: usize = 100;
 
 /// Agave 4 and Firedancer reject filters that are sized for a table with fewer hashes than this.
-pub const AGAVE_ITEMS_MIN: usize = 65_536;
+pub(crate) const AGAVE_ITEMS_MIN: usize = 65_536;
 
 /// The constraints on the size of a round's filters.
 #[derive(Clone, Copy, Debug)]

@@ -8,12 +8,12 @@
 mod budget;
 pub mod entrypoints;
 pub mod filters;
-pub mod names;
+pub(crate) mod names;
 mod pace;
 mod response;
 
 use crate::config::GossipConfig;
-use crate::{cluster_info::ClusterInfo, context::Context, ping::Pings, wire::Protocol};
+use crate::{cluster_info::ClusterInfo, context::Context, ping::Pings, push::active::stake_bucket, wire::Protocol};
 use budget::{Budget, SCAN_RATE, response_rate};
 use filters::{AGAVE_ITEMS_MIN, FilterSize};
 use pace::{Pace, are_pushes_arriving};
@@ -23,10 +23,8 @@ use std::{net::SocketAddr, time::Duration};
 use sundog_types::peer::{Peer, Version};
 use sundog_types::{Now, Pubkey};
 
-#[doc(hidden)]
-pub use crate::{compat::wire::VALUES_BYTES, push::active::stake_bucket};
-pub use budget::{CALLERS_MAX, Caller};
-pub use response::{Answer, CALLER_SKEW_MS, Request};
+pub use budget::Caller;
+pub use response::{Answer, Request};
 pub(crate) use response::{check_caller, should_insert_caller};
 
 /// A peer that has been silent for longer is probably offline.
@@ -46,7 +44,9 @@ pub struct Pull {
 }
 
 impl Pull {
-    pub(crate) fn from_config(config: &GossipConfig, now: Now) -> Self {
+    /// Starts with full budgets.
+    #[must_use]
+    pub fn new(config: &GossipConfig, now: Now) -> Self {
         Self {
             our_version: config.contact.version,
             filter_items_min: config.pull_items_min,
@@ -114,7 +114,7 @@ impl Pull {
 }
 
 /// The maximum of [`Pull::held_bytes`].
-pub const PULL_BYTES_MAX: usize = 2 * budget::BUDGET_BYTES_MAX;
+pub(crate) const PULL_BYTES_MAX: usize = 2 * budget::BUDGET_BYTES_MAX;
 
 fn send_request(cx: &mut Context, to: SocketAddr, request: &Protocol) {
     cx.rate_limiter.note_asked(cx.now, to);
@@ -124,7 +124,7 @@ fn send_request(cx: &mut Context, to: SocketAddr, request: &Protocol) {
 
 /// Samples a peer to pull from. The weight grows with the logarithm of its stake, so unstaked peers get a turn too.
 #[must_use]
-pub fn choose_peer<'a>(now: Now, our_id: &Pubkey, peers: &'a [Peer], rng: &mut ChaCha8Rng) -> Option<&'a Peer> {
+pub(crate) fn choose_peer<'a>(now: Now, our_id: &Pubkey, peers: &'a [Peer], rng: &mut ChaCha8Rng) -> Option<&'a Peer> {
     let weight = |peer: &Peer| {
         let is_silent = now.since(peer.last_seen) > ACTIVE_TIMEOUT;
         if peer.identity == *our_id || peer.addresses.gossip.is_none() || (is_silent && peer.stake == 0) {
@@ -162,7 +162,7 @@ mod tests {
             let mut config = GossipConfig { pull_items_min: items_min, ..config(1) };
             config.contact.version.number[0] = major;
 
-            Pull::from_config(&config, cx.now).pull_from_entrypoint(&mut cx, address(2), &cluster);
+            Pull::new(&config, cx.now).pull_from_entrypoint(&mut cx, address(2), &cluster);
             assert_eq!(cx.effects.len(), requests);
             assert!(cx.rate_limiter.was_requested(cx.now, &address(2)));
         }

@@ -8,7 +8,7 @@ use std::{net::SocketAddr, time::Duration};
 use sundog_types::{Now, compact::CompactSort, peer::Peer};
 
 /// The most addresses that are used of one name. The lowest are kept, so that all nodes choose the same ones.
-pub const ADDRESSES_MAX: usize = 32;
+pub(crate) const ADDRESSES_MAX: usize = 32;
 
 /// The wait between lookups of a silent name starts here, and doubles up to [`RETRY_MAX`].
 const RETRY_MIN: Duration = Duration::from_secs(1);

@@ -24,8 +24,6 @@ pub(crate) struct Pace {
     last_pull: Now,
     /// When there was last a sign that pushes miss something.
     last_useful: Now,
-    /// Only old recordings turn this off.
-    pub(crate) may_rest: bool,
 }
 
 impl Pace {
@@ -37,7 +35,6 @@ impl Pace {
             next_check: now,
             last_pull: now,
             last_useful: now,
-            may_rest: true,
         }
     }
 
@@ -57,7 +54,7 @@ impl Pace {
         }
         self.next_check = now.after(if self.is_joining(now) { self.joining_interval } else { self.interval });
 
-        let is_useless = self.may_rest && now.since(self.last_useful) >= USELESS_FOR;
+        let is_useless = now.since(self.last_useful) >= USELESS_FOR;
         if is_useless && now.since(self.last_pull) < RESTING_INTERVAL && are_pushes_arriving() {
             return false;
         }

@@ -13,7 +13,7 @@ use rand_chacha::ChaCha8Rng;
 use sundog_types::{Now, compact::CompactSort};
 
 /// How far a caller's wallclock may be from ours, in milliseconds.
-pub const CALLER_SKEW_MS: u64 = 15_000;
+pub(crate) const CALLER_SKEW_MS: u64 = 15_000;
 
 /// How much newer a caller's contact info must be to replace the one in our table. A joining node signs one for every
 /// request, and inserting each would push it to the whole cluster.

@@ -12,20 +12,20 @@ use crate::table::ORIGINS_MAX;
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
-use sundog_types::{Now, Pubkey, bounded::held_by, peer::Peer};
+use sundog_types::{LAMPORTS_PER_SOL, Now, Pubkey, bounded::held_by, peer::Peer};
 
 /// How many buckets stakes are divided into.
-pub const BUCKETS: usize = 25;
+pub(crate) const BUCKETS: usize = 25;
 
 /// Peers of one bucket: a few more than [`crate::config::FANOUT`], because peers may have pruned some origins.
 pub const ACTIVE_MAX: usize = 12;
 
 /// How many of these are drawn uniformly rather than by stake.
-pub const EVEN: usize = ACTIVE_MAX / 4;
+pub(crate) const EVEN: usize = ACTIVE_MAX / 4;
 
 /// Peers replaced in one rotation while some are active only because they became known first. All nodes meet the same
 /// peers first: if they kept them for long, few others would be pushed to.
-pub const FIRST_MET_LEAVE: usize = 4;
+pub(crate) const FIRST_MET_LEAVE: usize = 4;
 
 /// Origins that the peers of one bucket may have pruned: twice the nodes of a full table, because only known origins
 /// can be pruned and they stay noted while the table changes. Full: further ones are not noted, and their values are
@@ -34,7 +34,7 @@ pub const FIRST_MET_LEAVE: usize = 4;
 /// Agave keeps a Bloom filter of up to 4 KB for each of the 300 peers. A set holds exactly what was pruned: no
 /// origin is withheld by mistake, it costs nothing before the first prune, and one look-up finds all peers of a bucket
 /// that pruned an origin.
-pub const PRUNED_MAX: usize = 2 * ORIGINS_MAX;
+pub(crate) const PRUNED_MAX: usize = 2 * ORIGINS_MAX;
 
 /// A peer not seen for this long is chosen rarely, or never if it has no stake.
 const SILENT_AFTER: Duration = Duration::from_secs(60);
@@ -206,7 +206,7 @@ impl Default for ActiveSet {
 
 impl ActiveSet {
     /// Sets our own stake. New buckets start with the peers of the highest one so far.
-    pub fn set_own_stake(&mut self, lamports: u64) {
+    pub(crate) fn set_own_stake(&mut self, lamports: u64) {
         self.own_stake = lamports;
         let buckets = stake_bucket(lamports) as usize + 1;
         assert!(buckets <= BUCKETS);
@@ -222,7 +222,7 @@ impl ActiveSet {
     }
 
     /// Adds a peer that became known or moved, wherever there is room. Returns whether it is active anywhere.
-    pub fn welcome(&mut self, peer: Pubkey, address: SocketAddr) -> bool {
+    pub(crate) fn welcome(&mut self, peer: Pubkey, address: SocketAddr) -> bool {
         let mut active = false;
         for entry in &mut self.entries {
             if let Some(known) = entry.peers.iter_mut().find(|active| active.peer == peer) {
@@ -306,13 +306,13 @@ impl ActiveSet {
 }
 
 /// What [`ActiveSet::held_bytes`] never exceeds. A growing list may have room for twice its content.
-pub const ACTIVE_BYTES_MAX: usize = BUCKETS
+pub(crate) const ACTIVE_BYTES_MAX: usize = BUCKETS
     * (2 * size_of::<Entry>() + 2 * (ACTIVE_MAX + 1) * size_of::<Active>() + held_by::<Pubkey, u16>(PRUNED_MAX));
 
 /// The number of bits in a stake counted in SOL, at most 24.
 #[must_use]
-pub const fn stake_bucket(lamports: u64) -> u32 {
-    let sol = lamports / 1_000_000_000;
+pub(crate) const fn stake_bucket(lamports: u64) -> u32 {
+    let sol = lamports / LAMPORTS_PER_SOL;
     let bits = u64::BITS - sol.leading_zeros();
     if bits < 24 { bits } else { 24 }
 }

@@ -1,7 +1,7 @@
 //! In a large cluster, nodes without stake may publish less (protocol/gossip.md#table).
 
 use crate::{table::Stakes, wire::value::CrdsData};
-use sundog_types::Pubkey;
+use sundog_types::{LAMPORTS_PER_SOL, Pubkey};
 
 /// Decides which values are accepted from nodes without stake (protocol/gossip.md#table).
 #[derive(Clone)]
@@ -14,7 +14,7 @@ pub struct StakeGate {
 const LARGE_CLUSTER: usize = 500;
 
 /// The least stake for which a node is counted: 1 SOL in lamports.
-const STAKE_MIN: u64 = 1_000_000_000;
+const STAKE_MIN: u64 = LAMPORTS_PER_SOL;
 
 impl StakeGate {
     /// The gate for these stakes.
@@ -31,19 +31,19 @@ impl StakeGate {
 
     /// Whether such a value is accepted.
     #[must_use]
-    pub fn may_enter(&self, data: &CrdsData) -> bool {
+    pub(crate) fn may_enter(&self, data: &CrdsData) -> bool {
         matches!(data, CrdsData::EpochSlots(..) | CrdsData::Vote(..)) || self.may_be_pulled(data)
     }
 
     /// Whether such a value is passed on.
     #[must_use]
-    pub fn may_push(&self, data: &CrdsData) -> bool {
+    pub(crate) fn may_push(&self, data: &CrdsData) -> bool {
         matches!(data, CrdsData::Vote(..)) || self.may_be_pulled(data)
     }
 
     /// Whether such a value is sent in answer to pulls.
     #[must_use]
-    pub fn may_be_pulled(&self, data: &CrdsData) -> bool {
+    pub(crate) fn may_be_pulled(&self, data: &CrdsData) -> bool {
         let free = matches!(data, CrdsData::ContactInfo(_) | CrdsData::SnapshotHashes(_));
         let staked = || self.stakes.get(&data.origin()).is_some_and(|stake| *stake >= STAKE_MIN);
         !self.closed || free || staked()
@@ -105,7 +105,7 @@ mod tests {
         let kinds = |from: Pubkey| {
             let hashes = SnapshotHashes { from, full: (1, Hash::default()), incremental: Vec::new(), wallclock: 1 };
             [
-                CrdsData::ContactInfo(Box::new(ContactInfo::new(from, 1, 7, &Addresses::default()))),
+                CrdsData::ContactInfo(Box::new(ContactInfo::new(from, 1, 7, &Addresses::default(), None))),
                 CrdsData::SnapshotHashes(hashes),
                 vote(from),
                 CrdsData::EpochSlots(EPOCH_SLOTS_INDEXES - 1, EpochSlots { from, parts: Vec::new(), wallclock: 1 }),

@@ -10,18 +10,20 @@
 //! ```
 
 pub mod active;
-mod compat;
-pub mod gate;
+pub(crate) mod gate;
 mod loss;
 mod prune;
-pub mod received;
+pub(crate) mod received;
 
 pub use crate::config::FANOUT;
 
 use crate::cluster_info::{ClusterInfo, Roster};
 use crate::ping::{Pings, send_ping};
 use crate::wire::{Carrier, contact::ContactInfo, pack};
-use crate::{context::Context, table::Table};
+use crate::{
+    context::Context,
+    table::{Table, is_fresh},
+};
 use active::{ActiveSet, Candidates, stake_bucket};
 use bytes::Bytes;
 use loss::LossEstimate;
@@ -29,13 +31,11 @@ use received::{Due, Received};
 use std::net::SocketAddr;
 use sundog_types::{Now, Pubkey, peer::Peer};
 
-#[doc(hidden)]
-pub use crate::{ping::gossip_node as gossip_place, table::FRESH_FOR, table::is_fresh};
 pub use gate::StakeGate;
 pub(crate) use prune::Delivery;
 
 /// The most values that one round pushes. The rest wait for the next round.
-pub const VALUES_PER_ROUND: usize = 4_096;
+pub(crate) const VALUES_PER_ROUND: usize = 4_096;
 
 /// Pushes values, and exchanges the prunes that decide who gets them.
 #[doc(alias = "CrdsGossipPush")]
@@ -49,8 +49,6 @@ pub struct Push {
     /// The table numbers its inserts. This is the first one that we have not pushed.
     cursor: u64,
     fanout: usize,
-    /// Whether relayers that lose nothing are pruned before twenty values. Only old recordings turn this off.
-    pub(crate) prunes_early: bool,
 }
 
 /// A batch of encoded values, and every address that gets exactly this batch.
@@ -104,7 +102,6 @@ impl Push {
             loss: LossEstimate::default(),
             cursor: 0,
             fanout,
-            prunes_early: true,
         }
     }
 
@@ -129,7 +126,7 @@ impl Push {
         self.cursor == table.next_order()
     }
 
-    /// Advances the cursor by up to [`VALUES_PER_ROUND`] values, and chooses their receivers. Agave:
+    /// Advances the cursor by up to `VALUES_PER_ROUND` values, and chooses their receivers. Agave:
     /// `new_push_messages`.
     pub fn collect(&mut self, view: &View<'_>) -> Vec<Parcel> {
         let mut new_values = view.table.since(self.cursor);
@@ -208,7 +205,8 @@ impl Push {
 }
 
 /// The maximum of [`Push::held_bytes`].
-pub const PUSH_BYTES_MAX: usize = active::ACTIVE_BYTES_MAX + received::RECEIVED_BYTES_MAX + received::DUE_BYTES_MAX;
+pub(crate) const PUSH_BYTES_MAX: usize =
+    active::ACTIVE_BYTES_MAX + received::RECEIVED_BYTES_MAX + received::DUE_BYTES_MAX;
 
 /// Groups the receivers that get the same values, so that their datagrams are packed only once.
 fn group_into_parcels(mut routes: Vec<Route>, values: &[&Bytes]) -> Vec<Parcel> {
@@ -270,7 +268,7 @@ mod tests {
     fn contact(number: u8) -> CrdsValue {
         let signer = signer(number);
         let addresses = Addresses { gossip: Some(listens(number)), ..Addresses::default() };
-        let mut info = ContactInfo::new(signer.identity(), 1, 7, &addresses);
+        let mut info = ContactInfo::new(signer.identity(), 1, 7, &addresses, None);
         info.wallclock = NOW.unix_ms;
         CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
     }

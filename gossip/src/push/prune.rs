@@ -42,7 +42,7 @@ impl Push {
 
         let record = self.received.record(&label.origin);
         self.loss.note(record == Record::Gap);
-        if has_enough_samples || self.prunes_early && record == Record::Prunable && !self.loss.is_lossy() {
+        if has_enough_samples || record == Record::Prunable && !self.loss.is_lossy() {
             self.queue_prunes(&label.origin, cluster.table());
         }
     }

@@ -19,26 +19,23 @@ use sundog_types::{
     bounded::{Recent, held_by},
 };
 
-#[doc(hidden)]
-pub use crate::metrics::Copies;
-
 /// Origins whose relayers are watched: twice the nodes of a full table, as in Agave. Full: the origin that has
 /// been silent longest is forgotten.
-pub const WATCHED_MAX: usize = 2 * ORIGINS_MAX;
+pub(crate) const WATCHED_MAX: usize = 2 * ORIGINS_MAX;
 
 /// Relayers watched for one origin. Full: a relayer that brings a value in time replaces one that never did; others are
 /// not noted and continue.
-pub const RELAYERS_MAX: usize = 50;
+pub(crate) const RELAYERS_MAX: usize = 50;
 
 /// Origins that wait to be named in prunes, for all relayers together. Full: a relayer is not asked to stop this time,
 /// but after twenty more values.
-pub const DUE_MAX: usize = 8_192;
+pub(crate) const DUE_MAX: usize = 8_192;
 
 /// Origins named in one prune message: Agave's figure, and as many as fit in a datagram.
-pub const PRUNES_PER_MESSAGE: usize = 32;
+pub(crate) const PRUNES_PER_MESSAGE: usize = 32;
 
 /// Prune messages signed in one round. The rest is sent in the next.
-pub const PRUNES_PER_ROUND: usize = 64;
+pub(crate) const PRUNES_PER_ROUND: usize = 64;
 
 /// The relayers of an origin are ranked after this many first copies.
 const FIRST_COPIES: u32 = 20;
@@ -69,7 +66,7 @@ const SPAN: Duration = Duration::from_secs(16);
 
 /// Tracks who relays which origins' values.
 #[doc(alias = "ReceivedCache")]
-pub struct Received {
+pub(crate) struct Received {
     pub(super) origins: Recent<Pubkey, Watched>,
 }
 
@@ -180,7 +177,7 @@ fn kept_for_missed(ranked: &[Relayer], values: u32) -> usize {
 impl Received {
     /// Notes that `relayer` brought a value of `origin` after `copies_before` other pushed copies. Returns whether it
     /// is time to prune the origin's relayers.
-    pub fn note(&mut self, now: Now, origin: &Pubkey, relayer: &Pubkey, copies_before: u8) -> bool {
+    pub(crate) fn note(&mut self, now: Now, origin: &Pubkey, relayer: &Pubkey, copies_before: u8) -> bool {
         if self.origins.get(origin).is_none_or(|(at, _)| now.since(at) >= SPAN) {
             let watched = self.origins.remove(origin).unwrap_or_default();
             self.origins.note(now, *origin, watched);
@@ -201,7 +198,12 @@ impl Received {
     /// Relayers are ranked by how often they delivered a value first or second, then by stake. We keep at least two,
     /// and more until they have 15% of the smaller of our stake and the origin's. Unlike Agave, we also keep up to six
     /// if that is needed to receive 99% of the values. The rest are pruned.
-    pub fn select_prunes(&mut self, origin: &Pubkey, own_stake: u64, stake: impl Fn(&Pubkey) -> u64) -> Vec<Pubkey> {
+    pub(crate) fn select_prunes(
+        &mut self,
+        origin: &Pubkey,
+        own_stake: u64,
+        stake: impl Fn(&Pubkey) -> u64,
+    ) -> Vec<Pubkey> {
         let Some((_, watched)) = self.origins.get_mut(origin) else { return Vec::new() };
         let is_early = watched.first_copies < FIRST_COPIES && watched.record() == Record::Prunable;
         let values = std::mem::take(&mut watched.first_copies);
@@ -223,7 +225,7 @@ impl Received {
 
     /// Bytes held, at most.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         let relayers = self.origins.values().map(|watched| watched.relayers.capacity() * RELAYER_BYTES);
         self.origins.held_bytes() + relayers.sum::<usize>()
     }
@@ -232,22 +234,22 @@ impl Received {
 const RELAYER_BYTES: usize = size_of::<Relayer>();
 
 /// What [`Received::held_bytes`] never exceeds. A growing list may have room for twice its content.
-pub const RECEIVED_BYTES_MAX: usize =
+pub(crate) const RECEIVED_BYTES_MAX: usize =
     Recent::<Pubkey, Watched>::held_bytes_at(WATCHED_MAX) + WATCHED_MAX * 2 * RELAYERS_MAX * RELAYER_BYTES;
 
 /// What [`Due::held_bytes`] never exceeds.
-pub const DUE_BYTES_MAX: usize = held_by::<Pubkey, Vec<Pubkey>>(DUE_MAX) + 4 * DUE_MAX * size_of::<Pubkey>();
+pub(crate) const DUE_BYTES_MAX: usize = held_by::<Pubkey, Vec<Pubkey>>(DUE_MAX) + 4 * DUE_MAX * size_of::<Pubkey>();
 
 /// Prunes that wait to be sent.
 #[derive(Default)]
-pub struct Due {
+pub(crate) struct Due {
     by_relayer: BTreeMap<Pubkey, Vec<Pubkey>>,
     pub(super) origins: usize,
 }
 
 impl Due {
     /// Notes that the relayer should be asked to stop relaying the origin. Returns whether there was room for that.
-    pub fn note(&mut self, relayer: Pubkey, origin: Pubkey) -> bool {
+    pub(crate) fn note(&mut self, relayer: Pubkey, origin: Pubkey) -> bool {
         let room = self.origins < DUE_MAX;
         if room {
             self.by_relayer.entry(relayer).or_default().push(origin);
@@ -257,7 +259,7 @@ impl Due {
     }
 
     /// The next relayer, and the origins for one message to it.
-    pub fn take(&mut self) -> Option<(Pubkey, Vec<Pubkey>)> {
+    pub(crate) fn take(&mut self) -> Option<(Pubkey, Vec<Pubkey>)> {
         let mut first = self.by_relayer.first_entry()?;
         let relayer = *first.key();
         let rest = first.get().len().saturating_sub(PRUNES_PER_MESSAGE);
@@ -272,7 +274,7 @@ impl Due {
 
     /// Bytes held, at most.
     #[must_use]
-    pub fn held_bytes(&self) -> usize {
+    pub(crate) fn held_bytes(&self) -> usize {
         let origins: usize = self.by_relayer.values().map(Vec::capacity).sum();
         held_by::<Pubkey, Vec<Pubkey>>(self.by_relayer.len()) + origins * size_of::<Pubkey>()
     }

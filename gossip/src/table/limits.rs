@@ -13,9 +13,9 @@ pub const ORIGINS_MAX: usize = 8_192;
 
 /// Values kept of all nodes together. One node may have [`VALUES_PER_ORIGIN`]; this limit leaves 32 for each of
 /// [`ORIGINS_MAX`].
-pub const VALUES_MAX: usize = 262_144;
+pub(crate) const VALUES_MAX: usize = 262_144;
 
-/// Memory of the values themselves, in bytes. Typical values take about 1.2 kB decoded, so that [`VALUES_MAX`] is
+/// Memory of the values themselves, in bytes. Typical values take about 1.2 kB decoded, so that `VALUES_MAX` is
 /// reached first. Values crafted to be large take many times that when decoded, and then this limit is reached first.
 pub const BYTES_MAX: usize = 400_000_000;
 
@@ -30,13 +30,14 @@ pub const UNSTAKED_VALUES_MAX: usize = 64;
 
 /// Hashes of values that left the table; they stay in pull filters so that the values do not come back at once. Full:
 /// the oldest is forgotten and its value may come back.
-pub const PURGED_MAX: usize = 65_536;
+pub(crate) const PURGED_MAX: usize = 65_536;
 
 /// Hashes of pulled values that were refused. Full: the oldest is forgotten and its value may be sent again.
-pub const REFUSED_MAX: usize = 16_384;
+pub(crate) const REFUSED_MAX: usize = 16_384;
 
 /// Bytes of memory that a table with the default limits takes at most.
-pub const HELD_BYTES_MAX: usize = Limits::USUAL.held_bytes_max();
+#[cfg(test)]
+pub(crate) const HELD_BYTES_MAX: usize = Limits::USUAL.held_bytes_max();
 
 /// Bytes of memory that one of our own values takes at most; they are not subject to the limits.
 const OWN_VALUE_BYTES: usize = 4_096;
@@ -51,7 +52,7 @@ pub struct Limits {
     /// Memory of the values themselves in bytes, at most.
     pub bytes: usize,
     /// How long the values of a silent node with stake are kept: about an epoch, at least
-    /// [`super::UNSTAKED_LASTS`].
+    /// `UNSTAKED_LASTS`.
     pub staked_lasts: Duration,
 }
 

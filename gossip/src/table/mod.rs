@@ -21,11 +21,12 @@ use crate::wire::{
 };
 use history::History;
 use indexmap::IndexMap;
-pub use limits::{
-    BYTES_MAX, HELD_BYTES_MAX, Limits, ORIGINS_MAX, PURGED_MAX, REFUSED_MAX, UNSTAKED_VALUES_MAX, VALUES_MAX,
-    VALUES_PER_ORIGIN,
-};
-pub use outcome::{FRESH_FOR, Offered, is_fresh, is_from_the_future};
+pub use limits::{BYTES_MAX, Limits, ORIGINS_MAX, UNSTAKED_VALUES_MAX, VALUES_PER_ORIGIN};
+#[cfg(test)]
+pub(crate) use limits::{HELD_BYTES_MAX, VALUES_MAX};
+pub(crate) use limits::{PURGED_MAX, REFUSED_MAX};
+pub use outcome::Offered;
+pub(crate) use outcome::{FRESH_FOR, is_fresh, is_from_the_future};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     ops::RangeInclusive,
@@ -45,7 +46,7 @@ const PURGED_LASTS: Duration = Duration::from_secs(75);
 const REFUSED_LASTS: Duration = Duration::from_secs(20);
 
 /// How long the values of a silent node without stake are kept, once stakes are known.
-pub const UNSTAKED_LASTS: Duration = Duration::from_secs(15);
+pub(crate) const UNSTAKED_LASTS: Duration = Duration::from_secs(15);
 
 /// Stakes by node, in lamports.
 pub type Stakes = Arc<BTreeMap<Pubkey, u64>>;
@@ -288,13 +289,13 @@ impl Table {
 
     /// Whether a node has no stake. While no stakes are known, nobody counts as such.
     #[must_use]
-    pub fn is_unstaked(&self, node: &Pubkey) -> bool {
+    pub(crate) fn is_unstaked(&self, node: &Pubkey) -> bool {
         !self.stakes.is_empty() && self.stake(node) == 0
     }
 
     /// The largest stake of any node, in lamports.
     #[must_use]
-    pub fn largest_stake(&self) -> u64 {
+    pub(crate) fn largest_stake(&self) -> u64 {
         self.stakes.values().copied().max().unwrap_or(0)
     }
 
@@ -322,7 +323,7 @@ impl Table {
 
     /// Counts a pushed copy of the value with this label. Returns how many came before. A repeated copy from the first
     /// relayer is not counted and gets the largest number, so that nobody gains by sending a value twice.
-    pub fn count_copy(&mut self, label: &Label, relayer: &Pubkey) -> u8 {
+    pub(crate) fn count_copy(&mut self, label: &Label, relayer: &Pubkey) -> u8 {
         let origin = self.origins.get_mut(&label.origin);
         let Some(stored) = origin.and_then(|origin| origin.values.get_mut(&(label.kind, label.index))) else {
             return u8::MAX;
@@ -366,7 +367,7 @@ impl Table {
     }
 
     /// Values whose hash has a prefix in the range, by prefix.
-    pub fn by_prefix(&self, range: RangeInclusive<u64>) -> impl Iterator<Item = &CrdsValue> {
+    pub(crate) fn by_prefix(&self, range: RangeInclusive<u64>) -> impl Iterator<Item = &CrdsValue> {
         let (low, high) = range.into_inner();
         self.prefixes.range((low, 0)..=(high, u64::MAX)).map(|(_, value)| value)
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use sundog_types::Now;
 
 /// Values whose wallclock is further from ours than this are neither accepted from pushes nor passed on.
-pub const FRESH_FOR: Duration = Duration::from_secs(15);
+pub(crate) const FRESH_FOR: Duration = Duration::from_secs(15);
 
 /// One second more than the limit for passing values on, since a node may publish that far ahead of its clock to
 /// supersede values of an earlier run.
@@ -16,14 +16,14 @@ const FUTURE_MS: u64 = FRESH_FOR.saturating_add(Duration::from_secs(1)).as_milli
 
 /// Whether two wallclocks in milliseconds are no more than [`FRESH_FOR`] apart.
 #[must_use]
-pub fn is_fresh(wallclock: u64, unix_ms: u64) -> bool {
+pub(crate) fn is_fresh(wallclock: u64, unix_ms: u64) -> bool {
     u128::from(wallclock.abs_diff(unix_ms)) <= FRESH_FOR.as_millis()
 }
 
 /// Whether a wallclock is so far ahead that nobody would pass the value on: either its origin's clock was wrong then,
 /// or ours is now.
 #[must_use]
-pub const fn is_from_the_future(now: Now, wallclock: u64) -> bool {
+pub(crate) const fn is_from_the_future(now: Now, wallclock: u64) -> bool {
     wallclock > now.unix_ms.saturating_add(FUTURE_MS)
 }
 
@@ -38,7 +38,7 @@ pub enum Offered {
     Duplicate,
     /// Not taken: the value kept under its label is newer. A contact info is newer than one of an earlier start of its
     /// node. Among those of the same start, and among other values, the later wallclock is newer; if the wallclocks are
-    /// equal, the greater hash is, so that all nodes keep the same value. Whatever [`is_from_the_future`] counts as
+    /// equal, the greater hash is, so that all nodes keep the same value. Whatever `is_from_the_future` counts as
     /// older than anything that is not: its origin's clock has been corrected since.
     Stale,
     /// Not taken: the table is full, and no node in it has less stake than this value's origin; or the origin has no

@@ -66,7 +66,7 @@ pub(crate) fn value(number: u32, (kind, index): (Kind, u32), wallclock: u64) -> 
     let short = u8::try_from(index % 256).expect("small");
     let from = node(number);
     let mut data = match kind {
-        Kind::ContactInfo => CrdsData::ContactInfo(Box::new(ContactInfo::new(from, 1, 1, &Addresses::default()))),
+        Kind::ContactInfo => CrdsData::ContactInfo(Box::new(ContactInfo::new(from, 1, 1, &Addresses::default(), None))),
         Kind::Vote => CrdsData::Vote(short, vote(1)),
         Kind::LowestSlot => CrdsData::LowestSlot(0, LowestSlot::new(from, 5, 0)),
         Kind::EpochSlots => CrdsData::EpochSlots(short, EpochSlots { from, parts: Vec::new(), wallclock }),

@@ -3,9 +3,6 @@
 use super::codec::{DecodeError, Wire};
 use sundog_types::read::{ReadError, Reader};
 
-#[doc(hidden)]
-pub use crate::compat::codec::Block;
-
 /// A vector of bits, the least significant bit of the first byte first. On the wire it has blocks of `BLOCK` bytes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BitVec<const BLOCK: usize> {

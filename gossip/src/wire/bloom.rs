@@ -4,13 +4,13 @@ use super::{bits::BitVec, codec::layout};
 use rand::RngCore;
 use sundog_types::Hash;
 
-/// Keys of a new filter. Agave chooses the length that [`FALSE_POSITIVES`] asks for, and then the number of
+/// Keys of a new filter. Agave chooses the length that `FALSE_POSITIVES` asks for, and then the number of
 /// keys nearest to the best for that length, which is 3.3 for any number of items. (The 8 in its sources only decides
 /// how many items it puts in a datagram.)
 pub const KEYS: usize = 3;
 
 /// The rate of false positives that a filter may have.
-pub const FALSE_POSITIVES: f64 = 0.1;
+pub(crate) const FALSE_POSITIVES: f64 = 0.1;
 
 const FNV_PRIME: u64 = 1_099_511_628_211;
 
@@ -54,14 +54,14 @@ impl Bloom {
         Self { keys, bits: BitVec::zeros(bits.max(1)), ones: 0 }
     }
 
-    /// An empty filter for `items` hashes at [`FALSE_POSITIVES`], with random keys.
+    /// An empty filter for `items` hashes at `FALSE_POSITIVES`, with random keys.
     #[must_use]
     pub fn random(items: usize, rng: &mut impl RngCore) -> Self {
         let bits = (items as f64 * bits_per_item()).ceil() as u32;
         Self::new(bits, (0..KEYS).map(|_| rng.next_u64()).collect())
     }
 
-    /// How many hashes a filter of at most `bits` bits can hold at [`FALSE_POSITIVES`].
+    /// How many hashes a filter of at most `bits` bits can hold at `FALSE_POSITIVES`.
     #[must_use]
     pub fn capacity(bits: u32) -> usize {
         (f64::from(bits) / bits_per_item()).floor() as usize
@@ -108,7 +108,7 @@ impl Bloom {
 
     /// Bytes that a fresh filter takes on the wire.
     #[must_use]
-    pub fn wire_len(bits: u32) -> usize {
+    pub(crate) fn wire_len(bits: u32) -> usize {
         8 + KEYS * 8 + 1 + 8 + 8 * usize::try_from(bits.div_ceil(64)).expect("small") + 8 + 8
     }
 }

@@ -7,9 +7,6 @@ use sundog_types::{
     read::{self, ReadError},
 };
 
-#[doc(hidden)]
-pub use crate::compat::codec::{Reader, Writer};
-
 /// Why bytes are not a gossip message. The datagram is dropped; there is nothing to repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
@@ -146,5 +143,3 @@ impl<T: Wire> Wire for Box<T> {
         T::write(self, out);
     }
 }
-
-pub use sundog_types::read::write_varint;

@@ -1,19 +1,17 @@
 //! Contact infos: who a node is and where it listens (protocol/gossip.md#contact-info).
 
-use super::codec::{DecodeError, Wire, write_varint};
+use super::codec::{DecodeError, Wire};
 use std::net::{IpAddr, SocketAddr};
 use sundog_types::{
     Pubkey,
     compact::{CompactCollect, CompactSort},
     peer::{Addresses, Version},
     read::Reader,
+    read::write_varint,
 };
 
-#[doc(hidden)]
-pub use crate::compat::wire::socket;
-
 /// The key of the socket for Alpenglow's votes and certificates.
-pub const ALPENGLOW_KEY: u8 = 13;
+pub(crate) const ALPENGLOW_KEY: u8 = 13;
 
 /// One socket of a contact info in its wire form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,14 +41,9 @@ pub struct ContactInfo {
 
 impl ContactInfo {
     /// A contact info with these sockets, ports ascending. Unusable ones are left out.
+    /// `alpenglow` is the socket for Alpenglow's votes, if the node takes those.
     #[must_use]
-    pub fn new(from: Pubkey, outset: u64, shred_version: u16, sockets: &Addresses) -> Self {
-        Self::with_alpenglow(from, outset, shred_version, sockets, None)
-    }
-
-    /// Like [`Self::new`], for a node that also takes Alpenglow's votes.
-    #[must_use]
-    pub fn with_alpenglow(
+    pub fn new(
         from: Pubkey,
         outset: u64,
         shred_version: u16,
@@ -79,7 +72,7 @@ impl ContactInfo {
 
     /// Whether the other contact info differs at most in its wallclock.
     #[must_use]
-    pub fn differs_only_in_wallclock(&self, other: &Self) -> bool {
+    pub(crate) fn differs_only_in_wallclock(&self, other: &Self) -> bool {
         *self == Self { wallclock: self.wallclock, ..other.clone() }
     }
 

@@ -7,7 +7,7 @@ use sundog_types::{Pubkey, read::Reader};
 pub const CHUNK_BYTES: usize = 1_054;
 
 /// Chunks accepted for one proof; two shreds always fit.
-pub const CHUNKS_MAX: usize = 3;
+pub(crate) const CHUNKS_MAX: usize = 3;
 
 /// One chunk of a proof.
 #[derive(Clone, Debug, PartialEq, Eq)]

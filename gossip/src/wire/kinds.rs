@@ -2,11 +2,12 @@
 
 use super::{
     bits::BitVec,
-    codec::{DecodeError, Wire, layout, write_varint},
+    codec::{DecodeError, Wire, layout},
 };
 use solana_transaction::Transaction;
 use sundog_types::{
     Hash, Pubkey,
+    read::write_varint,
     read::{ReadError, Reader},
     transaction::decode_transaction,
     vote::VoteInstruction,

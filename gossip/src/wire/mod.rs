@@ -7,7 +7,7 @@ pub mod contact;
 pub mod duplicate;
 pub mod kinds;
 mod memory;
-pub mod retired;
+pub(crate) mod retired;
 pub mod slots;
 pub mod value;
 
@@ -17,19 +17,17 @@ use codec::{DecodeError, Wire, layout};
 use std::ops::Range;
 use sundog_types::{
     Hash, Pubkey, Signature,
+    ping::{Ping, Pong},
     read::Reader,
     sign::{Sign, SignRole, Verify},
 };
 use value::CrdsValue;
 
-#[doc(hidden)]
-pub use sundog_types::ping::{Ping, Pong, pong_hash};
-
 /// Largest datagram. The socket truncates longer ones, which then do not decode.
 pub const PACKET_BYTES: usize = 1_232;
 
 /// Bytes of a push or pull response message before its values: tag, sender, count.
-pub const ENVELOPE_BYTES: usize = 4 + 32 + 8;
+pub(crate) const ENVELOPE_BYTES: usize = 4 + 32 + 8;
 
 const PRUNE_PREFIX: &[u8] = b"\xffSOLANA_PRUNE_DATA";
 

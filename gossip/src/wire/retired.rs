@@ -4,11 +4,8 @@ use super::codec::{DecodeError, Wire as _};
 use std::net::IpAddr;
 use sundog_types::{Hash, Pubkey, read::Reader};
 
-#[doc(hidden)]
-pub use crate::compat::wire::RetiredKind;
-
 /// The tag of the retired kind of contact info, which old callers put into pull requests.
-pub const LEGACY_CONTACT_INFO: u32 = 0;
+pub(crate) const LEGACY_CONTACT_INFO: u32 = 0;
 
 /// A value of a retired kind: enough of it to check its bounds and, in a pull request, its signature.
 #[derive(Clone, Debug, PartialEq, Eq)]

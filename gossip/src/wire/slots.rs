@@ -9,7 +9,7 @@ use std::{io::Write as _, ops::RangeInclusive};
 use sundog_types::{Pubkey, read::Reader};
 
 /// Limit of slots for one bitmap, 2,048 bytes of bits: a part must cover fewer.
-pub const SLOTS_PER_PART: u64 = 2_048 * 8;
+pub(crate) const SLOTS_PER_PART: u64 = 2_048 * 8;
 
 /// Bytes that a bitmap may decompress to beyond those that its count needs; they are ignored.
 const INFLATE_SPARE: usize = 32;
@@ -34,7 +34,7 @@ pub struct CompressedSlots {
 }
 
 impl CompressedSlots {
-    /// Packs ascending slots that span fewer than [`SLOTS_PER_PART`], and compresses the bitmap if that makes it
+    /// Packs ascending slots that span fewer than `SLOTS_PER_PART`, and compresses the bitmap if that makes it
     /// shorter. `None` if there are no slots, or they do not fit.
     #[must_use]
     pub fn pack(slots: &[u64]) -> Option<Self> {
@@ -53,7 +53,7 @@ impl CompressedSlots {
 
     /// Packs a bitmap of `count` slots whose bit 0 is `first_slot`, compressed if that makes it shorter.
     #[must_use]
-    pub fn of_bitmap(first_slot: u64, count: u64, bytes: Vec<u8>) -> Self {
+    pub(crate) fn of_bitmap(first_slot: u64, count: u64, bytes: Vec<u8>) -> Self {
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
         encoder.write_all(&bytes).expect("a vector takes all bytes");
         let deflated = encoder.finish().expect("a vector takes all bytes");
@@ -69,7 +69,7 @@ impl CompressedSlots {
     /// the end of the range; those bytes are taken from `room`. `None` if `room` is too small for that. If the
     /// compressed data ends early, the slots up to there are returned; if it is broken, none are.
     #[must_use]
-    pub fn slots_within(&self, range: &RangeInclusive<u64>, room: &mut usize) -> Option<Vec<u64>> {
+    pub(crate) fn slots_within(&self, range: &RangeInclusive<u64>, room: &mut usize) -> Option<Vec<u64>> {
         let count = self.count.min(SLOTS_PER_PART);
         let end = self.first_slot.saturating_add(count).min(range.end().saturating_add(1));
         let start = self.first_slot.max(*range.start());

@@ -19,7 +19,7 @@ use sundog_types::{
 };
 
 /// Largest value that still fits a push or pull response message: 1,232 bytes minus the envelope of 44.
-pub const VALUE_BYTES_MAX: usize = 1_188;
+pub(crate) const VALUE_BYTES_MAX: usize = 1_188;
 
 /// Defines the kinds of values that are kept: `Kind[place: type](value) = tag, name`. Of a kind with places an origin
 /// has one value in each. The tag is that on the wire, the name that in metrics.

@@ -25,6 +25,7 @@ use sundog_types::{
     Machine as _, Now, Pubkey, Signature,
     peer::Addresses,
     ping::{Ping, Pong},
+    sign::Verifier,
     sign::{Sign as _, SignRole},
 };
 
@@ -89,7 +90,7 @@ fn contact(number: usize, listens: SocketAddr, now: Now) -> CrdsValue {
     let signer = identity(number);
     let sockets = Addresses { gossip: Some(listens), ..Addresses::default() };
     // A small outset makes the contact info as short as possible.
-    let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets);
+    let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets, None);
     info.wallclock = now.unix_ms;
     CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
 }
@@ -166,7 +167,7 @@ impl Account {
     /// than the datagram has.
     fn receive(&mut self, from: SocketAddr, bytes: &[u8]) {
         *self.bytes_in.entry(from).or_default() += bytes.len();
-        let Ok(packet) = check(bytes) else { return };
+        let Ok(packet) = check(bytes, &Verifier::without_memory()) else { return };
         let mut out = Vec::new();
         self.gossip.handle(self.now, Input::Packet { from, packet }, &mut out);
         let mut caused = 0;

@@ -18,11 +18,12 @@ use sundog_types::{
     Hash, Machine as _, Now, Pubkey, Slot,
     peer::Addresses,
     ping::Pong,
+    sign::Verifier,
     sign::{Identity, Sign as _},
     vote::{VoteOnWire, tower_sync_transaction},
 };
 
-pub fn vote(number: usize, slot: u64) -> Input {
+pub(crate) fn vote(number: usize, slot: u64) -> Input {
     let mut secret = [9; 32];
     secret[..8].copy_from_slice(&(number as u64).to_le_bytes());
     let keypair = Keypair::new_from_array(secret);
@@ -40,7 +41,7 @@ pub fn vote(number: usize, slot: u64) -> Input {
     Input::PublishVote { transaction, slot: Slot::new(slot) }
 }
 
-pub fn lowest(slot: u64) -> Input {
+pub(crate) fn lowest(slot: u64) -> Input {
     let data = LowestSlot::new(Pubkey::default(), slot, 0);
     Input::Publish(Box::new(CrdsData::LowestSlot(0, data)))
 }
@@ -218,7 +219,7 @@ fn a_second_instance_of_a_node_is_noticed_by_the_first() {
     let ours = START.unix_ms * 1_000;
     // Of two instances that started in the same microsecond, the one with the lower address gives way.
     for (outset, at, noticed) in [(ours - 1, 9, 0), (ours, 0, 0), (ours, 9, 1), (ours + 1, 0, 2)] {
-        let packet = check(&push(&[contact(&twin, at, START, outset)])).expect("good");
+        let packet = check(&push(&[contact(&twin, at, START, outset)]), &Verifier::without_memory()).expect("good");
         world.tell(1, Input::Packet { from: address(0), packet });
         assert_eq!(world.nodes[1].other_instances, noticed, "started at {outset} us, listens at {at}");
     }
@@ -226,7 +227,7 @@ fn a_second_instance_of_a_node_is_noticed_by_the_first() {
 
 fn contact(signer: &Identity, at: usize, now: Now, outset: u64) -> CrdsValue {
     let sockets = Addresses { gossip: Some(address(at)), ..Addresses::default() };
-    let mut info = ContactInfo::new(signer.identity(), outset, CHAIN, &sockets);
+    let mut info = ContactInfo::new(signer.identity(), outset, CHAIN, &sockets, None);
     info.wallclock = now.unix_ms;
     CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), signer)
 }
@@ -251,7 +252,7 @@ fn an_address_that_never_answers_a_ping_gets_no_more_than_it_sent() {
         let liar = identity(1_000 + usize::try_from(round % 7).expect("small"));
         let value = contact(&liar, 99, now, round);
         let datagram = if round % 2 == 0 { pull(value) } else { push(&[value]) };
-        let packet = check(&datagram).expect("good");
+        let packet = check(&datagram, &Verifier::without_memory()).expect("good");
         out.clear();
         gossip.handle(now, Input::Packet { from: victim, packet }, &mut out);
         gossip.handle_timeout(now, &mut out);
@@ -278,7 +279,7 @@ fn loopback_addresses_are_refused_where_only_public_ones_are_allowed() {
     let mut gossip = machine(0, strict, START);
     let mut out = Vec::new();
     for datagram in [push(&[contact(&identity(1), 1, START, 1)]), pull(contact(&identity(1), 1, START, 1))] {
-        let packet = check(&datagram).expect("good");
+        let packet = check(&datagram, &Verifier::without_memory()).expect("good");
         gossip.handle(START, Input::Packet { from: address(1), packet }, &mut out);
     }
     assert!(out.is_empty());
@@ -289,7 +290,7 @@ fn loopback_addresses_are_refused_where_only_public_ones_are_allowed() {
 fn a_pong_to_no_ping_proves_nothing() {
     let mut gossip = machine(0, config(0), START);
     let pong = Pong::answer(&[1; 32], &identity(1));
-    let packet = check(&Protocol::PongMessage(pong).encode()).expect("good");
+    let packet = check(&Protocol::PongMessage(pong).encode(), &Verifier::without_memory()).expect("good");
     gossip.handle(START, Input::Packet { from: address(1), packet }, &mut Vec::new());
     assert_eq!(gossip.metrics().dropped[DropReason::Unexpected], 1);
     assert_eq!(gossip.metrics().proven, 0);

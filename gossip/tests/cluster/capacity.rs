@@ -3,7 +3,7 @@
 use super::{CHAIN, START, config, identity, machine};
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 use sundog_gossip::{
-    CrdsData, CrdsValue, Effect, Input,
+    Contact, CrdsData, CrdsValue, Effect, GossipConfig, Input,
     bloom::Bloom,
     check,
     ping::WAITING_MAX,
@@ -11,9 +11,11 @@ use sundog_gossip::{
     pull::{Caller, Pull, Request},
     push::StakeGate,
     table::{Limits, Offered, Stakes, Table},
-    wire::{CrdsFilter, Pong, Protocol, contact::ContactInfo, kinds::LowestSlot},
+    wire::{CrdsFilter, Protocol, contact::ContactInfo, kinds::LowestSlot},
 };
-use sundog_types::{Machine as _, Pubkey, peer::Addresses, rate::Rate, sign::Sign as _};
+use sundog_types::{
+    Machine as _, Now, Pubkey, peer::Addresses, ping::Pong, rate::Rate, sign::Sign as _, sign::Verifier,
+};
 
 const SIZE: FilterSize = FilterSize { items_min: 512, caller_bytes: 200 };
 
@@ -21,7 +23,7 @@ fn contact(number: usize) -> CrdsValue {
     let signer = identity(number);
     let ip = u32::try_from(number).expect("small") + 0x0a00_0001;
     let sockets = Addresses { gossip: Some(SocketAddr::new(ip.to_be_bytes().into(), 8_000)), ..Addresses::default() };
-    let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets);
+    let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets, None);
     info.wallclock = START.unix_ms;
     CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
 }
@@ -91,7 +93,7 @@ fn the_waiting_room_forgets_the_oldest() {
     let mut out = Vec::new();
     for number in 1..=WAITING_MAX + 50 {
         let message = Protocol::PushMessage(Pubkey::default(), vec![contact(number)]);
-        let packet = check(&message.encode()).expect("good");
+        let packet = check(&message.encode(), &Verifier::without_memory()).expect("good");
         let from = "10.0.0.1:8000".parse().expect("an address");
         gossip.handle(START, Input::Packet { from, packet }, &mut out);
         gossip.check_invariants();
@@ -111,7 +113,11 @@ fn the_waiting_room_forgets_the_oldest() {
     }
     for (number, is_waiting) in [(1, false), (50, false), (51, true), (WAITING_MAX + 50, true)] {
         let (from, token) = pings[number - 1];
-        let packet = check(&Protocol::PongMessage(Pong::answer(&token, &identity(number))).encode()).expect("good");
+        let packet = check(
+            &Protocol::PongMessage(Pong::answer(&token, &identity(number))).encode(),
+            &Verifier::without_memory(),
+        )
+        .expect("good");
         gossip.handle(START, Input::Packet { from, packet }, &mut Vec::new());
         let is_admitted = gossip.table().origins().any(|origin| *origin == identity(number).identity());
         assert_eq!(is_admitted, is_waiting, "node {number}");
@@ -126,7 +132,7 @@ fn answers_to_pulls_keep_within_the_budget() {
     }
     let mut rng = rand_chacha::rand_core::SeedableRng::from_seed([1; 32]);
     let empty = Table::new(Pubkey::default(), Limits::default());
-    let mut pull = Pull::default();
+    let mut pull = Pull::new(&GossipConfig::new(0, Contact::default()), Now::default());
     let filters = filters::build(&empty, SIZE, &mut rng);
     let filter: &CrdsFilter = &filters[0];
     let gate = StakeGate::new(Stakes::default());
@@ -164,7 +170,11 @@ impl Looks {
         for number in 1..=3_000 {
             table.offer(START, contact(number));
         }
-        Self { table, pull: Pull::default(), rng: rand_chacha::rand_core::SeedableRng::from_seed([1; 32]) }
+        Self {
+            table,
+            pull: Pull::new(&GossipConfig::new(0, Contact::default()), Now::default()),
+            rng: rand_chacha::rand_core::SeedableRng::from_seed([1; 32]),
+        }
     }
 
     /// How many values are found for a caller whose filter has `keys` keys and is empty, or `full`, and whether the
@@ -226,7 +236,7 @@ fn filters_cover_every_hash_of_a_large_table_in_their_partitions() {
     for filter in &filters {
         let caller = Box::new(contact(1));
         let request = Protocol::PullRequest(filter.clone(), caller).encode();
-        assert!(request.len() <= 1_232 && check(&request).is_ok(), "{}", request.len());
+        assert!(request.len() <= 1_232 && check(&request, &Verifier::without_memory()).is_ok(), "{}", request.len());
         for hash in table.hashes().filter(|hash| filter.covers(hash)) {
             assert!(filter.bloom.contains(hash));
             covered += 1;
@@ -240,7 +250,7 @@ fn a_later_start_beats_a_later_wallclock_and_ties_go_to_the_larger_hash() {
     let signer = identity(1);
     let at = |outset, wallclock, tpu| {
         let sockets = Addresses { tpu, ..Addresses::default() };
-        let mut info = ContactInfo::new(signer.identity(), outset, CHAIN, &sockets);
+        let mut info = ContactInfo::new(signer.identity(), outset, CHAIN, &sockets, None);
         info.wallclock = wallclock;
         CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
     };

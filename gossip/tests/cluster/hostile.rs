@@ -32,6 +32,7 @@ use sundog_types::{
     Machine as _, Now, Pubkey, Signature,
     peer::Addresses,
     ping::{Ping, Pong},
+    sign::Verifier,
     sign::{Sign as _, SignRole},
 };
 
@@ -52,7 +53,7 @@ fn at(ip: u32, port: u16) -> SocketAddr {
 fn contact(number: usize, listens: SocketAddr, now: Now) -> CrdsValue {
     let signer = identity(number);
     let sockets = Addresses { gossip: Some(listens), ..Addresses::default() };
-    let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets);
+    let mut info = ContactInfo::new(signer.identity(), 1, CHAIN, &sockets, None);
     info.wallclock = now.unix_ms;
     CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
 }
@@ -132,7 +133,7 @@ impl Target {
     fn receive(&mut self, from: SocketAddr, bytes: &[u8]) {
         if self.gossip.accept(self.now, from, bytes.len()).is_ok() {
             self.checked += 1;
-            match check(bytes) {
+            match check(bytes, &Verifier::without_memory()) {
                 Ok(packet) => self.tell(Input::Packet { from, packet }),
                 Err(why) => self.gossip.metrics_mut().dropped[why] += 1,
             }

@@ -7,6 +7,7 @@ use sundog_gossip::{
     machine::message_log::{Body, LoggedValue},
     wire::Protocol,
 };
+use sundog_types::sign::Verifier;
 
 /// Six nodes, one of which votes often enough for the others to prune its relayers.
 fn voting_world(is_logged: bool) -> World {
@@ -63,7 +64,7 @@ fn a_sender_is_named_only_at_its_verified_address() {
 
     for (from, expected) in [(address(2), Some(sender)), (address(3), None)] {
         for carrier in [Protocol::PushMessage, Protocol::PullResponse] {
-            let packet = check(&carrier(sender, vec![value.clone()]).encode()).unwrap();
+            let packet = check(&carrier(sender, vec![value.clone()]).encode(), &Verifier::without_memory()).unwrap();
             world.tell(1, Input::Packet { from, packet });
         }
         let log = world.nodes[1].gossip.message_log();

@@ -23,7 +23,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-use sundog_gossip::{Contact, Effect, Gossip, GossipConfig, Input, Trouble, check_with};
+use sundog_gossip::{Contact, Effect, Gossip, GossipConfig, Input, Trouble, check};
 use sundog_types::{
     Machine as _, Now, Pubkey, Slot,
     peer::{Addresses, Peer},
@@ -31,26 +31,26 @@ use sundog_types::{
 };
 
 /// The shred version in all tests.
-pub const CHAIN: u16 = 4_711;
+pub(crate) const CHAIN: u16 = 4_711;
 
 /// When virtual time starts.
-pub const START: Now = Now { mono_us: 1_000_000, unix_ms: 1_760_000_000_000 };
+pub(crate) const START: Now = Now { mono_us: 1_000_000, unix_ms: 1_760_000_000_000 };
 
 /// The address of node `number`.
-pub fn address(number: usize) -> SocketAddr {
+pub(crate) fn address(number: usize) -> SocketAddr {
     let port = 8_000 + u16::try_from(number).expect("few nodes");
     SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), port)
 }
 
 /// The identity of node `number`.
-pub fn identity(number: usize) -> Identity {
+pub(crate) fn identity(number: usize) -> Identity {
     let mut secret = [9; 32];
     secret[..8].copy_from_slice(&(number as u64).to_le_bytes());
     Identity::new(Keypair::new_from_array(secret))
 }
 
 /// The default configuration of node `number`, whose entrypoint is node 0.
-pub fn config(number: usize) -> GossipConfig {
+pub(crate) fn config(number: usize) -> GossipConfig {
     let addresses = Addresses { gossip: Some(address(number)), ..Addresses::default() };
     let contact = Contact { addresses, outset_us: START.unix_ms * 1_000, ..Contact::default() };
     let mut config = GossipConfig::new(CHAIN, contact);
@@ -60,7 +60,7 @@ pub fn config(number: usize) -> GossipConfig {
 }
 
 /// A machine of node `number`.
-pub fn machine(number: usize, config: GossipConfig, now: Now) -> Gossip {
+pub(crate) fn machine(number: usize, config: GossipConfig, now: Now) -> Gossip {
     let seed = [u8::try_from(number % 251).expect("small"); 32];
     Gossip::new(config, Arc::new(identity(number)), seed, now).expect("a good configuration")
 }
@@ -70,7 +70,7 @@ fn skewed(now: Now, skew_ms: i64) -> Now {
 }
 
 /// A node: its machine and the effects it produced.
-pub struct Node {
+pub(crate) struct Node {
     pub me: Pubkey,
     pub gossip: Gossip,
     pub votes: Vec<Pubkey>,
@@ -95,7 +95,7 @@ struct Flight {
 }
 
 /// A simulated network: nodes, datagrams in flight, and time.
-pub struct World {
+pub(crate) struct World {
     pub nodes: Vec<Node>,
     pub now: Now,
     pub loss_percent: u32,
@@ -109,7 +109,7 @@ pub struct World {
 
 impl World {
     /// A network without nodes.
-    pub fn new(seed: u64, loss_percent: u32) -> Self {
+    pub(crate) fn new(seed: u64, loss_percent: u32) -> Self {
         Self {
             nodes: Vec::new(),
             now: START,
@@ -124,7 +124,7 @@ impl World {
     }
 
     /// A network of `count` nodes that all start at once.
-    pub fn with_nodes(seed: u64, count: usize, loss_percent: u32) -> Self {
+    pub(crate) fn with_nodes(seed: u64, count: usize, loss_percent: u32) -> Self {
         let mut world = Self::new(seed, loss_percent);
         for number in 0..count {
             world.start(config(number));
@@ -133,12 +133,12 @@ impl World {
     }
 
     /// Starts the next node.
-    pub fn start(&mut self, config: GossipConfig) {
+    pub(crate) fn start(&mut self, config: GossipConfig) {
         self.start_as(self.nodes.len(), config, 0);
     }
 
     /// Starts a node at the next address with the identity of node `number` and a clock that is ahead by `skew_ms`.
-    pub fn start_as(&mut self, number: usize, config: GossipConfig, skew_ms: i64) {
+    pub(crate) fn start_as(&mut self, number: usize, config: GossipConfig, skew_ms: i64) {
         let gossip = machine(number, config, skewed(self.now, skew_ms));
         self.nodes.push(Node {
             me: identity(number).identity(),
@@ -161,7 +161,7 @@ impl World {
     }
 
     /// Gives a node an input.
-    pub fn tell(&mut self, number: usize, input: Input) {
+    pub(crate) fn tell(&mut self, number: usize, input: Input) {
         let mut out = Vec::new();
         let now = self.clock(number);
         self.nodes[number].gossip.handle(now, input, &mut out);
@@ -198,14 +198,14 @@ impl World {
     }
 
     /// Lets time pass.
-    pub fn run(&mut self, time: Duration) {
+    pub(crate) fn run(&mut self, time: Duration) {
         let end = self.now.after(time);
         while self.step(end) {}
         self.now = end;
     }
 
     /// Suspends a node for `time`. Input is queued meanwhile, and the node handles all of it at once afterwards.
-    pub fn halt(&mut self, number: usize, time: Duration) {
+    pub(crate) fn halt(&mut self, number: usize, time: Duration) {
         (self.nodes[number].alive, self.nodes[number].late_by) = (false, time);
         self.run(time);
         (self.nodes[number].alive, self.nodes[number].late_by) = (true, Duration::ZERO);
@@ -215,7 +215,7 @@ impl World {
     }
 
     /// Lets time pass until `holds` is true, but no longer than `limit`. Returns whether it became true.
-    pub fn run_until(&mut self, limit: Duration, holds: impl Fn(&Self) -> bool) -> bool {
+    pub(crate) fn run_until(&mut self, limit: Duration, holds: impl Fn(&Self) -> bool) -> bool {
         let end = self.now.after(limit);
         while !holds(self) {
             if !self.step(end) {
@@ -255,17 +255,17 @@ impl World {
         if !self.nodes[to].alive {
             return;
         }
-        let packet = check_with(&bytes, &self.verifier).expect("machines send good datagrams");
+        let packet = check(&bytes, &self.verifier).expect("machines send good datagrams");
         self.tell(to, Input::Packet { from, packet });
     }
 
     /// A running hash of every delivery.
-    pub fn trace(&self) -> [u8; 32] {
+    pub(crate) fn trace(&self) -> [u8; 32] {
         self.trace.clone().finalize().into()
     }
 
     /// Whether every living node lists exactly all living nodes.
-    pub fn complete(&self) -> bool {
+    pub(crate) fn complete(&self) -> bool {
         let alive = || self.nodes.iter().enumerate().filter(|(_, node)| node.alive);
         let mut everybody: Vec<Pubkey> = alive().map(|(_, node)| node.me).collect();
         everybody.sort();

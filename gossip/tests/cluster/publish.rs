@@ -22,14 +22,14 @@ use sundog_types::{
     vote::{VoteOnWire, tower_sync_transaction},
 };
 
-pub const SOL: u64 = 1_000_000_000;
+pub(crate) const SOL: u64 = 1_000_000_000;
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
 /// A cluster of nodes that know each other, their stakes (by number) and the root.
-pub fn cluster(seed: u64, stakes: &[u64], loss_percent: u32) -> World {
+pub(crate) fn cluster(seed: u64, stakes: &[u64], loss_percent: u32) -> World {
     let mut world = World::with_nodes(seed, stakes.len(), loss_percent);
     for number in 0..stakes.len() {
         tell_world(&mut world, number, stakes);
@@ -44,11 +44,11 @@ fn tell_world(world: &mut World, number: usize, stakes: &[u64]) {
     world.tell(number, Input::Root { slot: Slot::new(100), window: 432_000 });
 }
 
-pub fn complete(world: &mut World, number: usize, slots: impl IntoIterator<Item = u64>) {
+pub(crate) fn complete(world: &mut World, number: usize, slots: impl IntoIterator<Item = u64>) {
     world.tell(number, Input::Completed(slots.into_iter().map(Slot::new).collect()));
 }
 
-pub fn vote(number: usize, slot: u64) -> Input {
+pub(crate) fn vote(number: usize, slot: u64) -> Input {
     let mut secret = [9; 32];
     secret[..8].copy_from_slice(&(number as u64).to_le_bytes());
     let keypair = Keypair::new_from_array(secret);
@@ -66,14 +66,14 @@ pub fn vote(number: usize, slot: u64) -> Input {
 }
 
 /// The slots of node `of` that were reported at node `at`, each as often as it was reported.
-pub fn told(world: &World, at: usize, of: usize) -> Vec<u64> {
+pub(crate) fn told(world: &World, at: usize, of: usize) -> Vec<u64> {
     let of = identity(of).identity();
     let of_node = world.nodes[at].slots.iter().filter(|(from, _)| *from == of);
     of_node.flat_map(|(_, slots)| slots.iter().map(|slot| slot.get())).collect()
 }
 
 /// Wallclocks and hashes of a node's values of one kind in the table of node `at`, by place.
-pub fn held(world: &World, at: usize, of: usize, kind: Kind) -> BTreeMap<u16, (u64, Hash)> {
+pub(crate) fn held(world: &World, at: usize, of: usize, kind: Kind) -> BTreeMap<u16, (u64, Hash)> {
     let of = identity(of).identity();
     let values = world.nodes[at].gossip.table().values_of(&of);
     let of_kind = values.filter(|(label, _)| label.kind == kind);

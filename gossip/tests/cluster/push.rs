@@ -15,7 +15,7 @@ use sundog_gossip::{
         value::{Kind, Label},
     },
 };
-use sundog_types::{Machine as _, Now, Pubkey, sign::Sign as _};
+use sundog_types::{Machine as _, Now, Pubkey, sign::Sign as _, sign::Verifier};
 
 const SOL: u64 = 1_000_000_000;
 
@@ -109,7 +109,7 @@ fn prune(asker: usize, asked: usize, origins: &[usize], now: Now) -> Prune {
 
 fn tell_prune(world: &mut World, asker: usize, prune: Prune) {
     let bytes = Protocol::PruneMessage(node(asker), prune).encode();
-    let packet = check(&bytes).expect("well signed");
+    let packet = check(&bytes, &Verifier::without_memory()).expect("well signed");
     world.tell(0, Input::Packet { from: address(asker), packet });
 }
 
@@ -155,9 +155,9 @@ fn forged_late_and_misdirected_prunes_do_nothing() {
     let mut forged = prune(1, 0, &[2], now);
     forged.pubkey = node(2);
     let bytes = Protocol::PruneMessage(node(2), forged).encode();
-    assert_eq!(check(&bytes).err(), Some(DropReason::BadSignature));
+    assert_eq!(check(&bytes, &Verifier::without_memory()).err(), Some(DropReason::BadSignature));
     let bytes = Protocol::PruneMessage(node(2), prune(1, 0, &[2], now)).encode();
-    assert!(check(&bytes).is_err(), "sender and signer differ");
+    assert!(check(&bytes, &Verifier::without_memory()).is_err(), "sender and signer differ");
     tell_prune(&mut world, 1, prune(1, 2, &[2], now));
     let late = prune(1, 0, &[2], now);
     world.run(Duration::from_millis(501));
@@ -177,7 +177,7 @@ fn relay(world: &mut World, relayers: &[(usize, usize)]) -> Vec<(Pubkey, Vec<Pub
         let value = CrdsValue::sign(CrdsData::LowestSlot(0, data), &signer);
         for (relayer, from) in relayers {
             let bytes = Protocol::PushMessage(node(*relayer), vec![value.clone()]).encode();
-            let packet = check(&bytes).expect("good");
+            let packet = check(&bytes, &Verifier::without_memory()).expect("good");
             let (now, gossip) = (world.now, &mut world.nodes[0].gossip);
             let mut out = Vec::new();
             gossip.handle(now, Input::Packet { from: address(*from), packet }, &mut out);
@@ -192,7 +192,7 @@ fn relay(world: &mut World, relayers: &[(usize, usize)]) -> Vec<(Pubkey, Vec<Pub
 fn prune_of(effect: &Effect) -> Option<(Pubkey, Vec<Pubkey>)> {
     let Effect::Send { to, bytes } = effect else { return None };
     let Protocol::PruneMessage(from, prune) = Protocol::decode(bytes).ok()? else { return None };
-    assert!(check(bytes).is_ok() && from == node(0));
+    assert!(check(bytes, &Verifier::without_memory()).is_ok() && from == node(0));
     assert_eq!(prune.destination, node(usize::from(to.port()) - 8_000), "where the destination listens");
     Some((prune.destination, prune.prunes))
 }

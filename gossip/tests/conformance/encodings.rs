@@ -1,11 +1,8 @@
 //! Compact integers and bit vectors.
 
 use crate::vectors::{bytes, family, file, number};
-use sundog_gossip::wire::{
-    bits::BitVec,
-    codec::{Wire as _, write_varint},
-};
-use sundog_types::read::Reader;
+use sundog_gossip::wire::{bits::BitVec, codec::Wire as _};
+use sundog_types::{read::Reader, read::write_varint};
 
 #[test]
 fn compact_integers_have_one_spelling() {

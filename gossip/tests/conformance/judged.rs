@@ -2,7 +2,7 @@
 
 use crate::vectors::{bytes, family, file, number, text, values_of};
 use std::collections::BTreeSet;
-use sundog_gossip::{Checked, CrdsData, DropReason, check, check_all, wire::Protocol};
+use sundog_gossip::{Checked, CrdsData, DropReason, ValueCache, check, check_all, wire::Protocol};
 use sundog_types::sign::Verifier;
 
 #[test]
@@ -10,7 +10,7 @@ fn every_judged_datagram_gets_the_reference_verdict() {
     for case in family(&file("gossip.json"), "judged") {
         let (name, wire, agave) = (text(&case["name"]), bytes(&case["bytes"]), &case["agave"]);
         assert_eq!(wire.len() as u64, number(&case["length"]), "{name}");
-        let outcome = check(&wire);
+        let outcome = check(&wire, &Verifier::without_memory());
         let verdict = match &outcome {
             Ok(_) => "accepted",
             Err(DropReason::Undecodable) => "decode_error",
@@ -39,11 +39,12 @@ fn every_judged_datagram_gets_the_reference_verdict() {
 fn datagrams_checked_together_get_the_verdicts_that_each_gets_alone() {
     let all: Vec<Vec<u8>> = family(&file("gossip.json"), "judged").iter().map(|case| bytes(&case["bytes"])).collect();
     let verdict = |outcome: Result<Checked, DropReason>| outcome.map(|checked| checked.message().encode());
-    let alone: Vec<_> = all.iter().map(|wire| verdict(check(wire))).collect();
+    let alone: Vec<_> = all.iter().map(|wire| verdict(check(wire, &Verifier::without_memory()))).collect();
     assert!(alone.iter().any(Result::is_ok) && alone.contains(&Err(DropReason::BadSignature)));
     for verifier in [Verifier::default(), Verifier::without_memory()] {
         for together in [all.len(), 5, 1] {
-            let found = all.chunks(together).flat_map(|some| check_all(some, &verifier)).map(verdict);
+            let found =
+                all.chunks(together).flat_map(|some| check_all(some, &verifier, ValueCache::disabled())).map(verdict);
             assert_eq!(found.collect::<Vec<_>>(), alone);
         }
     }
@@ -53,7 +54,7 @@ fn datagrams_checked_together_get_the_verdicts_that_each_gets_alone() {
 fn what_is_accepted_is_what_our_own_encoder_writes() {
     for case in family(&file("gossip.json"), "judged") {
         let wire = bytes(&case["bytes"]);
-        if check(&wire).is_ok() {
+        if check(&wire, &Verifier::without_memory()).is_ok() {
             let decoded = Protocol::decode(&wire).expect("it was accepted");
             assert_eq!(decoded.encode(), wire, "{}", text(&case["name"]));
         }

@@ -14,7 +14,7 @@ use sundog_gossip::{
         value::{Kind, Label},
     },
 };
-use sundog_types::{Hash, Now, Pubkey, Signature, ping::pong_hash};
+use sundog_types::{Hash, Now, Pubkey, Signature, ping::pong_hash, sign::Verifier};
 
 #[test]
 fn messages_decode_to_their_fields_and_encode_to_the_same_bytes() {
@@ -22,7 +22,7 @@ fn messages_decode_to_their_fields_and_encode_to_the_same_bytes() {
         let name = text(&case["name"]);
         let wire = bytes(&case["bytes"]);
         assert_eq!(wire.len() as u64, number(&case["length"]), "{name}");
-        let checked = check(&wire).unwrap_or_else(|why| panic!("{name}: {why:?}"));
+        let checked = check(&wire, &Verifier::without_memory()).unwrap_or_else(|why| panic!("{name}: {why:?}"));
         assert_eq!(checked.message().encode(), wire, "{name}");
         check_message(name, checked.message(), &case["fields"]);
         check_signer(name, checked.message(), &case["signer"]);
@@ -80,7 +80,7 @@ fn signature(value: &Value) -> Signature {
 }
 
 /// Compares a value with the fields that Agave reads from it.
-pub fn check_value(name: &str, value: &CrdsValue, fields: &Value) {
+pub(crate) fn check_value(name: &str, value: &CrdsValue, fields: &Value) {
     assert_eq!(*value.hash(), hash(&fields["value_hash"]), "{name}");
     assert_eq!(value.bytes().len() as u64, number(&fields["length"]), "{name}");
     assert_eq!(value.signature(), signature(&fields["signature"]), "{name}");

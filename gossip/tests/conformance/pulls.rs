@@ -7,7 +7,7 @@ use crate::{
 use serde_json::Value;
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 use sundog_gossip::{
-    CrdsValue,
+    Contact, CrdsValue, GossipConfig,
     bloom::{Bloom, fnv},
     pull::{Caller, Pull, Request},
     push::StakeGate,
@@ -56,7 +56,7 @@ fn answer<'a>(
         table.offer(now, value.clone());
     }
     let gate = StakeGate::new(Stakes::default());
-    let mut pull = Pull::default();
+    let mut pull = Pull::new(&GossipConfig::new(0, Contact::default()), Now::default());
     pull.set_staked(1_000);
     let address = SocketAddr::from(([10, 0, 0, 1], 8_001));
     let caller = Caller { address, staked: true, wallclock: caller.wallclock() };

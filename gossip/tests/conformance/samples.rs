@@ -27,7 +27,7 @@ use sundog_types::{
 };
 
 /// The kinds of values that are not retired.
-pub const KINDS: [Kind; 8] = [
+pub(crate) const KINDS: [Kind; 8] = [
     Kind::ContactInfo,
     Kind::Vote,
     Kind::LowestSlot,
@@ -39,25 +39,25 @@ pub const KINDS: [Kind; 8] = [
 ];
 
 /// The messages, in the order of their tags on the wire.
-pub const MESSAGES: [&str; 6] =
+pub(crate) const MESSAGES: [&str; 6] =
     ["PullRequest", "PullResponse", "PushMessage", "PruneMessage", "PingMessage", "PongMessage"];
 
 /// Makes samples.
-pub struct Samples {
+pub(crate) struct Samples {
     rng: ChaCha8Rng,
     secret: [u8; 32],
 }
 
 impl Samples {
     /// Begins at `seed`.
-    pub fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let secret = rng.r#gen();
         Self { rng, secret }
     }
 
     /// The node that signs the samples.
-    pub fn signer(&self) -> Identity {
+    pub(crate) fn signer(&self) -> Identity {
         Identity::new(self.keypair())
     }
 
@@ -86,13 +86,13 @@ impl Samples {
     }
 
     /// A signed value of `kind`.
-    pub fn value(&mut self, kind: Kind) -> CrdsValue {
+    pub(crate) fn value(&mut self, kind: Kind) -> CrdsValue {
         let data = self.data(kind);
         CrdsValue::sign(data, &self.signer())
     }
 
     /// The content of a value of `kind`.
-    pub fn data(&mut self, kind: Kind) -> CrdsData {
+    pub(crate) fn data(&mut self, kind: Kind) -> CrdsData {
         let (from, wallclock) = (self.signer().identity(), self.number());
         match kind {
             Kind::ContactInfo => CrdsData::ContactInfo(Box::new(self.contact(from, wallclock))),
@@ -153,7 +153,7 @@ impl Samples {
             rpc: at(),
             rpc_pubsub: at(),
         };
-        let mut info = ContactInfo::new(from, self.rng.r#gen(), self.rng.r#gen(), &sockets);
+        let mut info = ContactInfo::new(from, self.rng.r#gen(), self.rng.r#gen(), &sockets, None);
         info.wallclock = wallclock;
         info.version = Version {
             number: self.rng.r#gen(),
@@ -225,7 +225,7 @@ impl Samples {
     }
 
     /// The message with tag `tag` on the wire. Those that carry values carry one of `kind`.
-    pub fn message(&mut self, tag: usize, kind: Kind) -> Protocol {
+    pub(crate) fn message(&mut self, tag: usize, kind: Kind) -> Protocol {
         let (signer, outer) = (self.signer(), Pubkey::new_from_array(self.rng.r#gen()));
         match tag {
             0 => Protocol::PullRequest(self.filter(), Box::new(self.value(Kind::ContactInfo))),

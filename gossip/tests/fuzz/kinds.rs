@@ -13,6 +13,7 @@ use sundog_gossip::{
 use sundog_types::{
     Pubkey,
     read::ReadError,
+    sign::Verifier,
     sign::{Sign as _, SignRole},
 };
 
@@ -29,7 +30,7 @@ fn examine(wire: &[u8]) {
         let again = message.encode();
         assert_eq!(Protocol::decode(&again), Ok(message), "an encoding decodes to the same");
     }
-    if let Ok(checked) = check(wire) {
+    if let Ok(checked) = check(wire, &Verifier::without_memory()) {
         assert_eq!(checked.message().encode(), wire, "what is signed has one spelling");
     }
 }
@@ -42,7 +43,7 @@ proptest! {
         let decoded = Protocol::decode(&wire);
         prop_assert_eq!(decoded.as_ref(), Ok(&message));
         prop_assert_eq!(decoded.expect("decodes").encode(), wire.clone());
-        let checked = check(&wire);
+        let checked = check(&wire, &Verifier::without_memory());
         prop_assert_eq!(checked.map(|checked| checked.message().clone()), Ok(message));
     }
 
@@ -122,11 +123,11 @@ fn spelt(wallclock: &[u8], addresses: &[u8], behind: &[u8]) -> Vec<u8> {
 fn a_signed_value_in_another_spelling_is_refused() {
     let one_address = |count: &[u8]| [count, &[0, 0, 0, 0, 10, 0, 0, 1, 1]].concat();
     let plain = one_address(&[1]);
-    let good = check(&spelt(&[5], &plain, &[0])).expect("the plain spelling");
+    let good = check(&spelt(&[5], &plain, &[0]), &Verifier::without_memory()).expect("the plain spelling");
     let Protocol::PushMessage(_, values) = good.message() else { panic!("a push") };
     assert!(matches!(values[0].data(), CrdsData::ContactInfo(info) if info.wallclock == 5));
 
-    let refused = |wire: &[u8]| (Protocol::decode(wire).err(), check(wire).err());
+    let refused = |wire: &[u8]| (Protocol::decode(wire).err(), check(wire, &Verifier::without_memory()).err());
     let misspelt = (Some(DecodeError::Read(ReadError::Compact)), Some(DropReason::Undecodable));
     assert_eq!(refused(&spelt(&[0x85, 0x00], &plain, &[0])), misspelt, "a varint with a needless byte");
     assert_eq!(refused(&spelt(&[5], &one_address(&[0x81, 0x00]), &[0])), misspelt, "a count with a needless byte");

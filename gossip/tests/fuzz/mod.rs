@@ -9,18 +9,18 @@ use std::{
     sync::LazyLock,
 };
 use sundog_gossip::{
-    Checked, ValueCache, check, check_all_cached,
+    Checked, ValueCache, check, check_all,
     wire::{
         Protocol,
         bits::BitVec,
-        codec::{Wire as _, write_varint},
+        codec::Wire as _,
         contact::ContactInfo,
         duplicate::DuplicateProof,
         kinds::{RESTART_SLOTS_MAX, RestartLastVotedForkSlots, SlotOffsets},
         slots::CompressedSlots,
     },
 };
-use sundog_types::{Pubkey, peer::Addresses, read::Reader, sign::Verifier};
+use sundog_types::{Pubkey, peer::Addresses, read::Reader, read::write_varint, sign::Verifier};
 
 fn samples() -> Vec<Vec<u8>> {
     let gossip = file("gossip.json");
@@ -32,7 +32,7 @@ fn samples() -> Vec<Vec<u8>> {
 /// It starts with the values of all samples, which their mutations resemble.
 static SAMPLES_CACHE: LazyLock<ValueCache> = LazyLock::new(|| {
     let cache = ValueCache::default();
-    assert!(check_all_cached(&samples(), &Verifier::without_memory(), &cache).iter().any(Result::is_ok));
+    assert!(check_all(&samples(), &Verifier::without_memory(), &cache).iter().any(Result::is_ok));
     cache
 });
 
@@ -42,8 +42,11 @@ fn probe(bytes: &[u8]) {
         assert_eq!(Protocol::decode(&again), Ok(message), "an encoding decodes to the same");
     }
 
-    let cached = check_all_cached(&[bytes], &Verifier::without_memory(), &SAMPLES_CACHE).remove(0);
-    assert_eq!(cached.as_ref().map(Checked::message), check(bytes).as_ref().map(Checked::message));
+    let cached = check_all(&[bytes], &Verifier::without_memory(), &SAMPLES_CACHE).remove(0);
+    assert_eq!(
+        cached.as_ref().map(Checked::message),
+        check(bytes, &Verifier::without_memory()).as_ref().map(Checked::message)
+    );
 }
 
 /// A small generator of random numbers, so that a failure can be reproduced from one number.
@@ -137,7 +140,7 @@ proptest! {
             tpu_forwards_quic: at(5), tpu_vote: at(6), tpu_vote_quic: at(7), serve_repair: at(8),
             rpc: at(9), rpc_pubsub: at(10), tpu_forwards: at(11), serve_repair_quic: at(12),
         };
-        let mut info = ContactInfo::new(Pubkey::default(), outset, 7, &sockets);
+        let mut info = ContactInfo::new(Pubkey::default(), outset, 7, &sockets, None);
         info.wallclock = wallclock;
         let mut wire = Vec::new();
         info.write(&mut wire);

@@ -18,17 +18,16 @@ pub(crate) use auction::FIRST_CHECK_ID;
 pub use auction::{Auction, Candidate};
 pub use offers::{PENDING_MAX, STATUSES_MAX, Status, Statuses};
 pub(crate) use wire::signatures_in;
-pub use wire::{Bid, MESSAGE_BYTES_MAX, Message, Rejection, TRANSACTIONS_MAX, is_message};
+pub use wire::{Bid, MESSAGE_BYTES_MAX, Message, Rejection, TRANSACTIONS_MAX, is_message, packets_in};
 
 use crate::{DropReason, Effect, leaders::UpcomingLeaders};
 use bytes::Bytes;
 use offers::Offers;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
+use sundog_types::peer::CLIENT_ID;
 use sundog_types::{Effects, Now, Pubkey, Signature, Slot, compact::CompactCollect, machine::earliest, peer::Peer};
 use wire::Body;
 
-/// Sundog's client id in gossip. No other client understands these messages.
-pub const CLIENT_ID: u16 = 99;
 /// How far an offer's last slot may be from our estimate of the current one: twice the schedule that a sender knows.
 const HORIZON_SLOTS: u64 = 64;
 
@@ -65,6 +64,7 @@ impl Bundles {
     }
 
     pub(crate) fn set_peers(&mut self, peers: &[Peer]) {
+        // No other client understands these messages.
         let sundogs = peers.iter().filter(|peer| peer.version.client == CLIENT_ID);
         self.peers = sundogs.filter_map(|peer| Some((peer.identity, peer.addresses.tpu_quic?))).collect_map();
     }

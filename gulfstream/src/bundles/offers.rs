@@ -24,7 +24,6 @@ const LEAD_SLOTS_MAX: u64 = 16;
 
 /// How far a bundle from our RPC has come.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Status {
     /// None of the upcoming leaders runs Sundog.
     NoLeader,

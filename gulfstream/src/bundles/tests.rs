@@ -5,7 +5,7 @@ use super::offers::{LIFETIME, RESEND_EVERY};
 use super::wire::{Bundle, OfferId};
 use super::*;
 use crate::samples::{self, Sample};
-use crate::{Gulfstream, GulfstreamConfig, Input, Source, check, signature_of};
+use crate::{Gulfstream, GulfstreamConfig, Input, Source, samples::check, signature_of};
 use proptest::{collection::vec, option, prelude::*};
 use std::time::Duration;
 use sundog_types::Machine as _;

@@ -25,10 +25,16 @@ pub fn is_message(packet: &[u8]) -> bool {
     packet.starts_with(MAGIC)
 }
 
-/// The first signature of each transaction that a packet offers. Any other packet has none.
-pub(crate) fn signatures_in(packet: &Bytes) -> Vec<Signature> {
+/// The transactions that a packet offers as a bundle. Any other packet has none.
+#[must_use]
+pub fn packets_in(packet: &Bytes) -> Vec<Bytes> {
     let Ok(Message { body: Body::Offer(bundle), .. }) = Message::decode(packet) else { return Vec::new() };
-    bundle.packets.iter().filter_map(|packet| first_signature(packet)).collect()
+    bundle.packets
+}
+
+/// The first signature of each of those transactions.
+pub(crate) fn signatures_in(packet: &Bytes) -> Vec<Signature> {
+    packets_in(packet).iter().filter_map(|packet| first_signature(packet)).collect()
 }
 
 /// Names one attempt to land a bundle, among those of one node.
@@ -42,7 +48,6 @@ pub(super) struct OfferId {
 
 /// What a bundle pays, and for how much.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Bid {
     pub tip_lamports: u64,
     /// The compute units that its transactions request.
@@ -51,7 +56,6 @@ pub struct Bid {
 
 /// Why a leader did not record a bundle.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Rejection {
     /// What went wrong, for the bundle's sender.
     pub reason: String,

@@ -11,11 +11,11 @@ use sundog_types::Now;
 
 /// For how many slots something counts as seen. This is less than the interval between two sends of a transaction
 /// ([`crate::RETRY_SLOTS`]): a sender that hears nothing sends the same bytes again, and they must get through.
-pub const SEEN_SLOTS: u32 = 3;
+pub(crate) const SEEN_SLOTS: u32 = 3;
 
 /// How many keys are remembered: more than a second's worth at 40,000 per second. When full, the oldest is forgotten
 /// early, and the bank catches the duplicate.
-pub const SEEN_MAX: usize = 65_536;
+pub(crate) const SEEN_MAX: usize = 65_536;
 
 const _: () = assert!(SEEN_SLOTS < crate::RETRY_SLOTS);
 

@@ -12,7 +12,7 @@ use sundog_types::{
 
 /// Peers with a bucket of their own, counted separately for those with stake and those without. When full, the peer
 /// that has been silent for longest loses its bucket, and starts with a full one when it sends again.
-pub const BUCKETS_MAX: usize = 4_096;
+pub(crate) const BUCKETS_MAX: usize = 4_096;
 
 /// Decides which packets are accepted.
 pub(crate) struct Ingress {

@@ -13,23 +13,23 @@ use sundog_types::{
 };
 
 /// Packets in one batch of checks: a few milliseconds on one core.
-pub const CHECK_BATCH_MAX: usize = 64;
+pub(crate) const CHECK_BATCH_MAX: usize = 64;
 
 /// Batches that the pool is given at a time. More would only wait there, where votes could not overtake them.
 pub const CHECKS_MAX: usize = 16;
 
 /// How many of these batches are reserved for votes.
-pub const CHECKS_RESERVED_FOR_VOTES: usize = 4;
+pub(crate) const CHECKS_RESERVED_FOR_VOTES: usize = 4;
 
 /// Transactions that wait for a batch. When full, the new one is dropped: those ahead of it would be checked first
 /// anyway.
-pub const LANE_MAX: usize = 8_192;
+pub(crate) const LANE_MAX: usize = 8_192;
 
 /// Transactions from this node's RPC that wait for a batch: there is room for every submission that is kept.
-pub const SUBMITTED_LANE_MAX: usize = SUBMISSIONS_MAX;
+pub(crate) const SUBMITTED_LANE_MAX: usize = SUBMISSIONS_MAX;
 
 /// Votes that wait for a batch. When full, the new one is dropped; its voter votes again soon.
-pub const VOTE_LANE_MAX: usize = 4_096;
+pub(crate) const VOTE_LANE_MAX: usize = 4_096;
 
 /// The rate limit for partial batches. Beyond it we coalesce packets, because even a small batch wakes two
 /// threads. Votes never wait.

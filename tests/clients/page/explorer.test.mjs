@@ -50,7 +50,7 @@ async function marks(commitment) {
 
 async function start(options) {
   localnet = await Localnet.start(options);
-  page = await openIn(browser, (await sundog('localnet', 'page', '--dir', localnet.directory)).trim());
+  page = await openIn(browser, (await sundog('localnet', 'dashboard', '--dir', localnet.directory)).trim());
 }
 
 async function stop() {

@@ -25,7 +25,7 @@ async function choose(name) {
 
 before(async () => {
   [localnet, browser] = await Promise.all([Localnet.start({ faults: true, flags: ['--validators', '5'] }), launch()]);
-  page = await openIn(browser, (await sundog('localnet', 'page')).trim());
+  page = await openIn(browser, (await sundog('localnet', 'dashboard')).trim());
   await button(page, 'Gossip').click();
 });
 

@@ -31,7 +31,7 @@ async function call(method, ...params) {
 
 before(async () => {
   [localnet, browser] = await Promise.all([Localnet.start({ instant: true, cheatcodes: true, flags: ['--validators', '3'] }), launch()]);
-  page = await openIn(browser, (await sundog('localnet', 'page')).trim());
+  page = await openIn(browser, (await sundog('localnet', 'dashboard')).trim());
 });
 
 after(async () => {

@@ -22,7 +22,7 @@ const photograph = (on, name, folder = gallery) => inspect(on, (width) => join(f
 
 before(async () => {
   [localnet, browser] = await Promise.all([Localnet.start({ faults: true, flags: ['--hashes-per-tick', '100'] }), launch()]);
-  page = await openIn(browser, (await sundog('localnet', 'page', '--dir', localnet.directory)).trim());
+  page = await openIn(browser, (await sundog('localnet', 'dashboard', '--dir', localnet.directory)).trim());
   trace = await facts('trace');
 });
 
@@ -173,7 +173,7 @@ test('the page names the silent nodes, and does not take their silence for an em
 
 test('a recording of ten nodes has all of them in its gossip graph, and its newest entries', async () => {
   const file = join(scratch, 'ten.html');
-  await sundog('sim', '--nodes', 10, '--slots', 8, '--alpenglow', '--page', file);
+  await sundog('sim', '--nodes', 10, '--slots', 8, '--alpenglow', '--save-dashboard', file);
   const replay = await openIn(browser, `${pathToFileURL(file)}#view=gossip`);
   const graph = replay.getByRole('img', { name: 'Gossip push graph' });
   const drawn = await graph.innerHTML();

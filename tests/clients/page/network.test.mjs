@@ -16,7 +16,7 @@ test('a sweep plots each run, agrees with its JSON, and loads nothing else', asy
   const [matrix, report] = ['latency.csv', 'report.html'].map((name) => join(scratch, name));
   writeFileSync(matrix, ',east,west,<b>south\neast\nwest,60\n<b>south,120,150\n');
   const words = 'sim network --alpenglow --nodes 40 --block-size 64 --offline 0,<b>south,50 --json'.split(' ');
-  const { stdout } = await promisify(execFile)(process.env.SUNDOG_PROGRAM, [...words, '--latency', matrix, '--page', report]);
+  const { stdout } = await promisify(execFile)(process.env.SUNDOG_PROGRAM, [...words, '--latency', matrix, '--save-dashboard', report]);
   const { runs } = JSON.parse(stdout);
 
   const browser = await launch();

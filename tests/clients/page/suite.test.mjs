@@ -74,7 +74,7 @@ before(async () => {
   // A localnet reads the IDLs of the directory in which it starts.
   process.chdir(scratch);
   [localnet, browser] = await Promise.all([Localnet.start({ faults: true, flags }), launch()]);
-  link = (await sundog('localnet', 'page', '--dir', localnet.directory)).stdout.trim();
+  link = (await sundog('localnet', 'dashboard', '--dir', localnet.directory)).stdout.trim();
   page = await open(link);
 });
 
@@ -268,7 +268,7 @@ describe('the page from another source', () => {
     const signature = await sendMemo(payer);
     await paste(signature);
     await shows(/slot \d+ is confirmed/);
-    await sundog('localnet', 'record', file, '--dir', localnet.directory);
+    await sundog('localnet', 'save-dashboard', file, '--dir', localnet.directory);
     const replay = await open(pathToFileURL(file).href);
     await paste(signature, replay);
     await shows(MARKUP, replay);
@@ -285,7 +285,7 @@ describe('the page from another source', () => {
 
   test('shows a simulation with its shreds', async () => {
     const file = join(scratch, 'whole.html');
-    await sundog('sim', '--seed', '567', '--slots', '4', '--loss', '20', '--page', file);
+    await sundog('sim', '--seed', '567', '--slots', '4', '--loss', '20', '--save-dashboard', file);
     const replay = await open(`${pathToFileURL(file)}#view=turbine&slot=10`);
     await shows(/\d+ recovered/, replay);
     // The slot is not rooted, so each node has recorded a different number of coding shreds.
@@ -299,7 +299,7 @@ describe('the page from another source', () => {
   test('names the protocol, and has no lockouts in the legend under Alpenglow', async () => {
     for (const [protocol, flags] of [['Tower BFT', []], ['Alpenglow', ['--alpenglow']]]) {
       const file = join(scratch, `${protocol}.html`);
-      await sundog('sim', '--slots', '4', ...flags, '--page', file);
+      await sundog('sim', '--slots', '4', ...flags, '--save-dashboard', file);
       const replay = await open(pathToFileURL(file).href);
       await shows(`· ${protocol}`, replay);
       const legend = await replay.getByRole('group', { name: 'Legend' }).textContent();
@@ -309,9 +309,9 @@ describe('the page from another source', () => {
   });
 
   test('marks the rule that a simulation broke, and steps backwards and forwards', async () => {
-    const [file, search] = [join(scratch, 'broken.html'), ['sim', '--scenario', 'chaos', '--without', 'lockout']];
+    const [file, search] = [join(scratch, 'broken.html'), ['sim', '--chaos', '--without', 'lockout']];
     const [, seed, rule] = (await sundog(...search, '--seeds', '0..20', '--out', join(scratch, 'shrunk.toml')).catch((failed) => failed)).stderr.match(/seed (\d+): (.*)/);
-    await assert.rejects(sundog(...search, '--seed', seed, '--page', file), { code: 1 });
+    await assert.rejects(sundog(...search, '--seed', seed, '--save-dashboard', file), { code: 1 });
     const replay = await open(pathToFileURL(file).href);
     for (const text of [rule, /^invariant violated$/]) await shows(text, replay);
     const end = await slot(replay);
@@ -377,8 +377,9 @@ describe('the report of a scenario', () => {
 
   test('weighs the forks, and marks the vote whose lockout blocks a node', async () => {
     const lockout = /the vote for (\d+) is locked out until (\d+)/;
-    const { at, what } = noted(({ state }) => lockout.test(state?.why));
-    const [, vote, end] = what.state.why.match(lockout);
+    const lockoutIn = ({ state }) => state?.holds?.find(({ text }) => lockout.test(text));
+    const { at, what } = noted(lockoutIn);
+    const [, vote, end] = lockoutIn(what).text.match(lockout);
     await visit(at);
     assert.deepEqual(await story.locator('.weight').allTextContents(), ['80 %', '20 %']);
     assert.deepEqual((await rows('Forks', story)).map(([, stake]) => stake), ['80 %', '20 %']);
@@ -500,7 +501,7 @@ describe('nobody else', () => {
 
 test('under Alpenglow, certificates take the place of towers and show the path of each block', async () => {
   const file = join(scratch, 'alpenglow.html');
-  await sundog('sim', '--alpenglow', '--seed', '1', '--slots', '12', '--page', file);
+  await sundog('sim', '--alpenglow', '--seed', '1', '--slots', '12', '--save-dashboard', file);
   const opened = await open(pathToFileURL(file).href);
   await opened.getByRole('slider').press('End');
   for (const name of VIEWS) await view(name === 'Towers' ? 'Certificates' : name, opened);

@@ -82,7 +82,7 @@ class Install(InEmptyDirectory):
     def check_command(self, sundog: Path) -> None:
         """The command runs a cluster, and takes on the name of a link to it."""
         self.run_as_user(sundog, "localnet", "--rpc-port", "0", "--validators", "1", "--fast", "--wait")
-        self.run_as_user(sundog, "localnet", "down")
+        self.run_as_user(sundog, "localnet", "stop")
         (self.path / "solana-test-validator").symlink_to(sundog)
         self.assertIn("--bpf-program", self.run_as_user("solana-test-validator", "--help"))
 

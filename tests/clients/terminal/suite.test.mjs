@@ -32,7 +32,7 @@ function terminal(command, [columns, rows] = [80, 24]) {
   return { shows, press };
 }
 
-afterEach(() => spawnSync(env.SUNDOG_PROGRAM, ['localnet', 'down'], { cwd }));
+afterEach(() => spawnSync(env.SUNDOG_PROGRAM, ['localnet', 'stop'], { cwd }));
 
 after(() => {
   tmux('kill-server');
@@ -70,7 +70,7 @@ test('a flag, a pipe, CI, a dumb terminal and the background get plain lines', a
   for (const command of [`${one} --no-tui`, `${one} | cat`, `CI=true ${one}`, `TERM=dumb ${one}`, `set -m; ${one} & wait`]) {
     const { shows } = terminal(command);
     await shows(/^slot +\d+ +leader node-0/m);
-    run(env.SUNDOG_PROGRAM, 'localnet', 'down');
+    run(env.SUNDOG_PROGRAM, 'localnet', 'stop');
     await shows(/exit 0/);
   }
 });
@@ -87,7 +87,7 @@ test('monitor shows a localnet by its directory and by JSON-RPC, and leaves it r
   await stock.shows(new RegExp(`${identity.slice(0, 7)} .* 20.0%`), /latency \d+ ms/);
   await stock.press('k', /only a localnet accepts commands/);
   assert.match(run(env.SUNDOG_PROGRAM, 'monitor'), /node-2 .* down/);
-  run(env.SUNDOG_PROGRAM, 'localnet', 'down');
+  run(env.SUNDOG_PROGRAM, 'localnet', 'stop');
   await localnet.shows(/exit 0/, / icanon/);
   await stock.shows(/is not responding/);
 });

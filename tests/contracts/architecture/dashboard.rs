@@ -18,7 +18,7 @@ const SOURCES: [&str; 5] = [
 /// Each interface, with its struct and those of the objects that it declares inline.
 const REPLIES: &str = "
     Answer=Answer Silence=Silence Call=Call Details=InstructionDetails+InstructionAccount
-    Explanation=Explanation+ExplainedError+Balance+TokenChange LostFork=LostFork Failure=FailureReport+FailureReply
+    Explanation=Explanation+ExplainedError+Balance+TokenChange LostFork=LostFork Failure=FailureReport
     Trace=TransactionReport Mark=Mark TracedBlock=BlockReport Rejection=Rejection Bundle=Bundle
     Shreds=ShredsReport Arrival=Arrival Row=Row Rows=FeedPage Feed=FeedPage History=HistoryPage Invalid=Invalid
     Block=BlockSummary+Reward SlotFacts=SlotPage+SlotContents AccountState=AccountState AccountFacts=AccountPage+Level

@@ -3,7 +3,7 @@
 //! A name is followed through re-exports to the file that defines it, so going through `lib.rs` hides nothing.
 
 use super::{
-    source::{self, Use},
+    source,
     tree::{self, File, Kind},
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -18,7 +18,7 @@ type Module<'a> = Vec<&'a str>;
 type Imports<'a> = BTreeMap<Module<'a>, BTreeSet<Module<'a>>>;
 
 /// No files import each other, directly or through others. A module's imports from those above it do not count.
-pub fn cycles(files: &[File]) -> Vec<String> {
+pub(crate) fn cycles(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for (folder, ..) in tree::CRATES {
         let modules = Modules::of(folder, files);
@@ -50,11 +50,6 @@ fn shortest_circle<'a, 'b>(first: &'b Module<'a>, imports: &'b Imports<'a>) -> O
     None
 }
 
-/// A file must re-export what moved from it into `compat`. It depends on such an item only if its code names it too.
-fn keeps_released_path(import: &Use) -> bool {
-    import.is_public && import.path.split("::").any(|name| name == "compat")
-}
-
 /// The code before a semicolon, without the `use` that it may end in.
 fn without_use(code: &str) -> &str {
     &code[..source::find_words(code, "use ").next().unwrap_or(code.len())]
@@ -82,12 +77,7 @@ impl<'a> Modules<'a> {
             let words = statements.flat_map(|text| text.split(|c: char| !c.is_alphanumeric() && !"_:".contains(c)));
             // A lone lowercase word is usually a field or a variable.
             let in_code = words.filter(|word| word.contains("::") || word.starts_with(char::is_uppercase));
-            let used = file
-                .outline
-                .uses
-                .iter()
-                .filter(|import| !keeps_released_path(import))
-                .map(|import| import.path.as_str());
+            let used = file.outline.uses.iter().map(|import| import.path.as_str());
 
             let mut targets = BTreeSet::new();
             for path in BTreeSet::from_iter(used.chain(in_code)) {

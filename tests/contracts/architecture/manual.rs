@@ -40,7 +40,7 @@ fn prose(text: &str) -> Vec<&str> {
 }
 
 /// Whether a page has a heading with this anchor, as GitHub derives it.
-pub fn has_heading(page: &str, anchor: &str) -> bool {
+pub(crate) fn has_heading(page: &str, anchor: &str) -> bool {
     prose(page).iter().filter(|line| line.starts_with('#')).any(|heading| {
         let words = heading.replace(|c: char| !c.is_alphanumeric() && !" -_".contains(c), "");
         words.trim().to_lowercase().replace(' ', "-") == anchor

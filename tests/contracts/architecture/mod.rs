@@ -141,13 +141,6 @@ fn paths_from_the_crate_root_are_followed_however_deep_the_crate_lies() {
 }
 
 #[test]
-fn keeping_a_released_path_is_no_import_unless_the_file_uses_it() {
-    let with = |a| imports::cycles(&[File::new("poh/src/a.rs", a), File::new("poh/src/compat.rs", "use crate::a::A;")]);
-    finds(&with("pub use crate::compat::Old;"), &[]);
-    finds(&with("pub use crate::compat::Old; struct A(Old);"), &["import each other"]);
-}
-
-#[test]
 fn a_run_counts_every_test_that_it_leaves_out() {
     holds(&rules::hidden_tests(tree::files()));
 
@@ -206,7 +199,7 @@ fn comments_cite_protocol_headings_that_exist() {
 fn the_whole_repository_is_looked_at() {
     let files = tree::files();
     for (folder, ..) in tree::CRATES {
-        assert!(files.iter().any(|file| file.path == format!("{folder}/src/lib.rs")), "{folder} is not looked at");
+        assert!(files.iter().any(|file| file.path == tree::root_file(folder)), "{folder} is not looked at");
     }
     let packages = tree::read("Cargo.lock").matches("\nname = \"sundog-").count();
     assert_eq!(packages, tree::CRATES.len(), "a member of the workspace is missing from CRATES");
@@ -220,8 +213,8 @@ fn a_forbidden_dependency_is_found() {
     finds(&rules::arrows(&[Manifest::new("api/rpc", dev)]), &["sundog-validator"]);
     let node = "[package]\n[dependencies]\nsundog-rpc = '1'\nsundog-tower = '1'";
     finds(&rules::arrows(&[Manifest::new("validator/node", node)]), &["sundog-rpc"]);
-    let old = "[package]\n[target.'cfg(unix)'.dependencies]\nsundog-os = '1'\nsundog-platform = '1'";
-    finds(&rules::arrows(&[Manifest::new("validator", old)]), &["sundog-os"]);
+    let old = "[package]\n[target.'cfg(unix)'.dependencies]\nsundog-gone = '1'\nsundog-platform = '1'";
+    finds(&rules::arrows(&[Manifest::new("validator", old)]), &["sundog-gone"]);
     let tool = "[package]\n[dependencies]\nsundog-scenario = '1'\nsundog-telemetry = '1'";
     for folder in ["validator/node", "validator/io/platform", "validator/io/shell"] {
         finds(&rules::arrows(&[Manifest::new(folder, tool)]), &["sundog-scenario, a tool"]);
@@ -291,19 +284,6 @@ fn loose_ends_are_found() {
     let expected = [concat!("a.rs:1: `FIX", "ME`"), "a.rs:4: `todo!`", "a.rs:2: `#[ignore`", "a.rs:3: `#[allow(`"];
     finds(&rules::loose_ends(&planted("tower/src/a.rs", text)), &expected);
     finds(&rules::loose_ends(&planted("tower/src/a.rs", "/// Says \"todo!\" in `#[ignore]` prose.\nfn f() {}\n")), &[]);
-}
-
-#[test]
-fn only_code_for_released_apis_may_use_deprecated_items() {
-    let with = |path, text| rules::loose_ends(&planted(path, text));
-    for path in ["poh/src/compat.rs", "poh/src/compat/a.rs", "tests/contracts/released_api/a.rs"] {
-        finds(&with(path, "#![allow(deprecated)]"), &[]);
-        finds(&with(path, "#![allow(deprecated, dead_code)]"), &[":1: `#![allow(`"]);
-        finds(&with(path, "#![allow(deprecated)]\n#![allow(dead_code)]"), &[":2: `#![allow(`"]);
-    }
-    for path in ["poh/src/lib.rs", "poh/src/compatible.rs", "tests/processes/a.rs"] {
-        finds(&with(path, "#![allow(deprecated)]"), &[":1: `#![allow(`"]);
-    }
 }
 
 #[test]

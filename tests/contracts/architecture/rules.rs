@@ -66,7 +66,7 @@ const UNBOUNDED: &[&str] = &["unbounded", "unbounded_channel", "mpsc::channel()"
 const EMPTY_NAMES: &[&str] = &["utils", "util", "common", "helpers", "helper", "manager", "service", "handler"];
 
 /// Crates depend only on the siblings that [`tree::CRATES`] lists; protocol crates do not depend on any package of the shell.
-pub fn arrows(manifests: &[Manifest]) -> Vec<String> {
+pub(crate) fn arrows(manifests: &[Manifest]) -> Vec<String> {
     let mut wrong = Vec::new();
     for manifest in manifests {
         let folder = manifest.folder.as_str();
@@ -95,7 +95,7 @@ pub fn arrows(manifests: &[Manifest]) -> Vec<String> {
 }
 
 /// Protocol code uses no socket, clock, thread, file, hash map or global randomness.
-pub fn purity(files: &[File]) -> Vec<String> {
+pub(crate) fn purity(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files.iter().filter(|file| file.kind == Kind::Pure) {
         let Some(code) = file.production() else {
@@ -117,7 +117,7 @@ pub fn purity(files: &[File]) -> Vec<String> {
 }
 
 /// Inside the node, only a consensus protocol's own module names its crate.
-pub fn seam(files: &[File]) -> Vec<String> {
+pub(crate) fn seam(files: &[File]) -> Vec<String> {
     const NODE: &str = "validator/node/src/";
     let mut wrong = Vec::new();
     for file in files.iter().filter(|file| file.path.starts_with(NODE) && !file.path.ends_with("/test_harness.rs")) {
@@ -133,7 +133,7 @@ pub fn seam(files: &[File]) -> Vec<String> {
 }
 
 /// The code that prepares and runs a localnet knows only its spec.
-pub fn resolved_options(files: &[File]) -> Vec<String> {
+pub(crate) fn resolved_options(files: &[File]) -> Vec<String> {
     let folders =
         ["directory", "genesis", "ports", "staking", "supervisor"].map(|name| format!("tools/localnet/src/{name}/"));
     let mut wrong = Vec::new();
@@ -147,7 +147,7 @@ pub fn resolved_options(files: &[File]) -> Vec<String> {
 }
 
 /// Every channel has a capacity.
-pub fn channels(files: &[File]) -> Vec<String> {
+pub(crate) fn channels(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files {
         let Some(code) = file.production() else {
@@ -162,7 +162,7 @@ pub fn channels(files: &[File]) -> Vec<String> {
 }
 
 /// Files, functions and parameter lists stay small.
-pub fn budgets(files: &[File]) -> Vec<String> {
+pub(crate) fn budgets(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files.iter().filter(|file| file.kind != Kind::Test) {
         let path = &file.path;
@@ -190,7 +190,7 @@ pub fn budgets(files: &[File]) -> Vec<String> {
 }
 
 /// A type's methods stay in a few files. A limit on lines alone would scatter them.
-pub fn scattered_types(files: &[File]) -> Vec<String> {
+pub(crate) fn scattered_types(files: &[File]) -> Vec<String> {
     let production: Vec<&File> = files.iter().filter(|file| file.kind != Kind::Test).collect();
     let mut spans = BTreeMap::<(&str, &str), usize>::new();
     for file in &production {
@@ -223,11 +223,11 @@ fn defining_file<'a>(name: &str, user: &'a File, files: &[&'a File]) -> &'a str 
 }
 
 /// Every crate describes itself in one sentence, the same in its manifest, its documentation and the code map.
-pub fn sentences(manifests: &[Manifest], lib: impl Fn(&str) -> String, code_map: &str) -> Vec<String> {
+pub(crate) fn sentences(manifests: &[Manifest], lib: impl Fn(&str) -> String, code_map: &str) -> Vec<String> {
     let mut wrong = Vec::new();
     for Manifest { folder, description, .. } in manifests {
         let text = lib(folder);
-        let path = format!("{folder}/src/lib.rs");
+        let path = tree::root_file(folder);
         if description.is_empty() || text.lines().next() != Some(&format!("//! {description}")) {
             wrong.push(format!("{path}: the first line is not the `description` in {folder}/Cargo.toml"));
         }
@@ -245,7 +245,7 @@ pub fn sentences(manifests: &[Manifest], lib: impl Fn(&str) -> String, code_map:
 
 /// Every public function, type and constant of a protocol says what it is. Fields need a comment only where their name and type do not
 /// say enough.
-pub fn undocumented(files: &[File]) -> Vec<String> {
+pub(crate) fn undocumented(files: &[File]) -> Vec<String> {
     const ITEMS: [&str; 9] =
         ["fn ", "const fn ", "async fn ", "struct ", "enum ", "trait ", "type ", "const ", "static "];
     let mut wrong = Vec::new();
@@ -266,7 +266,7 @@ pub fn undocumented(files: &[File]) -> Vec<String> {
 }
 
 /// Code has no to-dos, no disabled tests and no silenced lints.
-pub fn loose_ends(files: &[File]) -> Vec<String> {
+pub(crate) fn loose_ends(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files {
         for name in [concat!("FIX", "ME"), concat!("TO", "DO"), concat!("XX", "X")] {
@@ -286,31 +286,23 @@ pub fn loose_ends(files: &[File]) -> Vec<String> {
             ("#[expect(", "mend what the lint found"),
             ("#![expect(", "mend what the lint found"),
         ];
-        let code = without_allowed_deprecations(file);
         for (name, instead) in attributes {
-            // A kernel allows `unsafe` at the top of its module; the lint keeps it out of all other code.
-            let kernel = file.path.contains("/src/kernel/") && name == "#![allow(";
-            let found = named(file, &code, name).filter(|_| !kernel || !file.code.contains("#![allow(unsafe_code)]"));
+            // A kernel allows `unsafe` at the top of its module; the lint keeps it out of all other code. The exception
+            // is BLS, whose library makes it `unsafe` to vouch for a key's proof of possession.
+            let may_be_unsafe = file.path.contains("/src/kernel/") || file.path == "chain/crypto/src/bls/mod.rs";
+            let allows_unsafe = may_be_unsafe && name == "#![allow(" && file.code.contains("#![allow(unsafe_code)]");
+            let found = named(file, &file.code, name).filter(|_| !allows_unsafe);
             wrong.extend(found.map(|place| format!("{place}: `{name}`; {instead}")));
         }
     }
     wrong
 }
 
-/// Code that keeps or tests a released API has to name deprecated items. No other code may silence that lint.
-fn without_allowed_deprecations(file: &File) -> String {
-    let is_compat = file.path.split('/').any(|name| matches!(name, "compat" | "compat.rs"));
-    if is_compat || file.path.starts_with("tests/contracts/released_api/") {
-        return file.code.replace("#![allow(deprecated)]", "");
-    }
-    file.code.clone()
-}
-
 /// The one way to leave a test out of `cargo t`. A run counts it as ignored, and prints the reason.
-pub const SLOW: &str = r#"#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]"#;
+pub(crate) const SLOW: &str = r#"#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]"#;
 
 /// No test is compiled out of a run, or ignored for any reason but [`SLOW`].
-pub fn hidden_tests(files: &[File]) -> Vec<String> {
+pub(crate) fn hidden_tests(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files {
         // `.ci/full slow` runs only these folders.
@@ -330,7 +322,7 @@ pub fn hidden_tests(files: &[File]) -> Vec<String> {
 }
 
 /// No file, folder or module has a name that says nothing.
-pub fn names(files: &[File]) -> Vec<String> {
+pub(crate) fn names(files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files {
         let empty = |part: &&str| EMPTY_NAMES.contains(&part.trim_end_matches(".rs"));
@@ -349,7 +341,7 @@ pub fn names(files: &[File]) -> Vec<String> {
 }
 
 /// Every direct dependency has a row in the table, and every row has a dependency.
-pub fn dependencies(manifests: &[Manifest], table: &str) -> Vec<String> {
+pub(crate) fn dependencies(manifests: &[Manifest], table: &str) -> Vec<String> {
     let all = manifests.iter().flat_map(|manifest| manifest.dependencies.union(&manifest.dev_dependencies));
     let used: BTreeSet<&str> = all.map(String::as_str).filter(|name| !name.starts_with("sundog-")).collect();
     let row = |line: &'_ str| line.strip_prefix("| `")?.split_once('`').map(|(name, _)| name.to_owned());
@@ -363,7 +355,7 @@ pub fn dependencies(manifests: &[Manifest], table: &str) -> Vec<String> {
 }
 
 /// Every dependency is used in a file of its crate. To hold back a version, use the lock file.
-pub fn unnamed_dependencies(manifests: &[Manifest], files: &[File]) -> Vec<String> {
+pub(crate) fn unnamed_dependencies(manifests: &[Manifest], files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for manifest in manifests {
         let own = |file: &&File| tree::owner(&file.path) == Some(&manifest.folder);
@@ -388,7 +380,7 @@ fn named<'a>(file: &'a File, text: &'a str, name: &'a str) -> impl Iterator<Item
 const PROTOCOL: &str = "protocol/";
 
 /// Every place in the protocol's pages that a comment names exists. `page` reads a page by its name.
-pub fn places(files: &[File], page: impl Fn(&str) -> String) -> Vec<String> {
+pub(crate) fn places(files: &[File], page: impl Fn(&str) -> String) -> Vec<String> {
     let mut wrong = Vec::new();
     for file in files {
         for (at, _) in file.text.match_indices(PROTOCOL) {
@@ -409,7 +401,7 @@ pub fn places(files: &[File], page: impl Fn(&str) -> String) -> Vec<String> {
 }
 
 /// Every source file that a documentation page names by its path from the repository's root exists.
-pub fn named_files(pages: &[(String, String)], files: &[File]) -> Vec<String> {
+pub(crate) fn named_files(pages: &[(String, String)], files: &[File]) -> Vec<String> {
     let mut wrong = Vec::new();
     for (page, text) in pages {
         for word in text.split(|c: char| !c.is_ascii_alphanumeric() && !"-_./".contains(c)) {

@@ -10,7 +10,7 @@ use syn::{
 
 /// A function, as far as the size limits need it.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Function {
+pub(crate) struct Function {
     /// Its name.
     pub name: String,
     /// The line of its `fn`, from 1.
@@ -24,18 +24,16 @@ pub struct Function {
 }
 
 /// A name that a `use` brings into scope.
-pub struct Use {
+pub(crate) struct Use {
     /// The local name, or `*` for a glob.
     pub name: String,
     /// What it stands for, such as `crate::table::Table`.
     pub path: String,
-    /// Whether it is a `pub use`.
-    pub is_public: bool,
 }
 
 /// What a file declares outside its tests.
 #[derive(Default)]
-pub struct Outline {
+pub(crate) struct Outline {
     /// Every function, declared or defined.
     pub functions: Vec<Function>,
     /// The structs and enums that it defines.
@@ -55,7 +53,7 @@ pub struct Outline {
 
 impl Outline {
     /// Parses a file.
-    pub fn of(tokens: TokenStream) -> syn::Result<Self> {
+    pub(crate) fn of(tokens: TokenStream) -> syn::Result<Self> {
         let mut outline = Self::default();
         outline.add_code_lines(tokens.clone());
         outline.visit_file(&syn::parse2(tokens)?);
@@ -63,7 +61,7 @@ impl Outline {
     }
 
     /// The output of [`code`] with spaces in place of the items that are compiled only for tests.
-    pub fn without_tests(&self, code: &str) -> String {
+    pub(crate) fn without_tests(&self, code: &str) -> String {
         let mut kept = code.to_owned();
         for range in &self.tests {
             kept.replace_range(range.clone(), &blank(&code[range.clone()]));
@@ -89,20 +87,20 @@ impl Outline {
         }
     }
 
-    fn add_uses(&mut self, parents: &[String], tree: &UseTree, is_public: bool) {
+    fn add_uses(&mut self, parents: &[String], tree: &UseTree) {
         let (name, last) = match tree {
             UseTree::Path(path) => {
-                return self.add_uses(&[parents, &[path.ident.to_string()]].concat(), &path.tree, is_public);
+                return self.add_uses(&[parents, &[path.ident.to_string()]].concat(), &path.tree);
             }
             UseTree::Group(group) => {
-                return group.items.iter().for_each(|item| self.add_uses(parents, item, is_public));
+                return group.items.iter().for_each(|item| self.add_uses(parents, item));
             }
             UseTree::Glob(_) => ("*".to_owned(), None),
             UseTree::Name(used) if used.ident == "self" => (parents.last().cloned().unwrap_or_default(), None),
             UseTree::Name(used) => (used.ident.to_string(), Some(used.ident.to_string())),
             UseTree::Rename(used) => (used.rename.to_string(), Some(used.ident.to_string())),
         };
-        self.uses.push(Use { name, path: [parents, last.as_slice()].concat().join("::"), is_public });
+        self.uses.push(Use { name, path: [parents, last.as_slice()].concat().join("::") });
     }
 
     fn add_test(&mut self, span: Span) {
@@ -162,7 +160,7 @@ impl Visit<'_> for Outline {
         match item {
             Item::Struct(item) => self.types.extend([item.ident.to_string()]),
             Item::Enum(item) => self.types.extend([item.ident.to_string()]),
-            Item::Use(item) => self.add_uses(&[], &item.tree, matches!(item.vis, syn::Visibility::Public(_))),
+            Item::Use(item) => self.add_uses(&[], &item.tree),
             Item::Const(item) => self.add_table(&item.expr),
             Item::Static(item) => self.add_table(&item.expr),
             _ => {}
@@ -251,7 +249,7 @@ fn macro_function(tokens: &[TokenTree], code_lines: &BTreeSet<usize>) -> Option<
 }
 
 /// The code alone: comments and literals are replaced by spaces, and line breaks stay.
-pub fn code(source: &str, tokens: TokenStream) -> String {
+pub(crate) fn code(source: &str, tokens: TokenStream) -> String {
     let mut code = blank(source).into_bytes();
     copy_tokens(tokens, source.as_bytes(), &mut code);
     String::from_utf8(code).expect("only whole tokens are copied")
@@ -283,7 +281,7 @@ fn blank(text: &str) -> String {
 }
 
 /// The positions where `needle` occurs in `code` as whole words.
-pub fn find_words<'a>(code: &'a str, needle: &'a str) -> impl Iterator<Item = usize> + 'a {
+pub(crate) fn find_words<'a>(code: &'a str, needle: &'a str) -> impl Iterator<Item = usize> + 'a {
     let is_word = |c: char| c.is_alphanumeric() || c == '_';
     code.match_indices(needle).map(|(at, _)| at).filter(move |at| {
         let opens = !needle.starts_with(is_word) || !code[..*at].ends_with(is_word);
@@ -293,7 +291,7 @@ pub fn find_words<'a>(code: &'a str, needle: &'a str) -> impl Iterator<Item = us
 }
 
 /// The line of a byte, from 1.
-pub fn line_of(code: &str, at: usize) -> usize {
+pub(crate) fn line_of(code: &str, at: usize) -> usize {
     code[..at].bytes().filter(|byte| *byte == b'\n').count() + 1
 }
 

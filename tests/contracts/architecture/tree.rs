@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 /// Whether a crate may use sockets, threads, clocks and files.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Io {
+pub(crate) enum Io {
     No,
     /// Its tests may also simulate nodes.
     Yes,
@@ -16,7 +16,7 @@ pub enum Io {
 
 /// Every crate's folder, and the crates that it may use. Each of those is named by its own folder, or by a parent folder
 /// that stands for every crate below it.
-pub const CRATES: &[(&str, Io, &str)] = &[
+pub(crate) const CRATES: &[(&str, Io, &str)] = &[
     ("poh", Io::No, "chain/types"),
     ("gossip", Io::No, "chain/types"),
     ("turbine", Io::No, "chain/types"),
@@ -39,7 +39,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
         "validator/node",
         Io::No,
         "protocols chain/types chain/cheats chain/ledger chain/runtime validator/faults validator/scheduler \
-         validator/views/telemetry",
+         validator/views/telemetry validator/views/queries",
     ),
     ("validator/io/platform", Io::Yes, "chain/types validator/views/telemetry"),
     ("validator/io/storage", Io::Yes, "chain/ gossip validator/io/platform"),
@@ -61,7 +61,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "validator/views/explorer",
         Io::Yes,
-        "protocols chain/ api/rpc validator/node validator/views/backend validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/views/queries",
+        "protocols chain/ api/rpc validator/node validator/faults validator/views/backend validator/io/net validator/io/storage validator/io/platform validator/views/telemetry validator/views/queries",
     ),
     (
         "validator/io/config",
@@ -71,7 +71,7 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "validator/io/bootstrap",
         Io::Yes,
-        "gossip chain/ validator/io/config validator/node validator/views/backend validator/io/net validator/io/storage validator/io/platform",
+        "gossip chain/ validator/io/config validator/node validator/views/backend validator/io/net validator/io/storage validator/io/platform validator/faults",
     ),
     (
         "validator/io/shell",
@@ -80,22 +80,25 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     ),
     ("tools/debug", Io::Yes, "chain/types chain/idl chain/ledger chain/runtime validator/views/queries"),
     ("validator/io/alloc", Io::Yes, "validator/io/platform"),
-    ("compat/os", Io::Yes, "validator/io/net validator/io/storage validator/io/platform"),
     ("validator/views/queries", Io::No, "chain/types"),
     ("validator/views/telemetry", Io::No, "chain/types validator/views/queries"),
     ("validator/faults", Io::No, "chain/types validator/views/telemetry"),
     ("validator/views/watch", Io::No, "validator/views/telemetry"),
-    ("tools/scenario", Io::No, "chain/types chain/cheats chain/runtime validator/views/telemetry validator/faults"),
+    (
+        "tools/scenario",
+        Io::No,
+        "chain/types chain/cheats chain/runtime validator/views/telemetry validator/faults validator/views/queries",
+    ),
     (
         "tools/sim",
         Io::No,
-        "protocols chain/ validator/node validator/views/telemetry validator/faults validator/views/watch tools/scenario",
+        "protocols chain/ validator/node validator/views/telemetry validator/faults tools/scenario validator/views/queries",
     ),
-    ("tools/network", Io::No, "protocols chain/types"),
+    ("tools/network", Io::No, "protocols chain/types validator/faults"),
     (
         "tools/terminal",
         Io::Yes,
-        "validator/io/platform validator/io/net validator/views/telemetry validator/views/watch",
+        "chain/types validator/io/platform validator/io/net validator/views/telemetry validator/views/queries",
     ),
     (
         "tools/localnet",
@@ -110,21 +113,24 @@ pub const CRATES: &[(&str, Io, &str)] = &[
     (
         "tools/runner",
         Io::Yes,
-        "tools/debug validator/io/net validator/io/storage tools/terminal tools/gateway tools/localnet",
+        "chain/types validator/views/queries tools/debug validator/io/net validator/io/storage tools/terminal tools/gateway tools/localnet api/rpc",
     ),
-    ("tools/bench", Io::Yes, "protocols chain/ validator/ tools/terminal tools/localnet"),
+    (
+        "tools/bench",
+        Io::Yes,
+        "protocols chain/ validator/ tools/terminal tools/localnet tools/scenario tools/sim api/rpc",
+    ),
     ("tools/cli", Io::Yes, "protocols chain/ api/ validator/ tools/"),
-    ("compat/cluster", Io::Yes, "tools/localnet tools/cli"),
     ("validator", Io::Yes, "protocols chain/ api/ validator/ tools/"),
     ("clients/rust", Io::Yes, ""),
-    ("tests", Io::Yes, "protocols chain/ api/ validator validator/ tools/ compat/ clients/"),
+    ("tests", Io::Yes, "protocols chain/ api/ validator/ tools/ clients/"),
 ];
 
 /// What `protocols` stands for in [`CRATES`].
 const PROTOCOLS: [&str; 6] = ["poh", "tower", "votor", "gossip", "turbine", "gulfstream"];
 
 /// The folder of one of our packages.
-pub fn folder_of(package: &str) -> Option<&'static str> {
+pub(crate) fn folder_of(package: &str) -> Option<&'static str> {
     let last = match package.strip_prefix("sundog-")? {
         "harness" => "rust",
         name => name,
@@ -133,35 +139,35 @@ pub fn folder_of(package: &str) -> Option<&'static str> {
 }
 
 /// The folder of the innermost crate that contains a path.
-pub fn owner(path: &str) -> Option<&'static str> {
+pub(crate) fn owner(path: &str) -> Option<&'static str> {
     let contains = |folder: &&str| path.strip_prefix(*folder).is_some_and(|rest| rest.starts_with('/'));
     CRATES.iter().map(|(folder, ..)| *folder).filter(contains).max_by_key(|folder| folder.len())
 }
 
 /// Whether a crate may use sockets, threads, clocks and files.
-pub fn does_io(folder: &str) -> bool {
+pub(crate) fn does_io(folder: &str) -> bool {
     CRATES.iter().any(|(name, io, _)| *name == folder && *io == Io::Yes)
 }
 
-/// Whether one crate may depend on another. Only tests may use the crates that re-export released paths.
-pub fn may_use(user: &str, used: &str) -> bool {
+/// Whether one crate may depend on another.
+pub(crate) fn may_use(user: &str, used: &str) -> bool {
     let allowed = CRATES.iter().find(|(folder, ..)| *folder == user).map_or("", |(.., allowed)| allowed);
     let covers = |entry: &str| match entry {
         "protocols" => PROTOCOLS.contains(&used),
         _ => entry == used || entry.ends_with('/') && used.starts_with(entry),
     };
-    allowed.split_whitespace().any(covers) && (!used.starts_with("compat/") || user == "tests")
+    allowed.split_whitespace().any(covers)
 }
 
 /// Whether a dependency points from the validator or a library up into `tools/`. No row of [`CRATES`] can allow that.
-pub fn points_up(user: &str, used: &str) -> bool {
-    let is_above = user.starts_with("tools/") || matches!(user, "validator" | "tests" | "compat/cluster");
+pub(crate) fn points_up(user: &str, used: &str) -> bool {
+    let is_above = user.starts_with("tools/") || matches!(user, "validator" | "tests");
     used.starts_with("tools/") && !is_above
 }
 
 /// The role of a source file in its crate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub(crate) enum Kind {
     /// Protocol code: no sockets, clocks, threads, files or global randomness.
     Pure,
     /// The shell and the command line.
@@ -171,7 +177,7 @@ pub enum Kind {
 }
 
 /// A Rust source file.
-pub struct File {
+pub(crate) struct File {
     /// Relative to the repository.
     pub path: String,
     /// The unchanged text.
@@ -186,7 +192,7 @@ pub struct File {
 
 impl File {
     /// Makes a file from its path and text.
-    pub fn new(path: &str, text: &str) -> Self {
+    pub(crate) fn new(path: &str, text: &str) -> Self {
         let kind = kind(path);
         let tokens: TokenStream = text.parse().unwrap_or_else(|error| panic!("{path}: {error}"));
         let code = source::code(text, tokens.clone());
@@ -196,13 +202,13 @@ impl File {
     }
 
     /// The file's code without tests; `None` if the whole file is a test.
-    pub fn production(&self) -> Option<String> {
+    pub(crate) fn production(&self) -> Option<String> {
         (self.kind != Kind::Test).then(|| self.outline.without_tests(&self.code))
     }
 }
 
 /// A crate's manifest.
-pub struct Manifest {
+pub(crate) struct Manifest {
     /// The crate's folder.
     pub folder: String,
     /// Its `description`.
@@ -215,7 +221,7 @@ pub struct Manifest {
 
 impl Manifest {
     /// Parses a `Cargo.toml`.
-    pub fn new(folder: &str, text: &str) -> Self {
+    pub(crate) fn new(folder: &str, text: &str) -> Self {
         let table: toml::Table = text.parse().expect("a manifest that cargo reads");
         let targets = table.get("target").and_then(toml::Value::as_table).into_iter().flat_map(toml::Table::values);
         let sections: Vec<&toml::Table> = targets.filter_map(toml::Value::as_table).chain([&table]).collect();
@@ -233,20 +239,25 @@ impl Manifest {
 }
 
 /// A text file of the repository; empty if it is missing.
-pub fn read(path: &str) -> String {
+pub(crate) fn read(path: &str) -> String {
     std::fs::read_to_string(root().join(path)).unwrap_or_default()
 }
 
-/// A crate's `lib.rs`, with its README as comments in place of the line that includes it.
-pub fn lib_with_readme(folder: &str) -> String {
+/// The file that a crate's modules descend from. `validator` is the only crate without a library.
+pub(crate) fn root_file(folder: &str) -> String {
+    format!("{folder}/src/{}.rs", if folder == "validator" { "main" } else { "lib" })
+}
+
+/// A crate's root file, with its README as comments in place of the line that includes it.
+pub(crate) fn lib_with_readme(folder: &str) -> String {
     // A README's sections are one level below its title.
     let readme = read(&format!("{folder}/README.md")).replace("\n## ", "\n# ");
     let comments: Vec<String> = readme.lines().map(|line| format!("//! {line}")).collect();
-    read(&format!("{folder}/src/lib.rs")).replace(r#"#![doc = include_str!("../README.md")]"#, &comments.join("\n"))
+    read(&root_file(folder)).replace(r#"#![doc = include_str!("../README.md")]"#, &comments.join("\n"))
 }
 
 /// Every page of documentation: its path and its text.
-pub fn pages() -> Vec<(String, String)> {
+pub(crate) fn pages() -> Vec<(String, String)> {
     let mut paths = Vec::new();
     walk(&root().join("docs"), "md", &mut paths);
     let named = paths.iter().map(|path| path.strip_prefix(root()).expect("below the root").to_string_lossy().into());
@@ -256,12 +267,12 @@ pub fn pages() -> Vec<(String, String)> {
 }
 
 /// The manifests of all crates.
-pub fn manifests() -> Vec<Manifest> {
+pub(crate) fn manifests() -> Vec<Manifest> {
     CRATES.iter().map(|(folder, ..)| Manifest::new(folder, &read(&format!("{folder}/Cargo.toml")))).collect()
 }
 
 /// Every Rust source file.
-pub fn files() -> &'static [File] {
+pub(crate) fn files() -> &'static [File] {
     static FILES: LazyLock<Vec<File>> = LazyLock::new(read_files);
     &FILES
 }

@@ -8,6 +8,7 @@ use crate::support::{
     run, start, until,
 };
 use serde_json::json;
+use sundog_rpc::Commitment;
 
 fn finalize(localnet: &Localnet, nodes: &[usize], slots: u64) {
     let goal = nodes.iter().map(|node| localnet.slot(*node, "finalized")).max().unwrap_or_default() + slots;
@@ -71,7 +72,7 @@ fn cheats_proofs_state_sync_and_a_hard_fork_work_from_certificates() {
     assert!(joined.log().iter().any(|line| line.contains("proven state")), "{:#?}", joined.log());
     let client = sundog_net::client::Client::new(&format!("http://{}", joined.bound().rpc));
     let goal = localnet.slot(0, "finalized") + 8;
-    until("it follows", || client.slot("finalized").is_ok_and(|slot| slot >= goal));
+    until("it follows", || client.ledger_slot(Commitment::Finalized).is_ok_and(|slot| slot.get() >= goal));
     drop(joined);
 
     let finalized = localnet.slot(0, "finalized");

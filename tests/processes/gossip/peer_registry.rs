@@ -6,7 +6,10 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{net::SocketAddr, path::Path};
 use sundog_net::client::Client;
-use sundog_rpc::peers::{PATH, PeerList};
+use sundog_rpc::{
+    Commitment,
+    peers::{PATH, PeerList},
+};
 use sundog_storage::files::write_keypair;
 
 /// The registry of a node, which must respond and must be within its limit.
@@ -88,7 +91,9 @@ fn a_node_limited_to_one_peer_keeps_its_entrypoint_and_disconnects_the_rest() {
 
     let slot = localnet.slot(0, "confirmed");
     let client = Client::new(&format!("http://{}", limited.bound().rpc));
-    until("it follows the chain", || client.slot("confirmed").is_ok_and(|confirmed| confirmed > slot + 12));
+    until("it follows the chain", || {
+        client.ledger_slot(Commitment::Confirmed).is_ok_and(|confirmed| confirmed.get() > slot + 12)
+    });
     localnet.down();
 }
 

@@ -23,10 +23,10 @@ fn a_script_goes_on_when_its_localnet_is_ready_and_ends_it_later() {
     let is_quiet = second.stdout.is_empty() && second.stderr.lines().all(|line| line.contains("; overloaded machine:"));
     assert!(second.status.success() && is_quiet, "{}", second.stderr);
     let unmet = script.localnet(&["--wait", "--quiet", "--fast", "--alpenglow", "--faults"]);
-    assert!(unmet.status.success() && unmet.stderr.contains("ignored: --alpenglow, --faults;"), "{}", unmet.stderr);
+    assert!(!unmet.status.success() && unmet.stderr.contains("ignored: --alpenglow, --faults;"), "{}", unmet.stderr);
     let other = script.localnet(&["--wait", "--reset"]);
     assert!(!other.status.success() && other.stderr.contains("already running in"), "{}", other.stderr);
-    assert!(script.localnet(&["down"]).status.success());
+    assert!(script.localnet(&["stop"]).status.success());
 }
 
 #[test]

@@ -172,7 +172,7 @@ fn a_fork_fetches_nothing_for_a_foreign_web_page() {
     let (fork, _) = fork_of_three_accounts(directory.path());
 
     let foreign = post(&fork, Some("https://example.com"), "getBalance", json!([address(1)]));
-    assert_eq!(foreign["result"]["value"], 0);
+    assert!(foreign["error"]["message"].as_str().is_some_and(|message| message.contains("Origin")), "{foreign}");
 }
 
 #[test]

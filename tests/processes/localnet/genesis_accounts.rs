@@ -22,7 +22,9 @@ fn write_program(path: &Path) {
     let (identity_lamports, vote_lamports, vote_authority, delegated) = (1, 0, vote, 1);
     let validator =
         GenesisValidator { identity, identity_lamports, vote, vote_authority, vote_lamports, stake, delegated };
-    let genesis = LocalnetGenesis::new(0, Pubkey::default(), vec![validator]).build().expect("a genesis");
+    let genesis = LocalnetGenesis::new(0, Pubkey::default(), vec![validator])
+        .build(&sundog_runtime::genesis::GenesisRules::new(sundog_runtime::Rules::V3_1))
+        .expect("a genesis");
     std::fs::write(path, &genesis.accounts[&MEMO].data).expect("a file");
 }
 

@@ -3,6 +3,8 @@
 mod background_start;
 mod cheats;
 mod fault_commands;
+mod first_answers;
+mod fork_entrances;
 mod fork_gates;
 mod forking;
 mod genesis_accounts;
@@ -13,6 +15,7 @@ mod port_owners;
 mod ports;
 mod process_lifecycle;
 mod program_reload;
+mod regions;
 mod resume_after_break;
 mod resume_flags;
 mod rust_client;

@@ -154,7 +154,7 @@ fn the_script_takes_a_directory_as_its_caller_sees_it_and_names_itself_in_hints(
         let output = command.args(arguments).current_dir(caller.path()).env("PATH", &path).output().expect("it runs");
         String::from_utf8(output.stderr).expect("UTF-8")
     };
-    let said = called(&["down", "--dir", "my net"]);
+    let said = called(&["stop", "--dir", "my net"]);
     let place = caller.path().canonicalize().expect("it exists").join("my net");
     let script = sundog_terminal::invocation::quoted(script);
     let expected = format!("no localnet is running in {}; start one with `{script} --dir 'my net'`", place.display());
@@ -168,7 +168,7 @@ fn hints_use_the_cargo_alias_when_cargo_runs_the_program() {
     let workspace = directory.path().canonicalize().expect("it exists");
     let mut command = Command::new(program());
     command.env("CARGO_PKG_NAME", "sundog-validator").env("CARGO_MANIFEST_DIR", workspace.join("validator"));
-    let output = command.args(["localnet", "down"]).current_dir(&workspace).output().expect("it runs");
+    let output = command.args(["localnet", "stop"]).current_dir(&workspace).output().expect("it runs");
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(said.contains("`cargo localnet`"), "{said}");
 }

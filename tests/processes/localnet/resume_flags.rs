@@ -31,7 +31,8 @@ fn a_fork_resumes_from_its_variable_and_no_file_has_its_key() {
     }
     assert!(contains(directory.path(), "env:PROVIDER") && !contains(directory.path(), "SECRETKEY"));
 
-    Localnet::start(directory.path(), &[]).wait_for_line("warning: resuming without --fork: env:PROVIDER is unset");
+    let (status, said) = Localnet::start(directory.path(), &[]).wait_for_end();
+    assert!(!status.success() && said.contains("env:PROVIDER is unset"), "{said}");
 }
 
 #[test]
@@ -79,7 +80,9 @@ fn a_profiles_lag_is_healthy_and_outlasts_every_command() {
         let later = localnet.slot(0, "confirmed") + 20;
         until(&format!("new blocks are served late after `{line}`"), || {
             let tip = localnet.slot(0, "confirmed");
-            gateway.slot("confirmed").is_ok_and(|slot| slot > later && slot + 12 < tip)
+            gateway
+                .request("getSlot", &serde_json::json!([{"commitment": "confirmed"}]))
+                .is_ok_and(|slot: u64| slot > later && slot + 12 < tip)
         });
         until(&format!("the cluster is healthy after `{line}`"), || {
             localnet.ask_json(&["status", "--measure", "1", "--json"])[0]["cluster"]["state"] == "healthy"

@@ -126,7 +126,7 @@ fn a_busy_port_is_reported_with_its_node_and_the_remedy() {
 fn commands_without_a_localnet_say_how_to_start_one() {
     let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().to_str().expect("UTF-8");
-    for verb in [&["status"][..], &["kill", "1"], &["down"]] {
+    for verb in [&["status"][..], &["kill", "1"], &["stop"]] {
         let arguments: Vec<String> = ["localnet", "--dir", dir].iter().chain(verb).map(|s| (*s).to_owned()).collect();
         let refused = run(&arguments);
         assert!(!refused.status.success(), "{verb:?}");

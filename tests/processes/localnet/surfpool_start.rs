@@ -29,8 +29,10 @@ fn a_daemon_forks_its_source_with_no_key_on_its_command_line_until_surfpool_stop
         command.output().expect("it starts")
     };
 
-    let started =
-        surfpool(&format!("start -p 0 -u {url} -b transaction --daemon --ci --db a -a {} -q 7000000", address(2)));
+    let started = surfpool(&format!(
+        "start -p 0 -u {url} -b transaction --daemon --ci --log-path a -a {} -q 7000000",
+        address(2)
+    ));
     let notices = String::from_utf8_lossy(&started.stderr);
     assert!(started.status.success(), "{notices}");
 
@@ -46,7 +48,7 @@ fn a_daemon_forks_its_source_with_no_key_on_its_command_line_until_surfpool_stop
     assert!(surfpool("stop").status.success());
 
     assert_eq!(balances, [SOL, 7_000_000]);
-    assert_eq!(notices.matches("--db").count(), 1, "{notices}");
+    assert_eq!(notices.matches("--log-path").count(), 1, "{notices}");
     if cfg!(target_os = "linux") {
         assert!(command_line.contains("--daemon") && !command_line.contains("SECRETKEY"), "{command_line}");
     }

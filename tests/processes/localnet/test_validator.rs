@@ -45,7 +45,7 @@ impl Project {
 
 impl Drop for Project {
     fn drop(&mut self) {
-        self.run(&["down"]);
+        self.run(&["stop"]);
     }
 }
 
@@ -125,7 +125,7 @@ fn a_proxy_gets_the_requests_for_a_remote_source_and_none_for_the_localnet() -> 
         command.env("ALL_PROXY", &proxy).env_remove("NO_PROXY").env_remove("no_proxy").args(line.split(' ')).output()
     };
 
-    for line in ["--rpc-port=0 --validators=1 --fast --wait=120", "add", "status", "down"] {
+    for line in ["--rpc-port=0 --validators=1 --fast --wait=120", "add", "status", "stop"] {
         let output = run(line)?;
         assert!(output.status.success(), "{output:?}");
     }
@@ -149,7 +149,9 @@ fn an_unconfirmed_block_is_served_only_if_faults_were_asked_for() -> anyhow::Res
 
         // Sundog's own tools see the ledger as it is.
         assert!(project.run(&["kill", "1"]).status.success());
-        let ledger = |commitment| Client::new(url).slot(commitment).expect("it responds");
+        let ledger = |commitment| {
+            Client::new(url).request::<u64>("getSlot", &json!([{"commitment": commitment}])).expect("it responds")
+        };
         let last_vote_max = ledger("processed") + 4;
         until("node 0 builds a block alone", || ledger("processed") > last_vote_max);
 

@@ -13,8 +13,9 @@ use std::{
     net::TcpListener,
     process::{Child, Command, Stdio},
 };
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
 use sundog_platform::kernel::process::{self, Signal};
+use sundog_rpc::Commitment;
 use sundog_storage::files;
 
 /// Equal validators that accept one operator's faults. None has the faucet's key.

@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use solana_keypair::Keypair;
 use std::{fs, path::Path, process::Command};
 use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_storage::files::{read_keypair, write_keypair};
 
 fn text(path: &Path) -> String {
@@ -141,7 +142,7 @@ fn standalone_validators_fail_over_and_the_old_primary_cannot_restart_staked() {
     ];
     let spare = Validator::new(outside.path(), flags);
     let client = Client::new(&format!("http://{}", spare.bound().rpc));
-    until("the spare has caught up", || client.slot("finalized").is_ok_and(|slot| slot > 8));
+    until("the spare has caught up", || client.ledger_slot(Commitment::Finalized).is_ok_and(|slot| slot.get() > 8));
 
     let wait = |ledger: &Path, minutes| {
         [

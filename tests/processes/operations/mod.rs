@@ -3,10 +3,14 @@
 mod agave_genesis;
 mod agave_nodes;
 mod console;
+mod documented_names;
 mod exports;
 mod failover;
+mod foreign_files;
 mod private_cluster;
+mod recordings;
 mod released_data;
 mod standalone;
 mod unresponsive_nodes;
 mod upgrades;
+mod wrong_files;

@@ -1,39 +1,33 @@
-//! Compatibility with releases: `tests/fixtures/released/COMMIT/` holds a localnet that a release wrote, its commands
-//! and its answers. From 6fc0530b on, a folder holds only what that release added or changed.
+//! Stored data opens whole: `tests/fixtures/released/COMMIT/` holds what a release wrote, and the facts that it must yield.
+//! From 6fc0530b on, a folder holds only what that release added or changed.
 
-use crate::support::{
-    Localnet, integer, metric_page, program,
-    rpc::{address, call},
-    run, until,
-};
+use crate::support::{Localnet, integer, program, rpc::call, run, until};
 use serde_json::{Value, json};
-use solana_instruction::{AccountMeta, Instruction};
-use solana_keypair::Keypair;
-use solana_signer::Signer as _;
 use std::{
     collections::BTreeSet,
     fs::{self, File},
     net::TcpListener,
-    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::Command,
     sync::Arc,
-    time::Duration,
 };
+use sundog_config::Settings;
 use sundog_ledger::MemoryStore;
-use sundog_net::client::{Client, Preflight};
-use sundog_platform::kernel::process::{Signal, signal};
+use sundog_net::client::Client;
 use sundog_runtime::snapshot::Import;
-use sundog_shell::config::Settings;
 use sundog_storage::snapshots::archive;
-use sundog_types::{Pubkey, payments, sbpf, transaction::encode_transaction};
 use tempfile::TempDir;
 
 /// The releases that are recorded whole.
 const RELEASES: [&str; 5] = ["66ceb08", "d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b"];
 
-fn released(release: &str, file: &str) -> PathBuf {
+pub(super) fn released(release: &str, file: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/released").join(release).join(file)
+}
+
+/// The commands, flags and fields that the manual shows.
+pub(super) fn documented() -> Value {
+    serde_json::from_str(include_str!("../../fixtures/documented.json")).expect("JSON")
 }
 
 fn facts(release: &str, file: &str) -> Value {
@@ -41,12 +35,12 @@ fn facts(release: &str, file: &str) -> Value {
 }
 
 /// A client that sees slots as apps do. After time travel, they differ from the ledger's.
-fn app(localnet: &Localnet, node: usize) -> Client {
+pub(super) fn app(localnet: &Localnet, node: usize) -> Client {
     Client::new(localnet.cluster()["nodes"][node]["rpc"].as_str().expect("a URL")).as_app()
 }
 
 /// Every key of a JSON value with its path; for the members of a list, only the keys that all of them have.
-fn keys(value: &Value, way: &str) -> BTreeSet<String> {
+pub(super) fn keys(value: &Value, way: &str) -> BTreeSet<String> {
     match value {
         Value::Object(fields) => {
             let of_field = |(name, value): (&String, &Value)| {
@@ -66,15 +60,15 @@ fn keys(value: &Value, way: &str) -> BTreeSet<String> {
 }
 
 /// The names in `promised` that are missing.
-fn missing<'a>(promised: &'a Value, there: &BTreeSet<String>) -> Vec<&'a str> {
+pub(super) fn missing<'a>(promised: &'a Value, there: &BTreeSet<String>) -> Vec<&'a str> {
     let promised = promised.as_array().expect("a list").iter().map(|name| name.as_str().expect("a name"));
     promised.filter(|name| !there.contains(*name)).collect()
 }
 
 #[test]
-fn the_localnet_that_66ceb08_wrote_opens_whole_and_answers_as_it_did() {
+fn the_localnet_that_66ceb08_wrote_opens_whole() {
     let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = reopen("66ceb08", directory.path());
+    let mut localnet = open("66ceb08", "localnet", directory.path());
     localnet.down();
     let ledger = localnet.ledger(0).display().to_string();
     let ended = run(&["ledger", "verify", &ledger].map(str::to_owned));
@@ -82,42 +76,55 @@ fn the_localnet_that_66ceb08_wrote_opens_whole_and_answers_as_it_did() {
 }
 
 #[test]
-fn the_localnet_that_d02fcc5_wrote_opens_whole_and_answers_as_it_did() {
-    opens_and_runs_every_command("d02fcc5");
+fn the_localnet_that_d02fcc5_wrote_opens_whole() {
+    opens_and_follows_its_checkpoint("d02fcc5");
 }
 
 #[test]
-fn the_localnet_that_6de65a5f_wrote_opens_whole_and_answers_as_it_did() {
-    opens_and_runs_every_command("6de65a5f");
+fn the_localnet_that_6de65a5f_wrote_opens_whole() {
+    opens_and_follows_its_checkpoint("6de65a5f");
 }
 
 #[test]
-fn the_localnet_that_7454bdaf_wrote_opens_whole_and_answers_as_it_did() {
-    opens_and_runs_every_command("7454bdaf");
+fn the_localnet_that_7454bdaf_wrote_opens_whole() {
+    opens_and_follows_its_checkpoint("7454bdaf");
 }
 
 #[test]
-fn the_localnet_that_e25bbc3b_wrote_opens_whole_and_answers_as_it_did() {
-    opens_and_runs_every_command("e25bbc3b");
+fn the_localnet_that_e25bbc3b_wrote_opens_whole() {
+    opens_and_follows_its_checkpoint("e25bbc3b");
+}
+
+fn opens_and_follows_its_checkpoint(release: &str) {
+    let directory = tempfile::tempdir().expect("a directory");
+    let mut localnet = open(release, "localnet", directory.path());
+    let data = facts(release, "data.json");
+    let checkpoint = data["checkpoint"].as_str().expect("text");
+    let ended = run(&localnet.beside(&["light", "follow", "--count", "1", "--checkpoint", checkpoint]));
+    assert!(ended.status.success(), "{}", ended.stderr);
+    localnet.down();
+
+    let ledger = localnet.ledger(0).display().to_string();
+    let scenario = released(release, "scenario.toml").display().to_string();
+    for command in [["ledger", "verify", &ledger], ["scenario", "run", &scenario]] {
+        let ended = run(&command.map(str::to_owned));
+        assert!(ended.status.success(), "{command:?}: {}{}", ended.stdout, ended.stderr);
+    }
 }
 
 #[test]
 fn the_test_reports_that_7454bdaf_wrote_merge_with_the_same_fields_and_results() {
-    merges_its_reports("7454bdaf", "3 passed, 1 failed", "");
+    merges_its_reports("7454bdaf", "3 passed, 1 failed", &[]);
 }
 
 #[test]
 fn the_test_reports_that_e25bbc3b_wrote_merge_with_the_same_fields_and_results() {
-    let coverage = concat!(
-        r#"<properties><property name="faults_tried" value="4"/><property name="faults_planned" value="4"/>"#,
-        r#"<property name="coverage_percent" value="100"/></properties>"#,
-        "\n"
-    );
-    merges_its_reports("e25bbc3b", "coverage: 4 of 4 faults", coverage);
+    let coverage = [("faults_tried", "4"), ("faults_planned", "4"), ("coverage_percent", "100")];
+    merges_its_reports("e25bbc3b", "coverage: 4 of 4 faults", &coverage);
 }
 
-/// The JUnit report must be the released one, with exactly `added` before its first case.
-fn merges_its_reports(release: &str, summary: &str, added: &str) {
+/// The JUnit report must be the released one, with exactly these properties added.
+fn merges_its_reports(release: &str, summary: &str, added: &[(&str, &str)]) {
     let directory = tempfile::tempdir().expect("a directory");
     for shard in ["shard-1-of-2.json", "shard-2-of-2.json"] {
         fs::copy(released(release, "reports").join(shard), directory.path().join(shard)).expect("a copy");
@@ -131,7 +138,10 @@ fn merges_its_reports(release: &str, summary: &str, added: &str) {
     let merged = keys(&serde_json::from_str(&read("report.json")).expect("JSON"), "");
     assert_eq!(&keys(&facts(release, "reports/report.json"), "") - &merged, BTreeSet::new());
     let junit = fs::read_to_string(released(release, "reports/report.xml")).expect("a file");
-    assert_eq!(read("report.xml"), junit.replacen("<testcase", &format!("{added}<testcase"), 1));
+    let suites = |xml: &str| quick_junit::Report::deserialize_from_str(xml).expect("JUnit XML").test_suites;
+    let mut expected = suites(&junit);
+    expected[0].add_properties(added.iter().copied());
+    assert_eq!(suites(&read("report.xml")), expected);
 }
 
 #[test]
@@ -157,7 +167,7 @@ fn the_finding_that_80887be0_accepted_is_still_accepted() {
         assert!(said.contains(&format!("accepted: false failure (We refund these.), under {fault} ")), "{said}");
     }
     let report: Value = serde_json::from_slice(&fs::read(path("report.json")).expect("a report")).expect("JSON");
-    assert_eq!(missing(&facts("80887be0", "answers.json")["report.json"], &keys(&report, "")), [""; 0]);
+    assert_eq!(missing(&documented()["report.json"], &keys(&report, "")), [""; 0]);
 
     merge(&["--accept"], 0);
     assert_eq!(fs::read_to_string(path("sundog-accepted.toml")).expect("a file"), accepted, "it is listed only once");
@@ -229,7 +239,6 @@ fn keeps_its_clock_and_its_save(release: &str, save: &str) {
         holds_everything(&localnet, node, saved);
     }
     has_traveled(&localnet, &saved["clock"]);
-    knows_every_method(&localnet, &facts(release, "answers.json")["cheat methods"]);
     localnet.down();
 }
 
@@ -366,120 +375,47 @@ fn the_flags_and_the_failover_that_e25bbc3b_remembered_are_still_in_force() {
 }
 
 #[test]
-fn the_retention_that_6fc0530b_remembered_is_in_force_and_its_new_fields_remain() {
+fn the_retention_that_6fc0530b_remembered_is_in_force() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut localnet = open("6fc0530b", "retention", directory.path());
     let cluster = localnet.cluster();
     let flags = command_line(&cluster["nodes"][0]["pid"]);
     assert!(flags.contains("--ledger-slots 50000 ") && flags.contains("--ledger-mib 700 "), "{flags}");
-
-    let promised = facts("6fc0530b", "answers.json");
-    assert_eq!(missing(&promised["cluster.json"], &keys(&cluster, "")), [""; 0]);
-    let params = json!([Pubkey::new_from_array([9; 32]).to_string(), 1_000_000_000]);
-    let signature = localnet.call(0, "requestAirdrop", &params).expect("the faucet pays");
-    until("the airdrop lands", || {
-        localnet.call(0, "getSignatureStatuses", &json!([[signature]])).is_some_and(|all| all["value"][0].is_object())
-    });
-    let signature = signature.as_str().expect("base58").to_owned();
-    let variables = [("$DIR", directory.path().display().to_string()), ("$SIGNATURE", signature)];
-    prints_every_key(&promised["while running"], &variables);
-    localnet.down();
-}
-
-/// The example vault's instructions.
-const DEPOSIT: u8 = 0;
-const WITHDRAW: u8 = 1;
-
-fn vault_payer() -> Keypair {
-    Keypair::new_from_array([1; 32])
-}
-
-/// Makes a workspace that has built the example vault, and returns the flags that load it with an empty safe.
-fn vault_workspace(root: &Path) -> Vec<String> {
-    const ELF: &str = "target/deploy/vault.so";
-    let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/examples/vault");
-    for (from, to) in [("src/lib.rs", "src/lib.rs"), ("src/vault.rs", "src/vault.rs"), ("vault.so", ELF)] {
-        fs::create_dir_all(root.join(to).parent().expect("a parent")).expect("a directory");
-        fs::copy(example.join(from), root.join(to)).expect("a copy");
-    }
-    let data = ["AAAAAAAAAAA=", "base64"];
-    let safe = json!({"lamports": 10_000_000, "data": data, "owner": address(2), "executable": false, "rentEpoch": 0});
-    fs::write(root.join("safe.json"), json!({"pubkey": address(3), "account": safe}).to_string()).expect("a file");
-
-    let [safe, elf] = ["safe.json", ELF].map(|name| root.join(name).display().to_string());
-    let (payer, vault) = (vault_payer().pubkey().to_string(), address(2));
-    ["--fast", "--mint", &payer, "--account", "-", &safe, "--bpf-program", &vault, &elf].map(str::to_owned).to_vec()
-}
-
-/// Calls the vault with an amount of 5, and returns the signature once the call has landed, even as a failure.
-fn call_vault(client: &Client, tag: u8) -> String {
-    let accounts = vec![AccountMeta::new(address(3).parse().expect("an address"), false)];
-    let instruction = Instruction::new_with_bincode(address(2).parse().expect("an address"), &(tag, 5_u64), accounts);
-    let blockhash = client.latest_blockhash().expect("a blockhash").value.blockhash;
-    let transaction = encode_transaction(&payments::signed(&vault_payer(), &[instruction], blockhash));
-    let signature = client.send_transaction(&transaction, Preflight::Skip, None).expect("it is accepted");
-    assert!(client.confirm(&signature, Duration::from_secs(120)).expect("a status").is_some(), "it is confirmed");
-    signature
-}
-
-#[test]
-fn the_fields_that_80887be0_added_for_peers_and_for_failures_remain() {
-    let project = tempfile::tempdir().expect("a directory");
-    let (flags, directory) = (vault_workspace(project.path()), project.path().join("localnet"));
-    let flags: Vec<&str> = flags.iter().map(String::as_str).chain(["--stakes", "900,100"]).collect();
-    let mut localnet = Localnet::start(&directory, &flags);
-    localnet.wait_until_ready();
-
-    // The safe is empty, so the program fails.
-    let signature = call_vault(&app(&localnet, 0), WITHDRAW);
-    let promised = facts("80887be0", "answers.json");
-    let variables = [("$DIR", directory.display().to_string()), ("$SIGNATURE", signature)];
-    prints_every_key(&promised["while running"], &variables);
-    serves_every_route(&localnet, &promised["routes"]);
-
-    // `failed` appears only after a node has ended without being asked to.
-    let pid = u32::try_from(integer(&localnet.cluster()["nodes"][1]["pid"])).expect("a process id");
-    signal(pid, Signal::KILL).expect("it runs");
-    until("cluster.json lists the crashed node", || localnet.cluster()["failed"] == json!([1]));
-    assert_eq!(missing(&promised["cluster.json"], &keys(&localnet.cluster(), "")), [""; 0]);
     localnet.down();
 }
 
 #[test]
-fn the_fields_that_80887be0_added_for_comparisons_and_for_coverage_remain() {
-    const NAME: &str =
-        "operations::released_data::the_fields_that_80887be0_added_for_comparisons_and_for_coverage_remain";
-    const IS_SUITE: &str = "RELEASED_TEST_IS_SUITE";
-    // The suite is this test, so nothing else needs to be installed.
-    if std::env::var_os(IS_SUITE).is_some() {
-        call_vault(&Client::new(&std::env::var("SOLANA_RPC_URL").expect("the runner sets it")), DEPOSIT);
-        return;
-    }
-
+fn the_tower_localnet_of_bbde850d_keeps_its_save_and_the_build_of_its_node() {
     let project = tempfile::tempdir().expect("a directory");
-    let flags = vault_workspace(project.path());
-    // The earlier build does nothing, so the deposit is a difference.
-    fs::write(project.path().join("old.so"), sbpf::elf(&[sbpf::set(0, 0), sbpf::EXIT])).expect("a file");
+    let directory = project.path().join("localnet");
+    unpack("bbde850d", "localnet", &directory);
 
-    for promised in facts("80887be0", "answers.json")["with a suite"].as_array().expect("a list") {
-        let line = promised["command"].as_str().expect("text");
-        let mut command = Command::new(program());
-        command.args(line.split(' ')).args("--json --rpc-port 0 --validators 1 --instant".split(' ')).args(&flags);
-        command.arg("--").arg(std::env::current_exe().expect("a file")).args(["--exact", NAME]);
-        command.current_dir(project.path()).env(IS_SUITE, "1").env_remove("CARGO_TARGET_DIR");
-        let output = command.output().expect("it starts");
+    // A node's own build is remembered by its absolute path.
+    let binary = project.path().join("sundog-next");
+    std::os::unix::fs::symlink(program(), &binary).expect("a link");
+    let setups = fs::read_to_string(directory.join("node-setups.json")).expect("a file");
+    let recorded = facts("bbde850d", "localnet.json")["binary"].as_str().expect("a path").to_owned();
+    let setups = setups.replace(&recorded, binary.to_str().expect("UTF-8"));
+    fs::write(directory.join("node-setups.json"), setups).expect("a file");
 
-        // A comparison that finds a difference exits with 1.
-        let said = String::from_utf8_lossy(&output.stderr);
-        assert!(matches!(output.status.code(), Some(0 | 1)), "{line}: {said}");
-        let printed = keys(&serde_json::from_slice(&output.stdout).expect(&said), "");
-        assert_eq!(missing(&promised["keys"], &printed), [""; 0], "{line} no longer prints these: {said}");
-    }
+    let localnet = resume("bbde850d", "localnet", &directory);
+    let build = &localnet.cluster()["builds"][1];
+    assert_eq!((&build["binary"], &build["settings"]), (&json!(binary), &json!({"ledger-slots": "4096"})));
+    restores_the_save_of_bbde850d(localnet, "localnet.json");
 }
 
 #[test]
-fn the_fields_of_the_stress_search_of_80887be0_remain() {
-    prints_every_key(&facts("80887be0", "answers.json")["when stopped"], &[]);
+fn the_alpenglow_localnet_of_bbde850d_keeps_its_save() {
+    let directory = tempfile::tempdir().expect("a directory");
+    restores_the_save_of_bbde850d(open("bbde850d", "alpenglow", directory.path()), "alpenglow.json");
+}
+
+fn restores_the_save_of_bbde850d(mut localnet: Localnet, facts_file: &str) {
+    localnet.ask(&["restore", "funded"]);
+    for node in 0..2 {
+        holds_everything(&localnet, node, &facts("bbde850d", facts_file)["saves"]["funded"]);
+    }
+    localnet.down();
 }
 
 /// The arguments of a process, with a space after each flag and each value.
@@ -490,59 +426,6 @@ fn command_line(pid: &Value) -> String {
     }
     let listed = Command::new("ps").args(["-ww", "-o", "args=", "-p", &pid.to_string()]).output().expect("ps runs");
     String::from_utf8_lossy(&listed.stdout).replace(['=', '\n'], " ")
-}
-
-fn opens_and_runs_every_command(release: &str) {
-    let directory = tempfile::tempdir().expect("a directory");
-    let mut localnet = reopen(release, directory.path());
-    let promised = facts(release, "answers.json");
-    let address = Pubkey::new_from_array([9; 32]).to_string();
-    let signature = localnet.call(0, "requestAirdrop", &json!([address, 1_000_000_000])).expect("the faucet pays");
-    let variables = [
-        ("$DIR", directory.path().display().to_string()),
-        ("$RELEASE", released(release, "").display().to_string()),
-        ("$ADDRESS", address),
-        ("$SIGNATURE", signature.as_str().expect("base58").to_owned()),
-    ];
-    prints_every_key(&promised["while running"], &variables);
-    serves_every_route(&localnet, &promised["routes"]);
-    let data = facts(release, "data.json");
-    let checkpoint = data["checkpoint"].as_str().expect("text");
-    let ended = run(&localnet.beside(&["light", "follow", "--count", "1", "--checkpoint", checkpoint]));
-    assert!(ended.status.success(), "{}", ended.stderr);
-    localnet.down();
-    prints_every_key(&promised["when stopped"], &variables);
-}
-
-fn substitute(text: &str, variables: &[(&str, String)]) -> String {
-    variables.iter().fold(text.to_owned(), |text, (name, value)| text.replace(name, value))
-}
-
-/// Asserts that each command succeeds with `--json` and prints the keys that it used to.
-fn prints_every_key(commands: &Value, variables: &[(&str, String)]) {
-    for promised in commands.as_array().expect("a list") {
-        let command = promised["command"].as_str().expect("text");
-        let words = command.split(' ').chain(["--json"]).map(|word| substitute(word, variables));
-        let ended = run(&words.collect::<Vec<_>>());
-        assert!(ended.status.success(), "{command}: {}{}", ended.stdout, ended.stderr);
-        let printed = keys(&serde_json::from_str(&ended.stdout).expect("JSON"), "");
-        assert_eq!(missing(&promised["keys"], &printed), [""; 0], "{command} no longer prints these");
-    }
-}
-
-fn serves_every_route(localnet: &Localnet, routes: &Value) {
-    let variables = [
-        ("$RPC", format!("http://{}", localnet.bound(0).rpc)),
-        ("$METRICS", format!("http://{}", localnet.bound(0).metrics)),
-        ("$SLOT", localnet.slot(0, "confirmed").to_string()),
-    ];
-    for (route, promised) in routes.as_object().expect("by URL") {
-        let url = substitute(route, &variables);
-        // A slot's pages appear shortly after its block.
-        until(route, || matches!(Client::new(&url).page(&url), Ok((200, _))));
-        let served = keys(&serde_json::from_str(&metric_page(&url)).unwrap_or_default(), "");
-        assert_eq!(missing(promised, &served), [""; 0], "{route} no longer has these");
-    }
 }
 
 #[test]
@@ -564,37 +447,6 @@ fn loads_its_snapshot(release: &str) {
     }
 }
 
-#[test]
-fn the_recordings_that_releases_made_replay_to_their_end() {
-    for release in ["d02fcc5", "6de65a5f", "7454bdaf", "e25bbc3b", "6fc0530b"] {
-        replays_its_recording(release, "recording");
-    }
-    replays_its_recording("6fc0530b", "recording-alpenglow");
-}
-
-#[test]
-fn the_recordings_that_80887be0_made_replay_to_their_end_under_both_protocols() {
-    replays_its_recording("80887be0", "recording");
-    replays_its_recording("80887be0", "recording-alpenglow");
-}
-
-fn replays_its_recording(release: &str, name: &str) {
-    let file = released(release, &format!("{name}.bin")).display().to_string();
-    let ended = run(&["replay", &file, "--json"].map(str::to_owned));
-    assert!(ended.status.success(), "{}", ended.stderr);
-    let replayed: Value = serde_json::from_str(&ended.stdout).expect("JSON");
-    for (key, value) in facts(release, "data.json")[name].as_object().expect("by name") {
-        assert_eq!(replayed[0][key], *value, "{key}");
-    }
-}
-
-/// Starts the localnet that a release wrote, and checks its data and its responses.
-fn reopen(release: &str, directory: &Path) -> Localnet {
-    let localnet = open(release, "localnet", directory);
-    answers_every_key(release, &localnet);
-    localnet
-}
-
 fn unpack(release: &str, name: &str, directory: &Path) {
     let archive = File::open(released(release, &format!("{name}.tar.zst"))).expect("a file");
     let archive = zstd::Decoder::new(archive).expect("compressed by zstd");
@@ -602,8 +454,13 @@ fn unpack(release: &str, name: &str, directory: &Path) {
 }
 
 /// Starts the localnet in `NAME.tar.zst`, and checks that it holds what `NAME.json` lists and keeps finalizing.
-fn open(release: &str, name: &str, directory: &Path) -> Localnet {
+pub(super) fn open(release: &str, name: &str, directory: &Path) -> Localnet {
     unpack(release, name, directory);
+    resume(release, name, directory)
+}
+
+/// The same for a localnet that is already unpacked.
+fn resume(release: &str, name: &str, directory: &Path) -> Localnet {
     let mut localnet = Localnet::start(directory, &["--no-tui"]);
     localnet.wait_until_ready();
 
@@ -660,62 +517,6 @@ fn holds_everything(localnet: &Localnet, node: usize, wrote: &Value) {
     for (signature, slot) in each("transactions") {
         let found = call("getTransaction", json!([signature, {"maxSupportedTransactionVersion": 0}]));
         assert_eq!(found["slot"], slot, "node {node}: transaction {signature}");
-    }
-}
-
-/// Asserts that files, `--json` output, metrics and RPC methods still have all the names that they had.
-fn answers_every_key(release: &str, localnet: &Localnet) {
-    let promised = facts(release, "answers.json");
-    let holds = |what: &str, there: &BTreeSet<String>| {
-        assert_eq!(missing(&promised[what], there), [""; 0], "{what} no longer has these");
-    };
-    let cluster = localnet.cluster();
-    holds("cluster.json", &keys(&cluster, ""));
-    let bound = fs::read(localnet.ledger(0).with_file_name("addresses.json")).expect("a file");
-    holds("addresses.json", &keys(&serde_json::from_slice(&bound).expect("JSON"), ""));
-    holds("localnet status", &keys(&localnet.ask_json(&["status", "--json", "--measure", "1"]), ""));
-    let shreds = localnet.shreds(0, localnet.slot(0, "finalized")).expect("a rooted slot has a timeline");
-    holds("ledger shreds", &keys(&shreds, ""));
-    for viewer in [&["tower"][..], &["forks"], &["gossip", "--num", "3"]] {
-        let ended = run(&localnet.beside(&[viewer, &["--json"]].concat()));
-        assert!(ended.status.success(), "{viewer:?}: {}", ended.stderr);
-        holds(viewer[0], &keys(&serde_json::from_str(&ended.stdout).expect("JSON"), ""));
-    }
-    let metrics = cluster["nodes"][0]["metrics"].as_str().expect("an address");
-    let name = |line: &str| line.split(['{', ' ']).next().unwrap_or_default().to_owned();
-    holds("metrics", &metric_page(metrics).lines().map(name).collect());
-    let page = metric_page(&metrics.replace("/metrics", "/gossip"));
-    holds("gossip page", &keys(&serde_json::from_str(&page).expect("JSON"), ""));
-    knows_every_method(localnet, &promised["methods"]);
-}
-
-fn knows_every_method(localnet: &Localnet, methods: &Value) {
-    for method in methods.as_array().expect("a list") {
-        let method = method.as_str().expect("a name");
-        assert!(localnet.knows_method(0, method), "the RPC no longer has {method}");
-    }
-}
-
-#[test]
-fn every_command_and_flag_of_a_release_is_still_taken() {
-    let read = |release| fs::read_to_string(released(release, "commands.txt")).expect("a file");
-    let commands = RELEASES.map(read).concat() + &read("6fc0530b") + &read("80887be0");
-    assert!(commands.lines().count() > 200);
-    for command in std::collections::BTreeSet::from_iter(commands.lines()) {
-        // `--help` ends the command after all arguments before it were parsed.
-        let ended = run(&command.split(' ').chain(["--help"]).map(str::to_owned).collect::<Vec<_>>());
-        assert!(ended.status.success(), "sundog {command}: {}", ended.stderr);
-    }
-}
-
-#[test]
-fn every_flag_that_80887be0_took_under_the_name_agave_validator_is_still_taken() {
-    let lines = fs::read_to_string(released("80887be0", "agave-commands.txt")).expect("a file");
-    assert!(lines.lines().count() > 20);
-    for line in lines.lines() {
-        let mut command = Command::new(program());
-        let output = command.arg0("agave-validator").args(line.split(' ')).arg("--help").output().expect("it starts");
-        assert!(output.status.success(), "agave-validator {line}: {}", String::from_utf8_lossy(&output.stderr));
     }
 }
 

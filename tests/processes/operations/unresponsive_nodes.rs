@@ -69,10 +69,7 @@ const OTHERS: &[(&str, &str)] = &[
     ("", "anchor bench compare completions coverage genesis keygen merge relay replay scenario sim"),
     ("", "console stake surfpool test"),
     ("ledger ", "accounts block list renew repair verify"),
-    (
-        "localnet ",
-        "add dashboard down kill logs lose pause power-cut restart restore resume save set-identity start stop",
-    ),
+    ("localnet ", "add dashboard kill logs lose pause power-cut restart restore resume save set-identity start stop"),
     ("localnet ", "corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition"),
     ("localnet ", "pace skew skip slow-cpu slow-disk spoil truncate withhold"),
 ];

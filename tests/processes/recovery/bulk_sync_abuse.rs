@@ -235,7 +235,7 @@ fn hostile_peers_of_bulk_sync_get_their_named_refusals_and_the_node_goes_on() {
     let mut localnet = Localnet::start(directory.path(), &["--slot-ms", "50", "--validators", "1"]);
     localnet.wait_until_ready();
     let follower = Validator::follow(&localnet, &directory.path().join("follower"));
-    let followed = || try_metric(&metrics_of(follower.bound()), "sundog_slot_finalized");
+    let followed = || try_metric(&metrics_of(follower.bound()), "sundog_slot{level=\"finalized\"}");
     until("the follower follows", || followed() > Some(0));
     let pid = localnet.cluster()["nodes"][0]["pid"].as_u64().and_then(|pid| pid.try_into().ok());
     let target = Target::new(&localnet, &localnet.bound(0), pid.expect("it runs"));

@@ -4,10 +4,11 @@ use crate::support::{Localnet, Validator, any_ports, joining::flags, run, until}
 use serde_json::json;
 use solana_keypair::Keypair;
 use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_storage::files::write_keypair;
 
 fn first_block(client: &Client) -> u64 {
-    client.call_as("getFirstAvailableBlock", &json!([])).expect("a slot")
+    client.request("getFirstAvailableBlock", &json!([])).expect("a slot")
 }
 
 #[test]
@@ -26,12 +27,14 @@ fn a_node_fetches_genesis_and_snapshot_and_goes_on_from_there_also_after_a_kill(
     let client = |node: &Validator| Client::new(&format!("http://{}", node.bound().rpc));
     let keeps_up = |node: &Validator| {
         let target = localnet.slot(0, "finalized") + 8;
-        until("it finalizes with the others", || client(node).slot("finalized").is_ok_and(|slot| slot > target));
+        until("it finalizes with the others", || {
+            client(node).ledger_slot(Commitment::Finalized).is_ok_and(|slot| slot.get() > target)
+        });
     };
     keeps_up(&joined);
     let began = first_block(&client(&joined));
     assert!(began > 1, "it did not start from genesis: {began}");
-    let slot = client(&joined).slot("finalized").expect("it answers");
+    let slot = client(&joined).ledger_slot(Commitment::Finalized).expect("it answers").get();
     let block = |client: &Client| client.call("getBlock", &json!([slot, {"transactionDetails": "none"}])).ok();
     let ours = block(&client(&joined)).expect("it has the block");
     assert_eq!(block(&Client::new(&format!("http://{}", localnet.bound(1).rpc))), Some(ours));
@@ -53,7 +56,7 @@ fn a_node_that_has_the_genesis_starts_from_it_if_nobody_serves_a_snapshot() {
     flags.extend(["--genesis", genesis, "--fetch-snapshot", "true"].map(str::to_owned));
     let node = Validator::new(directory.path(), flags);
     let client = Client::new(&format!("http://{}", node.bound().rpc));
-    until("it answers", || client.slot("processed").is_ok_and(|slot| slot == 0));
+    until("it answers", || client.ledger_slot(Commitment::Processed).is_ok_and(|slot| slot.get() == 0));
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn ledger_damage_is_found_and_repaired_and_the_node_resumes() {
     runs_a_while();
 
     damage(&|batch| batch.delete(Space::Accounts, Pubkey::default().to_bytes().to_vec()));
-    assert!(!ledger("verify", &[]).0 && ledger("repair", &[]).0 && path.join("aside-1").is_dir());
+    assert!(!ledger("verify", &[]).0 && ledger("repair", &[]).0 && path.join("aside-2").is_dir());
     localnet.ask(&["restart", "1"]);
     runs_a_while();
     localnet.down();

@@ -16,6 +16,8 @@ fn a_limited_ledger_prunes_its_oldest_blocks_and_a_later_node_still_joins() {
     assert!(first + 500 < root, "the last 512 slots stay: {first} of {root}");
     let there = |slot| localnet.call(0, "getBlock", &json!([slot, {"transactionDetails": "none"}])).is_some();
     assert!(there(root) && !there(1));
+    let reasons = localnet.log(0).into_iter().filter(|line| line.contains("purging the oldest blocks"));
+    assert_eq!(Vec::from_iter(reasons.map(|line| line.contains("10000 data shreds (--limit-ledger-size)"))), [true]);
 
     localnet.ask(&["add"]);
     let now = localnet.slot(0, "finalized");

@@ -3,6 +3,7 @@
 mod bulk_sync;
 mod bulk_sync_abuse;
 mod crashes;
+mod given_archives;
 mod hard_fork;
 mod joining;
 mod ledger_repair;

@@ -13,6 +13,7 @@ use std::{
     process::{Command, Stdio},
 };
 use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_types::Pubkey;
 
 /// An account that is large enough to end the first part.
@@ -63,7 +64,9 @@ fn joins_from_the_earlier_newcomer(localnet: &Localnet, directory: &Path) {
 
     let client = Client::new(&format!("http://{}", next.bound().rpc));
     let confirmed = localnet.slot(0, "confirmed");
-    until("it executes what the cluster has", || client.slot("confirmed").is_ok_and(|slot| slot >= confirmed));
+    until("it executes what the cluster has", || {
+        client.ledger_slot(Commitment::Confirmed).is_ok_and(|slot| slot.get() >= confirmed)
+    });
     assert_eq!(client.call("getBalance", &json!([LARGE.to_string()])).expect("a response")["value"], LARGE_LAMPORTS);
 }
 

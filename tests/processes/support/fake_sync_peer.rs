@@ -19,7 +19,7 @@ const LENGTH_BYTES: usize = 4;
 
 /// How the node ended a connection.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Last {
+pub(crate) enum Last {
     /// It closed the connection.
     End,
     /// It gave a reason, and closed the connection.
@@ -27,7 +27,7 @@ pub enum Last {
 }
 
 /// A TCP connection on which nothing is sent by itself.
-pub fn connect(to: SocketAddr) -> TcpStream {
+pub(crate) fn connect(to: SocketAddr) -> TcpStream {
     let stream = TcpStream::connect(to).expect("the node listens");
     stream.set_read_timeout(Some(PATIENCE)).expect("a timeout");
     stream.set_write_timeout(Some(PATIENCE)).expect("a timeout");
@@ -35,7 +35,7 @@ pub fn connect(to: SocketAddr) -> TcpStream {
 }
 
 /// Waits until the node ends a connection, ignoring what it sends before.
-pub fn ends(mut stream: impl io::Read) {
+pub(crate) fn ends(mut stream: impl io::Read) {
     let mut nothing = [0; 4_096];
     loop {
         match stream.read(&mut nothing) {
@@ -51,18 +51,18 @@ pub fn ends(mut stream: impl io::Read) {
 }
 
 /// An encrypted connection to a node, under a new identity.
-pub struct FakeSyncPeer {
+pub(crate) struct FakeSyncPeer {
     stream: StreamOwned<ClientConnection, TcpStream>,
 }
 
 impl FakeSyncPeer {
     /// Connects as a peer does.
-    pub fn new(to: SocketAddr) -> io::Result<Self> {
+    pub(crate) fn new(to: SocketAddr) -> io::Result<Self> {
         Self::speaking(to, &[ALPN_SYNC])
     }
 
     /// Connects and offers other protocols.
-    pub fn speaking(to: SocketAddr, protocols: &[&[u8]]) -> io::Result<Self> {
+    pub(crate) fn speaking(to: SocketAddr, protocols: &[&[u8]]) -> io::Result<Self> {
         let credentials = Credentials::new(&Keypair::new()).expect("a certificate");
         let config = credentials.tls_client(ALPN_SYNC).expect("a configuration");
         let mut config = ClientConfig::clone(&config);
@@ -77,13 +77,13 @@ impl FakeSyncPeer {
     }
 
     /// Sends raw bytes.
-    pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.stream.write_all(bytes)?;
         self.stream.flush()
     }
 
     /// Sends messages as frames, in a single write.
-    pub fn say(&mut self, messages: &[Message]) {
+    pub(crate) fn say(&mut self, messages: &[Message]) {
         let frames: Vec<u8> = messages.iter().flat_map(|message| frame(&message.encode())).collect();
         // A node that refuses midway reads on for a while. If it does not, the write fails, and only its answer
         // matters.
@@ -91,7 +91,7 @@ impl FakeSyncPeer {
     }
 
     /// The next message; `None` if the node closed the connection.
-    pub fn hear(&mut self) -> Option<Message> {
+    pub(crate) fn hear(&mut self) -> Option<Message> {
         let mut length = [0; LENGTH_BYTES];
         match self.stream.read_exact(&mut length) {
             Ok(()) => {}
@@ -104,7 +104,7 @@ impl FakeSyncPeer {
     }
 
     /// The next message that is not about the node's root.
-    pub fn hear_answer(&mut self) -> Option<Message> {
+    pub(crate) fn hear_answer(&mut self) -> Option<Message> {
         loop {
             match self.hear() {
                 Some(Message::Announce { .. }) => {}
@@ -114,7 +114,7 @@ impl FakeSyncPeer {
     }
 
     /// How the node ends the connection, ignoring the answers before that.
-    pub fn last(&mut self) -> Last {
+    pub(crate) fn last(&mut self) -> Last {
         loop {
             match self.hear() {
                 None => return Last::End,
@@ -128,13 +128,13 @@ impl FakeSyncPeer {
     }
 
     /// Limits how long a write waits for the node.
-    pub fn hurry(&mut self) {
+    pub(crate) fn hurry(&mut self) {
         self.stream.sock.set_write_timeout(Some(Duration::from_millis(20))).expect("a timeout");
     }
 }
 
 /// A frame with this body.
-pub fn frame(body: &[u8]) -> Vec<u8> {
+pub(crate) fn frame(body: &[u8]) -> Vec<u8> {
     let length = u32::try_from(body.len()).expect("a short body");
     [&length.to_le_bytes(), body].concat()
 }

@@ -9,12 +9,25 @@ use std::{
 
 /// Starts a source in epoch 925, and returns its URL. `respond` gives the result of each call for accounts, or `None`
 /// to refuse the API key.
-pub fn mock_source(mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send + 'static) -> String {
+pub(crate) fn mock_source(respond: impl FnMut(&str, &Value) -> Option<Value> + Send + 'static) -> String {
+    flaky_source(|| false, respond)
+}
+
+/// The same, but unreachable while `is_down`. It then speaks no HTTP, because closing its port could lose the port.
+pub(crate) fn flaky_source(
+    is_down: impl Fn() -> bool + Send + 'static,
+    mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send + 'static,
+) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let url = format!("http://{}/?api-key=SECRETKEY", listener.local_addr().expect("it is bound"));
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let Some(call) = read_call(&stream) else { continue };
+            if is_down() {
+                let _ = stream.write_all(b"down\r\n\r\n");
+                continue;
+            }
+
             let result = match call["method"].as_str().expect("a method") {
                 "getSlot" => Some(json!(400_000_000)),
                 "getEpochSchedule" => Some(json!({"slotsPerEpoch": 432_000})),
@@ -33,7 +46,7 @@ pub fn mock_source(mut respond: impl FnMut(&str, &Value) -> Option<Value> + Send
     url
 }
 
-pub fn owned_by_program(lamports: u64) -> Value {
+pub(crate) fn owned_by_program(lamports: u64) -> Value {
     json!({"lamports": lamports, "owner": address(9), "executable": false, "data": ["", "base64"]})
 }
 

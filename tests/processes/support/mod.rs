@@ -1,35 +1,35 @@
 //! What several process tests share: ways to start and query processes, and mocks of their peers.
 
-pub mod fake_sync_peer;
-pub mod fork_source;
-pub mod joining;
-pub mod rpc;
-pub mod runner;
-pub mod standalone;
+pub(crate) mod fake_sync_peer;
+pub(crate) mod fork_source;
+pub(crate) mod joining;
+pub(crate) mod rpc;
+pub(crate) mod runner;
+pub(crate) mod standalone;
 
 use std::path::{Path, PathBuf};
-pub use sundog_tests::program::{
+pub(crate) use sundog_tests::program::{
     Ended, Localnet, Validator, any_ports, integer, metric, metric_page, program, run, try_metric, until,
 };
 
 /// Starts a localnet with short slots, and waits until it is ready.
-pub fn start(directory: &Path, flags: &[&str]) -> Localnet {
+pub(crate) fn start(directory: &Path, flags: &[&str]) -> Localnet {
     let mut localnet = Localnet::start(directory, &[&["--fast"], flags].concat());
     localnet.wait_until_ready();
     localnet
 }
 
 /// The number that follows `word` in a line.
-pub fn number(said: &str, word: &str) -> u64 {
+pub(crate) fn number(said: &str, word: &str) -> u64 {
     let rest = said.split_once(word).unwrap_or_else(|| panic!("`{word}` is not in {said}")).1;
     rest.trim_start().split(|c: char| !c.is_ascii_digit()).next().and_then(|n| n.parse().ok()).expect("a number")
 }
 
 /// A directory where scripts run a localnet; none is left behind.
-pub struct Scripted(pub PathBuf);
+pub(crate) struct Scripted(pub PathBuf);
 
 impl Scripted {
-    pub fn localnet(&self, arguments: &[&str]) -> Ended {
+    pub(crate) fn localnet(&self, arguments: &[&str]) -> Ended {
         let dir = self.0.to_str().expect("UTF-8");
         run(&[&["localnet", "--dir", dir], arguments].concat().into_iter().map(str::to_owned).collect::<Vec<_>>())
     }
@@ -37,12 +37,12 @@ impl Scripted {
 
 impl Drop for Scripted {
     fn drop(&mut self) {
-        self.localnet(&["down"]);
+        self.localnet(&["stop"]);
     }
 }
 
 /// Whether a message advises running `sundog` with these arguments. The binary's path is quoted if it has a space.
-pub fn advises(message: &str, arguments: &str) -> bool {
+pub(crate) fn advises(message: &str, arguments: &str) -> bool {
     message.replace("/sundog' ", "/sundog ").contains(&format!("sundog {arguments}"))
 }
 

@@ -10,35 +10,35 @@ use sundog_net::client::Client;
 use sundog_storage::files::read_keypair;
 use sundog_types::{Pubkey, payments, transaction::encode_transaction};
 
-pub const SOL: u64 = 1_000_000_000;
+pub(crate) const SOL: u64 = 1_000_000_000;
 
-pub fn address(number: u8) -> String {
+pub(crate) fn address(number: u8) -> String {
     Pubkey::new_from_array([number; 32]).to_string()
 }
 
-pub fn url(localnet: &Localnet, node: usize) -> String {
+pub(crate) fn url(localnet: &Localnet, node: usize) -> String {
     format!("http://{}", localnet.bound(node).rpc)
 }
 
 /// The result of a call, or its error's message.
-pub fn call(localnet: &Localnet, node: usize, method: &str, params: Value) -> Result<Value, String> {
+pub(crate) fn call(localnet: &Localnet, node: usize, method: &str, params: Value) -> Result<Value, String> {
     Client::with_timeout(&url(localnet, node), Duration::from_secs(300))
         .call(method, &params)
         .map_err(|why| why.to_string())
 }
 
-pub fn account(localnet: &Localnet, node: usize, address: &str, commitment: &str) -> Value {
+pub(crate) fn account(localnet: &Localnet, node: usize, address: &str, commitment: &str) -> Value {
     let config = json!({"commitment": commitment, "encoding": "jsonParsed"});
     call(localnet, node, "getAccountInfo", json!([address, config])).expect("a response")["value"].take()
 }
 
-pub fn faucet(localnet: &Localnet) -> Keypair {
+pub(crate) fn faucet(localnet: &Localnet) -> Keypair {
     read_keypair(&localnet.ledger(0).join("../../faucet.json")).expect("a faucet")
 }
 
 /// The parameters that send or simulate these instructions on a node, and the signature. The blockhash comes from that
 /// node, because it may not have confirmed another node's latest block yet.
-pub fn signed(
+pub(crate) fn signed(
     localnet: &Localnet,
     node: usize,
     payer: &Keypair,
@@ -53,13 +53,13 @@ pub fn signed(
 }
 
 /// The error of a call to a program.
-pub fn program_error(localnet: &Localnet, node: usize, program: &str) -> Value {
+pub(crate) fn program_error(localnet: &Localnet, node: usize, program: &str) -> Value {
     let instruction = Instruction::new_with_bytes(program.parse().expect("an address"), &[], Vec::new());
     let (params, _) = signed(localnet, node, &faucet(localnet), &[instruction], false);
     call(localnet, node, "simulateTransaction", params).expect("a simulation")["value"]["err"].take()
 }
 
-pub fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Value) -> Value {
+pub(crate) fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Value) -> Value {
     let request = ureq::post(url(localnet, 0)).config().proxy(None).build();
     let request = origin.into_iter().fold(request, |request, origin| request.header("origin", origin));
     let body = json!({"jsonrpc": "2.0", "id": 1, "method": method, "params": params});
@@ -67,7 +67,7 @@ pub fn post(localnet: &Localnet, origin: Option<&str>, method: &str, params: Val
 }
 
 /// Waits until these nodes have all finalized a slot that is new now, and checks that they agree on its bank hash.
-pub fn assert_agreement(localnet: &Localnet, nodes: usize) {
+pub(crate) fn assert_agreement(localnet: &Localnet, nodes: usize) {
     let ancestors = |node, commitment| {
         let mut hashes = account(localnet, node, "SysvarS1otHashes111111111111111111111111111", commitment);
         serde_json::from_value::<Vec<Value>>(hashes["data"]["parsed"]["info"].take()).expect("a list")

@@ -9,7 +9,7 @@ use sundog_net::{client::Client, port_claim::PortClaim};
 const PORT: &str = "OWN_VALIDATORS_PORT";
 
 /// Runs the calling test again under `sundog test`, where it runs `suite` and returns `None`. Returns the output.
-pub fn under_runner(suite: fn(u16)) -> Option<String> {
+pub(crate) fn under_runner(suite: fn(u16)) -> Option<String> {
     if let Ok(port) = std::env::var(PORT) {
         suite(port.parse().expect("a port"));
         return None;
@@ -28,13 +28,13 @@ pub fn under_runner(suite: fn(u16)) -> Option<String> {
     Some(said)
 }
 
-pub fn assert_has_the_fault(port: u16) {
+pub(crate) fn assert_has_the_fault(port: u16) {
     let client = || Client::new(&format!("http://127.0.0.1:{port}"));
     assert_eq!([0; 2].map(|_| client().call("getVersion", &json!([])).is_ok()), [false, true]);
 }
 
 /// The process ids of the nodes of a `sundog test` that has this `TMPDIR`.
-pub fn node_pids(temporary: &Path) -> Vec<u32> {
+pub(crate) fn node_pids(temporary: &Path) -> Vec<u32> {
     let entries = |directory: &Path| fs::read_dir(directory).expect("a directory").flatten().map(|entry| entry.path());
     let mut pids = Vec::new();
     for localnet in entries(temporary).flat_map(|scratch| entries(&scratch)) {

@@ -12,15 +12,15 @@ use sundog_platform::kernel::process::{self, Signal};
 use sundog_storage::files;
 
 /// A directory with a genesis, and a folder of keys for each of its equal validators.
-pub struct Hosts(tempfile::TempDir);
+pub(crate) struct Hosts(tempfile::TempDir);
 
 impl Hosts {
-    pub fn new(validators: usize) -> Self {
+    pub(crate) fn new(validators: usize) -> Self {
         Self::with(validators, &[])
     }
 
     /// `flags` go to `sundog genesis`, which runs in the directory.
-    pub fn with(validators: usize, flags: &[&str]) -> Self {
+    pub(crate) fn with(validators: usize, flags: &[&str]) -> Self {
         let hosts = Self(tempfile::tempdir().unwrap());
         let key = |name: String| {
             files::write_keypair(&hosts.file(&name), &Keypair::new(), false).unwrap();
@@ -40,12 +40,12 @@ impl Hosts {
         hosts
     }
 
-    pub fn file(&self, name: &str) -> PathBuf {
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
     /// Starts a validator with a command whose last word so far is the program.
-    pub fn start(&self, host: usize, command: &mut Command, flags: &str) -> Node {
+    pub(crate) fn start(&self, host: usize, command: &mut Command, flags: &str) -> Node {
         let directory = self.file(&host.to_string());
         let usual = "--identity identity.json --vote-account vote.json --genesis ../genesis.bin --ledger ledger";
         command.args(usual.split(' ')).args(flags.split_whitespace()).arg("--stop-with-stdin");
@@ -61,22 +61,22 @@ impl Hosts {
     }
 }
 
-pub struct Node {
+pub(crate) struct Node {
     pub directory: PathBuf,
     pub process: Child,
 }
 
 impl Node {
-    pub fn read(&self, name: &str) -> String {
+    pub(crate) fn read(&self, name: &str) -> String {
         fs::read_to_string(self.directory.join(name)).unwrap_or_default()
     }
 
-    pub fn bound(&self) -> Bound {
+    pub(crate) fn bound(&self) -> Bound {
         serde_json::from_str(&self.read("addresses.json")).unwrap()
     }
 
     /// The status and the first word of `/ready`, which both ports must serve.
-    pub fn readiness(&self) -> Option<(u16, String)> {
+    pub(crate) fn readiness(&self) -> Option<(u16, String)> {
         let [rpc, metrics] = [self.bound().rpc, self.bound().metrics].map(|address| {
             let url = format!("http://{address}/ready");
             let (status, body) = Client::new(&url).page(&url).unwrap();
@@ -85,11 +85,11 @@ impl Node {
         (rpc == metrics).then_some(rpc)
     }
 
-    pub fn wait_until(&self, status: u16, state: &str) {
+    pub(crate) fn wait_until(&self, status: u16, state: &str) {
         until(state, || self.readiness() == Some((status, state.to_owned())));
     }
 
-    pub fn end(&mut self, signal: Signal) -> ExitStatus {
+    pub(crate) fn end(&mut self, signal: Signal) -> ExitStatus {
         process::signal(self.process.id(), signal).unwrap();
         until("it ends", || self.process.try_wait().unwrap().is_some());
         self.process.wait().unwrap()
@@ -104,7 +104,7 @@ impl Drop for Node {
 }
 
 /// `sundog validator` on free ports, behind the words of a command that runs it.
-pub fn validator(before: &[&str]) -> Command {
+pub(crate) fn validator(before: &[&str]) -> Command {
     let mut command = Command::new("env");
     command.env_remove("RUST_LOG").args(before).arg(program()).arg("validator").args(any_ports());
     command

@@ -65,3 +65,29 @@ fn a_node_starts_on_a_grown_ledger_and_finds_what_is_in_it() {
     let sizes = bench("growth --accounts 10000");
     assert_eq!([&sizes[0]["accounts"], &sizes[0]["blocks"]], [10_000, 20]);
 }
+
+#[test]
+fn the_simulated_network_confirms_every_transfer_in_each_cell() {
+    let rows = bench("network --on sim --delay 0,80 --loss 5 --rate 20 --seconds 2");
+    for (row, delay_ms) in rows.as_array().expect("a list").iter().zip([0, 80]) {
+        assert_eq!(["delay_ms", "sent", "unconfirmed"].map(|count| row[count].clone()), [delay_ms, 40, 0]);
+    }
+    assert!(rows[1]["latency_ms_p50"].as_u64() > rows[0]["latency_ms_p50"].as_u64(), "{rows}");
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn loss_between_distant_nodes_costs_no_slot_and_next_to_no_repair() {
+    for cell in ["--delay 80 --loss 1", "--delay 150 --loss 15"] {
+        for protocol in ["", " --alpenglow"] {
+            for row in
+                bench(&format!("network --on quic,sim {cell} --seconds 12{protocol}")).as_array().expect("a list")
+            {
+                let count = |name: &str| row[name].as_u64().expect(name);
+                assert!(count("slots") > 0 && count("slots_skipped") == 0 && count("unconfirmed") == 0, "{row}");
+                // A congestion controller that holds shreds back causes thousands of requests.
+                assert!(count("repair_requests") <= 200, "{row}");
+            }
+        }
+    }
+}

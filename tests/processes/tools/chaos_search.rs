@@ -5,7 +5,7 @@ use serde_json::Value;
 use std::process::{Command, Stdio};
 
 fn chaos(arguments: &str) -> Ended {
-    let line = ["sim", "--scenario", "chaos"].into_iter().chain(arguments.split(' ')).map(str::to_owned);
+    let line = ["sim", "--chaos"].into_iter().chain(arguments.split(' ')).map(str::to_owned);
     run(&line.collect::<Vec<_>>())
 }
 
@@ -35,7 +35,7 @@ fn a_search_names_branches_only_when_asked() {
 fn a_library_scenario_is_sent_to_the_command_that_runs_it() {
     let refused = run(&["sim", "--scenario", "half-and-half"].map(str::to_owned));
     assert_eq!(refused.status.code(), Some(2));
-    assert!(refused.stderr.contains("`sundog scenario run half-and-half`"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("sundog scenario run NAME`"), "{}", refused.stderr);
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn a_signal_stops_a_search_with_its_totals_and_where_to_continue() {
     let dir = tempfile::tempdir().expect("a directory");
     let file = dir.path().join("progress.json");
     let mut search = Command::new(program());
-    search.args("sim --scenario chaos --nodes 3 --slots 50 --seeds 0..2000 --progress".split(' ')).arg(&file);
+    search.args("sim --chaos --nodes 3 --slots 50 --seeds 0..2000 --resume".split(' ')).arg(&file);
     let search = search.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("it starts");
     let next = || serde_json::from_slice::<serde_json::Value>(&std::fs::read(&file).ok()?).ok()?["next"].as_u64();
     until("a round is saved", || next() > Some(0));
@@ -163,7 +163,7 @@ fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
     let dir = tempfile::tempdir().expect("a directory");
     let [file, out] = ["progress.json", "first.toml"].map(|name| dir.path().join(name).display().to_string());
     let flags = format!("--slots 60 --without lockout --keep-going --shrink 0 --json --out {out}");
-    let (one, part) = (chaos(&format!("{flags} --seeds 0..48")), format!("{flags} --progress {file} --seeds"));
+    let (one, part) = (chaos(&format!("{flags} --seeds 0..48")), format!("{flags} --resume {file} --seeds"));
     let [begun, continued, again] = ["0..16", "0..48", "0..48"].map(|seeds| chaos(&format!("{part} {seeds}")));
     let broken = |stdout: &str| serde_json::from_str::<serde_json::Value>(stdout).expect(stdout)["broken"].as_u64();
     assert!(Some(0) < broken(&begun.stdout) && broken(&begun.stdout) < broken(&one.stdout), "{}", one.stdout);
@@ -174,8 +174,8 @@ fn a_search_that_is_continued_from_its_file_finds_what_one_run_finds() {
     let wrong = [
         (format!("{part} 0..32"), "has already reached seed 48"),
         (format!("{part} 1..64"), "tracks the progress of `--slots 60 --without lockout --seeds 0..`"),
-        (format!("--progress {file} --seeds 0..64"), "not `--seeds 0..`"),
-        (format!("--progress {out} --seeds 0..64"), "is not a search progress file"),
+        (format!("--resume {file} --seeds 0..64"), "not `--seeds 0..`"),
+        (format!("--resume {out} --seeds 0..64"), "is not a search progress file"),
     ];
     for (flags, why) in wrong {
         let refused = chaos(&flags);

@@ -7,8 +7,9 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_transaction::Transaction;
 use std::{process::Command, time::Duration};
-use sundog_net::client::{Client, Commitment, Preflight};
+use sundog_net::client::{Client, Preflight};
 use sundog_platform::kernel::process::{Signal, is_running, signal};
+use sundog_rpc::Commitment;
 use sundog_storage::files::{read_keypair, write_keypair};
 use sundog_types::transaction::encode_transaction;
 

@@ -96,7 +96,7 @@ fn explain_names_the_error_of_a_failed_a_rejected_and_a_dropped_transaction() {
     let failed = send(&payer, open.clone(), true);
     for part in [
         "failed in slot",
-        "error: instruction 1: Locked (7): Not yet\u{fffd}[2J",
+        "error: instruction 1: Locked (7): Not yet [2J",
         "1 vault: open   <-- failed here",
         "fee: 5000",
         " -> ",

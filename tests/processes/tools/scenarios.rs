@@ -45,12 +45,12 @@ fn every_scenario_has_a_mutant_that_fits_the_code() {
     let mutants: toml::Table = include_str!("../../mutants/mutants.toml").parse().expect("TOML");
     let mut guarded = Vec::new();
     for (name, mutant) in &mutants {
-        let code = std::fs::read_to_string(root.join(mutant["file"].as_str().expect("a path"))).expect(name);
-        assert_eq!(
-            code.matches(mutant["old"].as_str().expect("code")).count(),
-            1,
-            "mend `old` of {name} in mutants.toml"
-        );
+        let further_edits = mutant.get("also").and_then(toml::Value::as_array).into_iter().flatten();
+        for edit in further_edits.chain([mutant]) {
+            let code = std::fs::read_to_string(root.join(edit["file"].as_str().expect("a path"))).expect(name);
+            let matches = code.matches(edit["old"].as_str().expect("code")).count();
+            assert_eq!(matches, 1, "mend `old` of {name} in mutants.toml");
+        }
         guarded.extend(
             mutant.get("breaks").and_then(toml::Value::as_array).into_iter().flatten().map(toml::Value::as_str),
         );

@@ -59,14 +59,14 @@ fn the_full_checks_report_every_part_and_resume_with_those_that_failed() {
     assert_eq!([full(&["--resume"], "").0, full(&["nonsense"], "").0], [2, 2]);
 
     let (code, ran, said) = full(&[], "mutants");
-    assert_eq!((code, ran.lines().count()), (1, 14), "{said}");
+    assert_eq!((code, ran.lines().count()), (1, 13), "{said}");
     assert!(said.contains("\nmutants       FAILED") && said.contains("\nstranger      passed"), "{said}");
 
     let (code, ran, said) = full(&["--resume"], "");
     assert_eq!((code, ran.as_str()), (0, "build\nmutants\n"), "{said}");
     assert!(said.contains("\nmutants       passed") && said.contains("\nstranger      passed"), "{said}");
 
-    let (code, ran, said) = full(&["api"], "build");
+    let (code, ran, said) = full(&["deny"], "build");
     assert_eq!((code, ran.as_str()), (1, "build\n"), "{said}");
-    assert!(said.contains("\napi           not run"), "{said}");
+    assert!(said.contains("\ndeny          not run"), "{said}");
 }

@@ -15,6 +15,7 @@ use std::{
     time::Duration,
 };
 use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_storage::files::read_keypair;
 use sundog_types::Pubkey;
 use tokio_tungstenite::tungstenite::{self, Message as Text, WebSocket};
@@ -83,7 +84,7 @@ impl Node {
     /// Asserts that memory stayed within its bound, and that a client with a small request is answered.
     #[track_caller]
     fn is_well(&self, what: &str) {
-        assert!(self.client.slot("confirmed").is_ok(), "{what}: others are not answered");
+        assert!(self.client.ledger_slot(Commitment::Confirmed).is_ok(), "{what}: others are not answered");
         let peak = self.peak_mib();
         assert!(peak < PEAK_MIB_MAX, "{what}: {peak} MiB");
     }
@@ -143,7 +144,9 @@ fn unread_responses_take_bounded_memory_and_lock_no_client_out() {
 
     let silent: Vec<TcpStream> = (0..500).map(|_| TcpStream::connect(rpc).expect("connects")).collect();
     for _ in 0..10 {
-        Client::new(&format!("http://{rpc}")).slot("confirmed").expect("strangers who say nothing give way");
+        Client::new(&format!("http://{rpc}"))
+            .ledger_slot(Commitment::Confirmed)
+            .expect("strangers who say nothing give way");
     }
     drop(silent);
     node.is_well("500 silent connections");

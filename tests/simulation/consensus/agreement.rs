@@ -2,14 +2,14 @@
 
 use crate::support::{holds, identity, root, run_to_root, sample, three};
 use std::{collections::BTreeSet, time::Duration};
+use sundog_sim::{Network, World, WorldConfig};
 use sundog_types::{Epoch, Hash, Pubkey, Slot};
-use sundog_validator::sim::{Network, World, WorldConfig};
 
 /// The leaders of the blocks on a node's rooted chain.
 fn leaders_of_blocks(world: &World, host: usize) -> Vec<Pubkey> {
     let host = &world.hosts[host];
-    let leaders = &host.view.as_ref().expect("a view is published at the start").leaders;
-    let chain = host.rooted_chain(host.rooted.last().copied().unwrap_or_default());
+    let leaders = &host.observed.view.as_ref().expect("a view is published at the start").leaders;
+    let chain = host.rooted_chain(host.observed.rooted.last().copied().unwrap_or_default());
     chain.into_iter().filter_map(|slot| leaders.leader(slot)).collect()
 }
 
@@ -19,12 +19,12 @@ fn three_validators_root_forty_slots_of_one_chain_and_fill_nearly_all() {
     run_to_root(&mut world, 40);
     holds(&world);
     for slot in (1..=40).map(Slot::new) {
-        let blocks: BTreeSet<_> = world.hosts.iter().map(|h| h.blocks.get(&slot)).collect();
+        let blocks: BTreeSet<_> = world.hosts.iter().map(|h| h.observed.blocks.get(&slot)).collect();
         assert_eq!(blocks.len(), 1, "slot {slot} is the same on all nodes");
     }
     let filled = world.hosts[0].rooted_chain(root(&world, 0)).iter().filter(|slot| slot.get() <= 40).count();
     assert!(filled >= 38, "{filled} of 40 slots carry a block");
-    assert!(world.hosts.iter().all(|h| h.dead.is_empty()), "nobody lies here");
+    assert!(world.hosts.iter().all(|h| h.observed.dead.is_empty()), "nobody lies here");
 }
 
 #[test]
@@ -35,10 +35,10 @@ fn leadership_rotates_over_all_three_in_windows_of_four() {
     let led: BTreeSet<Pubkey> = made.iter().copied().collect();
     assert_eq!(led, (0..3).map(|host| identity(&world, host)).collect());
     for host in &world.hosts {
-        let seen: BTreeSet<Pubkey> = host.started.values().copied().collect();
+        let seen: BTreeSet<Pubkey> = host.observed.started.values().copied().collect();
         assert_eq!(seen, led, "every node sees everybody lead");
     }
-    let leaders = &world.hosts[0].view.as_ref().unwrap().leaders;
+    let leaders = &world.hosts[0].observed.view.as_ref().unwrap().leaders;
     for first in (0..100).step_by(4) {
         let window: BTreeSet<_> = (first..first + 4).map(|slot| leaders.leader(Slot::new(slot))).collect();
         assert_eq!(window.len(), 1, "slots {first} to {} have one leader", first + 3);
@@ -78,7 +78,7 @@ fn two_epoch_boundaries_are_crossed_and_each_epoch_has_its_own_schedule() {
     let mut world = World::new(config);
     run_to_root(&mut world, 264);
     holds(&world);
-    let view = world.hosts[2].view.clone().unwrap();
+    let view = world.hosts[2].observed.view.clone().unwrap();
     let schedule = |epoch: u64| -> Vec<Pubkey> {
         let schedule = view.leaders.schedule(Epoch::new(epoch)).expect("the schedule of an epoch that was entered");
         (0..128).map(|index| schedule.leader_at(index)).collect()
@@ -92,7 +92,7 @@ fn two_epoch_boundaries_are_crossed_and_each_epoch_has_its_own_schedule() {
     for slot in chain {
         let (epoch, index) = (slot.get() / 128, slot.get() % 128);
         let due = schedule(epoch)[usize::try_from(index).unwrap()];
-        assert_eq!(host.started.get(&slot), Some(&due), "slot {slot} is led as its epoch's schedule says");
+        assert_eq!(host.observed.started.get(&slot), Some(&due), "slot {slot} is led as its epoch's schedule says");
     }
     assert_eq!(view.finalized.epoch(), Epoch::new(2));
 }
@@ -101,7 +101,7 @@ fn two_epoch_boundaries_are_crossed_and_each_epoch_has_its_own_schedule() {
 fn votes_earn_credits_on_every_vote_account() {
     let mut world = three(6);
     let credits = |world: &World| -> Vec<u64> {
-        let bank = &world.hosts[1].view.as_ref().unwrap().finalized;
+        let bank = &world.hosts[1].observed.view.as_ref().unwrap().finalized;
         let last = |account: &sundog_runtime::VoteAccount| account.epoch_credits.last().map_or(0, |(_, now, _)| *now);
         bank.vote_accounts().iter().map(last).collect()
     };

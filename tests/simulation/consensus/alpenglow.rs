@@ -3,8 +3,11 @@
 use crate::support::{PATIENCE, identity, root, run_for, run_to_root};
 use solana_signer::Signer as _;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use sundog_faults::Order;
+use sundog_node::{Input, View};
 use sundog_runtime::Bank;
-use sundog_scenario::Scenario;
+use sundog_scenario::{Period, Scenario};
+use sundog_sim::{Setup, SimStage, World, WorldConfig, votor};
 use sundog_types::{
     Hash, Pubkey, Slot,
     alpenglow::{BlockRef, Message, Scheme, Signature, Vote},
@@ -12,16 +15,12 @@ use sundog_types::{
     payments,
     transaction::encode_transaction,
 };
-use sundog_validator::{
-    node::{Input, View},
-    sim::{Setup, SimStage, World, WorldConfig, faults::Order, votor},
-};
 
 const SOL: u64 = 1_000_000_000;
 
 fn start(config: WorldConfig) -> World {
     sundog_shell::log_to_stderr("off");
-    let mut world = World::with_setup(config, Setup::alpenglow(Scheme::StandIn));
+    let mut world = World::new(WorldConfig { setup: Setup::alpenglow(Scheme::StandIn), ..config });
     run_to_root(&mut world, 12);
     world
 }
@@ -31,7 +30,7 @@ fn usual(seed: u64) -> World {
 }
 
 fn view(world: &World, host: usize) -> &View {
-    world.hosts[host].view.as_ref().expect("it has run")
+    world.hosts[host].observed.view.as_ref().expect("it has run")
 }
 
 fn bank(world: &World) -> Arc<Bank> {
@@ -142,8 +141,8 @@ fn validators_that_got_the_losing_version_of_a_block_fetch_the_winner_by_id() {
                 [[step]]\ndo = 'equivocate 3 --to 2'\n[[step]]\nafter = '100 slots'\ndo = 'heal'";
     let scenario: Scenario = text.parse().expect("a scenario");
     let mut stage = SimStage::new(&scenario);
-    assert_eq!(stage.play(&scenario, &|_, _| {}).broken, None);
-    let replaced: usize = stage.world.hosts.iter().map(|host| host.lost.len()).sum();
+    assert_eq!(stage.play(&scenario, &|_, _| {}, Period::Scenario).broken, None);
+    let replaced: usize = stage.world.hosts.iter().map(|host| host.observed.lost.len()).sum();
     assert!(replaced > 0 && stage.world.rooted_everywhere().get() > 100, "{replaced} blocks were replaced");
 }
 
@@ -152,7 +151,7 @@ fn a_trickle_of_transactions_lands_when_a_tick_is_no_whole_number_of_microsecond
     let text = "title = 'load'\nslots = 20\n[cluster]\nslot-ms = 100\n[load]\nrate = 50\n[rules]\nprotocol = 'alpenglow'\n\
                 end = ['all accepted transfers land or expire']";
     let scenario: Scenario = text.parse().expect("a scenario");
-    assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None);
+    assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken, None);
 }
 
 #[test]
@@ -226,7 +225,10 @@ fn a_small_node_catches_up_with_one_that_finalizes_alone_and_votes_on_new_blocks
     world.start(1);
     let mut notarized = BTreeSet::new();
     assert!(world.run_until(PATIENCE, |world| {
-        let votes = world.hosts[1].node.iter().flat_map(|node| node.alpenglow().history().votes());
+        let votes = world.hosts[1]
+            .node
+            .iter()
+            .flat_map(|node| node.votor().expect("the chain uses Alpenglow").history().votes());
         notarized.extend(votes.filter(|vote| matches!(vote, Vote::Notarize(block) if block.slot > missed)));
         notarized.len() > 16
     }));
@@ -238,12 +240,15 @@ fn a_small_node_catches_up_with_one_that_finalizes_alone_and_votes_on_new_blocks
 fn followers_detect_the_duplicates_of_a_dominant_leader_and_finalize_its_version() {
     let mut world = start(WorldConfig { stakes: vec![900, 100, 0], slots_per_epoch: 512, ..WorldConfig::default() });
     act(&mut world, "equivocate 0 --to 1");
-    assert!(world.run_until(PATIENCE, |world| world.hosts[1].duplicates.len() >= 9));
+    assert!(world.run_until(PATIENCE, |world| world.hosts[1].observed.duplicates.len() >= 9));
     act(&mut world, "heal");
     finalizes_on(&mut world);
 
-    for slot in world.hosts[1].duplicates.keys() {
-        assert!(world.hosts.iter().all(|host| host.blocks.get(slot) == world.hosts[0].blocks.get(slot)), "{slot}");
+    for slot in world.hosts[1].observed.duplicates.keys() {
+        assert!(
+            world.hosts.iter().all(|host| host.observed.blocks.get(slot) == world.hosts[0].observed.blocks.get(slot)),
+            "{slot}"
+        );
     }
 }
 
@@ -253,7 +258,7 @@ fn a_node_does_not_root_a_finalized_block_for_which_it_has_another_bank_hash() {
     act(&mut world, "diverge 2");
     assert!(world.run_until(PATIENCE, |world| world.hosts[0].root() > world.hosts[2].root().saturating_add(24)));
 
-    let (slot, why) = world.hosts[2].dead.first_key_value().expect("it has rejected a block");
+    let (slot, why) = world.hosts[2].observed.dead.first_key_value().expect("it has rejected a block");
     assert!(why.contains("bank hash"), "{why}");
     assert!(world.hosts[2].root() < *slot && world.hosts[0].rooted_chain(world.hosts[0].root()).contains(slot));
 }
@@ -261,5 +266,5 @@ fn a_node_does_not_root_a_finalized_block_for_which_it_has_another_bank_hash() {
 #[test]
 fn a_chain_whose_genesis_is_inside_a_window_skips_no_slot() {
     let world = start(WorldConfig { first_slot: 5, ..WorldConfig::default() });
-    assert!((6..=12).all(|slot| world.hosts[0].parents[&Slot::new(slot)] == Slot::new(slot - 1)));
+    assert!((6..=12).all(|slot| world.hosts[0].observed.parents[&Slot::new(slot)] == Slot::new(slot - 1)));
 }

@@ -6,12 +6,12 @@ use sundog_light::{
     Certificate, Trust,
     prove::{self, Wanted},
 };
+use sundog_sim::{Setup, World, WorldConfig};
 use sundog_types::{Epoch, Hash, alpenglow::Scheme};
-use sundog_validator::sim::{Setup, World, WorldConfig};
 
 fn chain(seed: u64, stakes: &[u64]) -> Chain {
     let config = WorldConfig { seed, stakes: stakes.to_vec(), ..WorldConfig::default() };
-    Chain(World::with_setup(config, Setup::alpenglow(Scheme::Bls)))
+    Chain(World::new(WorldConfig { setup: Setup::alpenglow(Scheme::Bls), ..config }))
 }
 
 fn trust(chain: &Chain) -> Trust {

@@ -2,7 +2,7 @@
 //! say. tools/sim/README.md describes what the search shows and what it does not.
 
 use sundog_scenario::Without;
-use sundog_validator::sim::votes::{self, Liars, Violation, VotesConfig, VotesOutcome, checker::Standstill};
+use sundog_sim::votes::{self, ByzantineStake, Violation, VotesConfig, VotesOutcome, checker::HaltCause};
 
 /// The number of seeds within which the judge must notice a missing check.
 const SOON: u64 = 20;
@@ -27,7 +27,7 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
         assert_eq!(outcome.halted(), outcome.recovered_in.is_none(), "{outcome:?}");
         halted += u64::from(outcome.halted());
         assert!(outcome.slots >= 200 && outcome.stakes.len() >= 4);
-        assert_eq!(outcome.violation, None, "sundog sim --scenario chaos --seed {seed}");
+        assert_eq!(outcome.violation, None, "sundog sim --chaos --seed {seed}");
         let total: u64 = outcome.stakes.iter().sum();
         match outcome.lying {
             0 => none += 1,
@@ -47,7 +47,8 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
 
 /// The kinds of violations that are found when honest nodes skip a check.
 fn found_without(check: Without) -> Vec<Violation> {
-    let config = |seed| VotesConfig { seed, without: Some(check), liars: Some(Liars::None), ..VotesConfig::default() };
+    let config =
+        |seed| VotesConfig { seed, without: Some(check), liars: Some(ByzantineStake::None), ..VotesConfig::default() };
     (0..SOON).filter_map(|seed| votes::run(&config(seed)).violation).collect()
 }
 
@@ -141,7 +142,7 @@ fn no_node_throws_a_confirmed_fork_away_on_the_word_of_peers_in_seed_163236() {
 #[test]
 fn deep_votes_on_a_fork_that_was_left_bind_after_a_restart_in_seed_297493() {
     let outcome = outcome(297_493);
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Bound)));
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(HaltCause::Bound)));
 }
 
 /// The votes that settle a version of slot 18 reach nobody. Their voter restarts, and makes no block on its own.
@@ -170,7 +171,7 @@ fn a_chosen_version_is_fetched_although_newer_votes_chose_nothing_in_seed_624390
 
     let outcome = votes::play(&scenario).0;
     assert!(outcome.votes > 100, "without the fetch, the cluster halts early: {outcome:?}");
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(HaltCause::Versions)));
 }
 
 /// Node 0 lacks slot 13 when it crashes, and has a rival of slot 36 above that gap. It finds the gap again all the same.
@@ -197,14 +198,14 @@ fn the_cluster_recovers_in_seed_931176() {
 /// Agave's rules allow these: tools/sim/README.md explains why.
 #[test]
 fn the_invariant_checker_explains_a_halt_that_the_protocol_requires() {
-    let versions = [15, 4_122, 8_362, 9_668, 13_686, 22_737, 74_317, 968_467].map(|seed| (seed, Standstill::Versions));
-    let bound = [492, 6_076].map(|seed| (seed, Standstill::Bound));
+    let versions = [15, 4_122, 8_362, 9_668, 13_686, 22_737, 74_317, 968_467].map(|seed| (seed, HaltCause::Versions));
+    let bound = [492, 6_076].map(|seed| (seed, HaltCause::Bound));
     for (seed, why) in versions.into_iter().chain(bound) {
         let outcome = outcome(seed);
         assert_eq!((outcome.violation, outcome.late, outcome.standstill), (None, true, Some(why)), "seed {seed}");
     }
     let divided = votes::run(&VotesConfig { seed: 306, ..VotesConfig::default() });
-    assert_eq!((divided.violation, divided.standstill), (None, Some(Standstill::Divided)));
+    assert_eq!((divided.violation, divided.standstill), (None, Some(HaltCause::Divided)));
     assert_eq!(outcome(15).lying, 0, "only a block lied");
 }
 
@@ -212,7 +213,7 @@ fn the_invariant_checker_explains_a_halt_that_the_protocol_requires() {
 /// the one with more votes, the clusters would stand still for a reason that is not in the rules.
 #[test]
 fn seeds_1922_and_682_of_five_nodes_end_although_two_versions_have_52_percent_each() {
-    for (seed, nodes, why) in [(1_922, None, Standstill::Versions), (682, Some(5), Standstill::Divided)] {
+    for (seed, nodes, why) in [(1_922, None, HaltCause::Versions), (682, Some(5), HaltCause::Divided)] {
         let outcome = split(&VotesConfig { seed, nodes, ..VotesConfig::default() });
         assert!(outcome.lying * 4 > outcome.stakes.iter().sum(), "{outcome:?}");
         assert_eq!((outcome.violation, outcome.standstill), (None, Some(why)), "seed {seed}");
@@ -253,7 +254,7 @@ fn nodes_that_gave_up_on_a_duplicate_confirmed_block_recover() {
 #[test]
 fn voters_that_build_on_duplicates_which_the_other_cannot_replay_are_halted() {
     let outcome = outcome(18_063);
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Versions)));
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(HaltCause::Versions)));
 }
 
 /// Slot 76 is duplicate-confirmed by votes that name no block id, and is dead on node 1, which has the wrong version of
@@ -264,7 +265,7 @@ fn a_node_replaces_the_ancestors_of_a_confirmed_block_that_is_dead_in_seed_88816
     let mut scenario = votes::scenario(&VotesConfig { seed: 8_881_639, ..VotesConfig::default() });
     let outcome = votes::play(&scenario).0;
     assert_eq!(outcome.roots[1], outcome.roots[0], "{outcome:?}");
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Divided)));
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(HaltCause::Divided)));
 
     scenario.steps.retain(|step| step.at.is_some_and(|at| at.0 < 163));
     let outcome = votes::play(&scenario).0;
@@ -297,5 +298,5 @@ fn votes_for_a_dumped_block_count_again_when_it_returns_in_seed_1254() {
 fn a_lockout_holds_although_the_other_fork_has_versions_of_all_the_newer_votes() {
     let file = include_str!("../../fixtures/scenarios/locked-below-a-shared-slot.toml");
     let outcome = votes::play(&file.parse().expect("a scenario")).0;
-    assert_eq!((outcome.violation, outcome.standstill), (None, Some(Standstill::Bound)));
+    assert_eq!((outcome.violation, outcome.standstill), (None, Some(HaltCause::Bound)));
 }

@@ -2,7 +2,7 @@
 
 use crate::support::{Dice, finalized, holds, run_for, run_to_root};
 use std::time::Duration;
-use sundog_validator::sim::{Network, World, WorldConfig};
+use sundog_sim::{Network, World, WorldConfig};
 
 /// Eight power cuts at random moments of random nodes; with every other seed, the network loses a twentieth of the
 /// packets.

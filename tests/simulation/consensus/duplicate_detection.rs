@@ -6,12 +6,10 @@ use crate::support::{
     finalized, identity, oracle, root, run_for, run_to_root, three,
 };
 use std::{sync::Arc, time::Duration};
+use sundog_node::{Counters, Input};
+use sundog_sim::{SyncFault, World};
 use sundog_turbine::{Sender, Shredder};
 use sundog_types::{Hash, Slot, sign::Identity};
-use sundog_validator::{
-    node::{Counters, Input},
-    sim::{SyncFault, World},
-};
 
 /// Removes block ids from all votes from here on, so that no chosen block can be traced back.
 fn tell_no_block_ids(world: &mut World) {
@@ -21,7 +19,7 @@ fn tell_no_block_ids(world: &mut World) {
 }
 
 fn counters(world: &World, host: usize) -> Arc<Counters> {
-    Arc::clone(&world.hosts[host].view.as_ref().expect("it runs").counters)
+    Arc::clone(&world.hosts[host].observed.view.as_ref().expect("it runs").counters)
 }
 
 #[test]
@@ -33,7 +31,10 @@ fn recent_votes_without_block_ids_reveal_the_losing_duplicate() {
         world.heal();
         all_go_on(&mut world, &[slot]);
         for loser in LOSERS {
-            assert!(world.hosts[loser].lost.contains_key(&slot), "seed {seed}: node {loser} threw its version away");
+            assert!(
+                world.hosts[loser].observed.lost.contains_key(&slot),
+                "seed {seed}: node {loser} threw its version away"
+            );
         }
     }
 }
@@ -48,7 +49,10 @@ fn ancestor_hashes_reveal_the_losing_duplicate_once_the_votes_are_gone() {
         all_go_on(&mut world, &[slot]);
         for loser in LOSERS {
             let counted = counters(&world, loser);
-            assert!(world.hosts[loser].lost.contains_key(&slot), "seed {seed}: node {loser} threw its version away");
+            assert!(
+                world.hosts[loser].observed.lost.contains_key(&slot),
+                "seed {seed}: node {loser} threw its version away"
+            );
             assert!(counted.lost_by_ancestors > 0, "seed {seed}: node {loser}: {:?}", world.outcome());
         }
     }
@@ -63,10 +67,10 @@ fn mixed(seed: u64, with: fn(&mut World), (parent, set): (u64, usize)) -> (World
     let mut world = three(seed);
     with(&mut world);
     for server in [0, 1] {
-        world.hosts[server].sync_fault = Some(SyncFault::Silent);
+        world.hosts[server].faults.sync_fault = Some(SyncFault::Silent);
     }
     run_to_root(&mut world, 4);
-    let view = world.hosts[0].view.clone().expect("it runs");
+    let view = world.hosts[0].observed.view.clone().expect("it runs");
     let (from, leader) = (view.clock_slot.get(), identity(&world, 0));
     let leads = |slot: &u64| view.leaders.leader(Slot::new(*slot)) == Some(leader);
     let slot = Slot::new((from + 2..from + 4_000).find(leads).expect("it leads some time"));
@@ -81,7 +85,8 @@ fn mixed(seed: u64, with: fn(&mut World), (parent, set): (u64, usize)) -> (World
     // The victim gets the block by repair alone, without code shreds. The others vote before they hear that there are
     // two versions; otherwise they would vote for neither.
     world.part(&[&[0, 1]]);
-    let voted = world.run_until(PATIENCE, |world| (0..2).all(|host| world.hosts[host].voted.last() >= Some(&slot)));
+    let voted =
+        world.run_until(PATIENCE, |world| (0..2).all(|host| world.hosts[host].observed.voted.last() >= Some(&slot)));
     assert!(voted, "seed {seed}: the others vote for {slot}");
     world.heal();
     (world, slot)
@@ -94,8 +99,12 @@ fn gets_the_whole(mut world: World, slot: Slot) {
     let done = world.run_until(PATIENCE, |world| world.rooted_everywhere() >= target);
     assert!(done, "seed {seed}: {slot}: {:?}", world.outcome());
     assert!(world.hosts[0].rooted_chain(root(&world, 0)).contains(&slot), "seed {seed}: the others built on it");
-    assert_eq!(world.hosts[VICTIM].blocks.get(&slot), world.hosts[0].blocks.get(&slot), "seed {seed}");
-    assert!(world.hosts[VICTIM].duplicates.contains_key(&slot), "seed {seed}: it knows of the lie");
+    assert_eq!(
+        world.hosts[VICTIM].observed.blocks.get(&slot),
+        world.hosts[0].observed.blocks.get(&slot),
+        "seed {seed}"
+    );
+    assert!(world.hosts[VICTIM].observed.duplicates.contains_key(&slot), "seed {seed}: it knows of the lie");
     assert_eq!(world.outcome().conflict, None, "seed {seed}");
     oracle::lockouts_kept(&world);
 }
@@ -137,9 +146,9 @@ fn bulk_sync_brings_the_winning_duplicate_to_nodes_that_return_late() {
             let target = finalized(&world, WINNERS[0]);
             let arrived = world.run_until(PATIENCE, |world| root(world, loser).get() > target);
             assert!(arrived, "seed {seed}: node {loser}: {:?}", world.outcome());
-            let view = world.hosts[loser].view.as_ref().expect("it runs");
+            let view = world.hosts[loser].observed.view.as_ref().expect("it runs");
             assert!(view.sync.blocks_released > 0, "seed {seed}: node {loser} fetched blocks in bulk");
-            let why = &world.hosts[loser].duplicates[&slot];
+            let why = &world.hosts[loser].observed.duplicates[&slot];
             assert!(why.contains("finalized a different version"), "seed {seed}: node {loser}: {why}");
         }
         all_go_on(&mut world, &[slot]);

@@ -22,12 +22,12 @@ use std::{
     time::Duration,
 };
 use sundog_runtime::Bank;
+use sundog_sim::{Network, World, WorldConfig};
 use sundog_types::{
     Epoch, Pubkey, Slot,
     schedule::LeaderSchedule,
     stakes::{EpochStakes, VoteStake},
 };
-use sundog_validator::sim::{Network, World, WorldConfig};
 
 const EPOCH: u64 = 128;
 const SOL: u64 = 1_000_000_000;
@@ -47,12 +47,12 @@ fn world(seed: u64, stakes: &[u64]) -> World {
 
 /// The newest bank that a node finalized.
 fn bank(world: &World, host: usize) -> &Arc<Bank> {
-    &world.hosts[host].view.as_ref().expect("it runs").finalized
+    &world.hosts[host].observed.view.as_ref().expect("it runs").finalized
 }
 
 /// Signs the instructions of a wallet and submits them to node 0; the first signer pays.
 fn submit(world: &mut World, signers: &[&Keypair], instructions: &[Instruction]) {
-    let blockhash = world.hosts[0].view.as_ref().expect("it runs").confirmed.last_blockhash();
+    let blockhash = world.hosts[0].observed.view.as_ref().expect("it runs").confirmed.last_blockhash();
     let message = Message::new_with_blockhash(instructions, Some(&signers[0].pubkey()), &blockhash);
     let sign = |key: &Pubkey| {
         let signer = signers.iter().find(|signer| signer.pubkey() == *key).expect("who must sign is there");
@@ -101,7 +101,7 @@ fn knows(world: &World, (host, epoch): (usize, u64), weights: &Weights) -> usize
     if let Some(stakes) = &stakes {
         assert_eq!(**stakes, expected, "node {host}, epoch {epoch}");
     }
-    let schedule = world.hosts[host].view.as_ref().expect("it runs").leaders.schedule(epoch).cloned();
+    let schedule = world.hosts[host].observed.view.as_ref().expect("it runs").leaders.schedule(epoch).cloned();
     if let Some(schedule) = &schedule {
         assert_eq!(**schedule, LeaderSchedule::new(epoch, EPOCH, &expected), "node {host}, epoch {epoch}");
     }
@@ -127,7 +127,7 @@ impl<'a> Scales<'a> {
         }
         let voters: Vec<String> = world.hosts.iter().map(|host| host.vote.pubkey().to_string()).collect();
         for host in world.hosts.iter().filter(|host| host.node.is_some()) {
-            for block in host.view.iter().flat_map(|view| view.forks().blocks) {
+            for block in host.observed.view.iter().flat_map(|view| view.forks().blocks) {
                 let epoch = block.slot / EPOCH;
                 let voted = (0..voters.len()).filter(|host| block.voters.contains(&voters[*host]));
                 let voted: Vec<usize> = voted.collect();
@@ -156,9 +156,9 @@ fn chain_is_the_schedules(world: &World, weights: &Weights) {
         let epoch = slot.get() / EPOCH;
         let schedule = LeaderSchedule::new(Epoch::new(epoch), EPOCH, &epoch_stakes(world, &weights[epoch as usize]));
         for (number, host) in world.hosts.iter().enumerate() {
-            let hash = host.blocks.get(&slot);
-            assert!(hash.is_none() || hash == world.hosts[0].blocks.get(&slot), "node {number}, slot {slot}");
-            let leader = host.started.get(&slot);
+            let hash = host.observed.blocks.get(&slot);
+            assert!(hash.is_none() || hash == world.hosts[0].observed.blocks.get(&slot), "node {number}, slot {slot}");
+            let leader = host.observed.started.get(&slot);
             let right = leader.is_none_or(|leader| *leader == schedule.leader_at(slot.get() % EPOCH));
             assert!(right, "node {number}, slot {slot}: {leader:?}");
         }
@@ -297,23 +297,23 @@ fn a_validator_leads_and_counts_only_while_it_has_stake() {
 
     scales.run(&mut world, |world| world.rooted_everywhere().get() >= 2 * EPOCH + 16);
     assert_eq!(missing(&world, 8), [0; 0], "the borders cost no slot");
-    let leader = |slot: u64| world.hosts[0].started[&Slot::new(slot)];
+    let leader = |slot: u64| world.hosts[0].observed.started[&Slot::new(slot)];
     assert_ne!(leader(2 * EPOCH - 1), leader(2 * EPOCH), "a window ends with its epoch, and another's begins");
     let slots = |host: usize| {
-        let (started, me) = (&world.hosts[0].started, identity(&world, host));
+        let (started, me) = (&world.hosts[0].observed.started, identity(&world, host));
         started.iter().filter(|(_, leader)| **leader == me).map(|(slot, _)| slot.get()).collect::<Vec<_>>()
     };
     assert!(slots(2).last() >= Some(&EPOCH) && slots(2).last() < Some(&(2 * EPOCH)), "{:?}", slots(2));
     assert!(slots(3).first() >= Some(&(2 * EPOCH)), "{:?}", slots(3));
-    assert!(world.hosts[2].voted.last().expect("it voted").get() < 2 * EPOCH, "it has nothing to vote with");
-    assert!(world.hosts[3].voted.first() >= Some(&Slot::new(EPOCH)), "it votes once its stake is active");
+    assert!(world.hosts[2].observed.voted.last().expect("it voted").get() < 2 * EPOCH, "it has nothing to vote with");
+    assert!(world.hosts[3].observed.voted.first() >= Some(&Slot::new(EPOCH)), "it votes once its stake is active");
 
     // A node without stake is not missed.
     world.kill(2);
     let from = finalized(&world, 0);
     scales.run(&mut world, |world| finalized(world, 0) >= from + 40);
     assert_eq!(missing(&world, 8), [0; 0], "nobody waits for node 2, and node 3 takes all its turns");
-    assert!(world.hosts[0].started.values().any(|leader| *leader == identity(&world, 3)), "it has some");
+    assert!(world.hosts[0].observed.started.values().any(|leader| *leader == identity(&world, 3)), "it has some");
     // Node 0 has 66 percent, so it needs node 3; node 2 does not help it.
     world.start(2);
     world.kill(1);

@@ -1,7 +1,7 @@
 //! Safety by search on whole nodes. `chaos` runs consensus alone; this adds banks, shreds, repair, gossip and disks,
 //! under the same judge.
 
-use sundog_validator::sim::chaos::{self, ChaosConfig, ChaosOutcome};
+use sundog_sim::chaos::{self, ChaosConfig, ChaosOutcome};
 
 /// Asserts that no rule is broken in any of these seeds, and that after the faults all nodes have a new root within 64
 /// slots after the longest lockout that still keeps some apart, and never later than after 640 slots. With leaders that
@@ -12,7 +12,7 @@ fn rules_hold(seeds: std::ops::Range<u64>) {
         let outcome = chaos::run(&ChaosConfig { seed, ..ChaosConfig::default() });
         // Time goes on without blocks while too many nodes are down.
         assert!(outcome.slots >= 64 && outcome.stakes.len() >= 4, "{outcome:?}");
-        assert_eq!(outcome.violation, None, "sundog sim --scenario chaos --whole --seed {seed}");
+        assert_eq!(outcome.violation, None, "sundog sim --chaos --whole --seed {seed}");
         let (took, allowed) = (outcome.recovered_in, outcome.allowed);
         assert!(!outcome.late && took.is_some() && took <= allowed.map(|most| most.min(640)), "{outcome:?}");
     }

@@ -15,6 +15,7 @@ use sundog_light::{
     wire,
 };
 use sundog_runtime::Bank;
+use sundog_sim::{World, WorldConfig};
 use sundog_types::{
     Epoch, Hash, Pubkey, Signature, Slot,
     header::Header,
@@ -22,7 +23,6 @@ use sundog_types::{
     transaction::{decode_whole_transaction, encode_transaction},
     vote::{VoteOnWire, parse_vote, tower_sync_transaction},
 };
-use sundog_validator::sim::{World, WorldConfig};
 
 const PAYEE: Pubkey = Pubkey::new_from_array([9; 32]);
 const SOL: u64 = 1_000_000_000;

@@ -3,8 +3,8 @@
 
 use crate::support::{PATIENCE, agrees_after, clock, finalized, holds, identity, root, run_for, run_to_root, sample};
 use std::time::Duration;
+use sundog_sim::{World, WorldConfig};
 use sundog_types::Slot;
-use sundog_validator::sim::{World, WorldConfig};
 
 /// Validators with these stakes and slots of a tenth of a second.
 fn cluster(seed: u64, stakes: &[u64]) -> World {
@@ -27,10 +27,10 @@ fn blocks_continue_unfinalized_in_bounded_memory_without_a_third_of_the_stake() 
     let slot = world.config.slot;
     run_for(&mut world, slot * 20);
     let stopped: Vec<u64> = (0..3).map(|host| finalized(&world, host)).collect();
-    let blocks = world.hosts[0].blocks.len();
+    let blocks = world.hosts[0].observed.blocks.len();
     run_for(&mut world, slot * 300);
     assert_eq!(stopped, (0..3).map(|host| finalized(&world, host)).collect::<Vec<_>>(), "65 percent finalize nothing");
-    let made = world.hosts[0].blocks.len() - blocks;
+    let made = world.hosts[0].observed.blocks.len() - blocks;
     assert!(made >= 100, "{made} blocks in 300 slots, a third of which have no leader");
     for host in 0..3 {
         let forks = world.hosts[host].node.as_ref().expect("it runs").slots();
@@ -45,7 +45,7 @@ fn blocks_continue_unfinalized_in_bounded_memory_without_a_third_of_the_stake() 
 fn when_every_leader_of_a_window_is_dead_the_next_one_builds_across_it() {
     let mut world = cluster(311, &[500, 500, 500, 500]);
     run_to_root(&mut world, 12);
-    let view = world.hosts[0].view.clone().expect("a view");
+    let view = world.hosts[0].observed.view.clone().expect("a view");
     let window = (view.clock_slot.get() / 4 + 2) * 4;
     let leader = view.leaders.leader(Slot::new(window)).expect("the schedule is known");
     let dead = (0..4).find(|host| identity(&world, *host) == leader).expect("one of them");
@@ -67,7 +67,7 @@ fn the_cluster_recovers_from_dead_leaders_in_three_windows_in_a_row() {
     for seed in sample(1, [312, 313]) {
         let mut world = cluster(seed, &[400, 400, 400, 400, 400]);
         run_to_root(&mut world, 12);
-        let view = world.hosts[0].view.clone().expect("a view");
+        let view = world.hosts[0].observed.view.clone().expect("a view");
         let first = (view.clock_slot.get() / 4 + 2) * 4;
         let leaders: Vec<_> = (0..3).filter_map(|window| view.leaders.leader(Slot::new(first + window * 4))).collect();
         let dead: Vec<usize> = (0..5).filter(|host| leaders.contains(&identity(&world, *host))).collect();
@@ -107,10 +107,10 @@ fn a_leader_whose_proof_of_history_runs_a_tenth_fast_fills_its_slots_and_no_othe
     let chain = world.hosts[0].rooted_chain(root(&world, 0));
     let filled = chain.iter().filter(|slot| slot.get() <= 80).count();
     assert!(filled >= 74, "{filled} of 80 slots carry a block");
-    let view = world.hosts[0].view.clone().expect("a view");
+    let view = world.hosts[0].observed.view.clone().expect("a view");
     let fast = identity(&world, 1);
     let own = chain.iter().filter(|slot| view.leaders.leader(**slot) == Some(fast)).count();
-    assert!(own > 0 && world.hosts.iter().all(|host| host.dead.is_empty()), "its blocks are good");
+    assert!(own > 0 && world.hosts.iter().all(|host| host.observed.dead.is_empty()), "its blocks are good");
     world.poh_rate(1, 100);
     agrees_after(&mut world);
 }
@@ -128,9 +128,9 @@ fn a_third_far_ahead_on_another_fork_does_not_stop_locked_out_validators() {
     run_for(&mut world, slot * 24);
     [1, 2].into_iter().for_each(|host| world.kill(host));
     run_for(&mut world, slot * 120);
-    let ahead = world.hosts[0].voted.last().copied().unwrap_or_default();
+    let ahead = world.hosts[0].observed.voted.last().copied().unwrap_or_default();
     // Both voted for it. Of the blocks after it, each may have known some that the other did not.
-    let bound = world.hosts[1].voted.iter().rev().find(|slot| world.hosts[2].voted.contains(slot));
+    let bound = world.hosts[1].observed.voted.iter().rev().find(|slot| world.hosts[2].observed.voted.contains(slot));
     let bound = bound.copied().unwrap_or_default();
     assert!(ahead.get() > bound.get() + 40, "one voted for {ahead}, the others for {bound}");
     assert!(!world.hosts[0].rooted_chain(ahead).contains(&bound), "on another fork");

@@ -7,8 +7,8 @@ use crate::support::{
     run_for,
 };
 use std::time::Duration;
+use sundog_sim::World;
 use sundog_types::Slot;
-use sundog_validator::sim::World;
 
 /// A world in which the leader made two versions, and neither part has heard of the other's version; and the slot.
 fn forked(seed: u64) -> (World, Slot) {
@@ -19,7 +19,10 @@ fn forked(seed: u64) -> (World, Slot) {
 /// old one.
 fn told_before_frozen_anew(world: &World) {
     let seed = world.config.seed;
-    assert!(world.hosts.iter().all(|host| host.refrozen.is_empty()), "seed {seed}: what is thrown away is told");
+    assert!(
+        world.hosts.iter().all(|host| host.observed.refrozen.is_empty()),
+        "seed {seed}: what is thrown away is told"
+    );
 }
 
 #[test]
@@ -32,10 +35,16 @@ fn a_minority_and_the_equivocating_leader_replace_the_losing_duplicate() {
         all_go_on(&mut world, &[slot]);
         told_before_frozen_anew(&world);
         for loser in LOSERS {
-            assert!(world.hosts[loser].lost.contains_key(&slot), "seed {seed}: node {loser} threw its version away");
+            assert!(
+                world.hosts[loser].observed.lost.contains_key(&slot),
+                "seed {seed}: node {loser} threw its version away"
+            );
         }
         for winner in WINNERS {
-            assert!(world.hosts[winner].lost.is_empty(), "seed {seed}: node {winner} had nothing to throw away");
+            assert!(
+                world.hosts[winner].observed.lost.is_empty(),
+                "seed {seed}: node {winner} had nothing to throw away"
+            );
         }
     }
 }
@@ -70,7 +79,7 @@ fn a_crash_during_the_replacement_leaves_nothing_of_the_losing_duplicate() {
         run_for(&mut world, Duration::from_secs(1));
         world.heal();
         for loser in LOSERS {
-            let lost = world.run_until(PATIENCE, |world| world.hosts[loser].lost.contains_key(&slot));
+            let lost = world.run_until(PATIENCE, |world| world.hosts[loser].observed.lost.contains_key(&slot));
             assert!(lost, "seed {seed}: node {loser} throws its version away");
             world.kill(loser);
             world.start(loser);
@@ -90,7 +99,8 @@ fn consecutive_losing_duplicates_are_each_replaced() {
             run_for(&mut world, Duration::from_secs(1));
             world.heal();
             let last = slots[slots.len() - 1];
-            let replaced = |world: &World| LOSERS.into_iter().all(|loser| world.hosts[loser].lost.contains_key(&last));
+            let replaced =
+                |world: &World| LOSERS.into_iter().all(|loser| world.hosts[loser].observed.lost.contains_key(&last));
             let done = world.run_until(PATIENCE, replaced);
             assert!(done, "seed {seed}: {last} is thrown away: {}", standing(&world, last));
             slots.push(run_to_lie(&mut world, last.next()));

@@ -12,10 +12,14 @@ use solana_system_interface::instruction as system;
 use solana_transaction::{Instruction, versioned::VersionedTransaction};
 use std::{collections::BTreeSet, time::Duration};
 use sundog_faults::Fault;
-use sundog_types::{Hash, Pubkey, Slot};
-use sundog_validator::{
+use sundog_node::Input;
+use sundog_sim::{Network, World, WorldConfig};
+use sundog_turbine::{Sender, Shredder};
+use sundog_types::{
+    HardForks, Hash, Pubkey, Slot,
+    entry::{Entry, encode_batch},
     payments,
-    sim::{self, Network, World, WorldConfig},
+    sign::Identity,
 };
 
 /// Validators with these stakes and slots of a tenth of a second.
@@ -30,14 +34,36 @@ fn two_versions(world: &mut World) -> Slot {
     byzantine::one_block(world, 0, Fault::Equivocate { to: vec![2] }, Slot::new(8))
 }
 
-/// Node 0 makes a version of a block for each other node. `equivocate` makes only two, so this takes the simulator's
-/// own fault.
+/// Node 0 makes a version of a block for each other node.
 fn three_versions(world: &mut World) -> Slot {
-    world.hosts[0].fault = Some((sim::Fault::TwoVersions, Slot::new(8)));
-    world.hosts[0].versions = vec![0, 0, 1, 2];
-    let lied = world.run_until(PATIENCE, |world| world.hosts[0].lied_in().is_some());
-    assert!(lied, "the liar leads some time");
-    world.hosts[0].lied_in().expect("it lied")
+    byzantine::one_block_with(world, 0, Fault::Equivocate { to: vec![2] }, Slot::new(8), send_empty_version)
+}
+
+/// Gives node 3 a version of node 0's current block that holds only ticks, before any other version reaches it.
+fn send_empty_version(world: &mut World) {
+    let leader = &world.hosts[0];
+    let slot = *leader.byzantine_slots().last().expect("it equivocates");
+    let slots = leader.node.as_ref().expect("it runs").slots();
+    let parent_slot = *leader.observed.blocks.range(..slot).next_back().expect("it has a block").0;
+    let parent = slots.get(parent_slot).expect("it is frozen");
+
+    let num_hashes = world.genesis.poh_config.hashes_per_tick.expect("the chain hashes");
+    let mut hash = parent.bank.last_blockhash();
+    let mut ticks = Vec::new();
+    for _ in 0..(slot.get() - parent_slot.get()) * world.genesis.ticks_per_slot {
+        hash = sundog_poh::next_hash(hash, &Entry { num_hashes, hash, transactions: Vec::new() });
+        ticks.push(Entry { num_hashes, hash, transactions: Vec::new() });
+    }
+
+    let version = HardForks::default().shred_version(&world.genesis.hash());
+    let mut shredder =
+        Shredder::new(slot, parent_slot, version, parent.block_id.expect("it is whole")).expect("a child");
+    let signer = Identity::new(leader.identity.insecure_clone());
+    let sets = shredder.shred(&encode_batch(&ticks), 63, true, &signer).expect("it fits");
+    let from = Sender::Peer(identity(world, 0));
+    for shred in sets.iter().flat_map(|set| &set.data) {
+        world.deliver(3, Duration::ZERO, Input::Shred { from, bytes: shred.payload().clone() });
+    }
 }
 
 /// Asserts that the roots of honest nodes do not conflict, and that exactly the slots in `forked` were signed twice.
@@ -65,7 +91,7 @@ fn outage_2020_12_duplicate_blocks_are_proven_and_the_root_advances() {
         holds_but_for(&world, &BTreeSet::from([slot]));
         let accusers: BTreeSet<_> = world.wire.accusations.iter().flatten().map(|(_, from, _)| *from).collect();
         for honest in 1..stakes.len() {
-            let reported: Vec<_> = world.hosts[honest].duplicates.keys().collect();
+            let reported: Vec<_> = world.hosts[honest].observed.duplicates.keys().collect();
             assert_eq!(reported, [&slot], "seed {seed}: node {honest} reports the slot");
             assert!(accusers.contains(&identity(&world, honest)), "seed {seed}: node {honest} publishes its proof");
         }
@@ -93,11 +119,12 @@ fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
             world.cut_one_way(3, honest);
         }
         let slot = byzantine::one_block(&mut world, 0, Fault::Equivocate { to: vec![3] }, from);
-        let deceived = world.run_until(Duration::from_secs(1), |world| world.hosts[3].blocks.contains_key(&slot));
+        let deceived =
+            world.run_until(Duration::from_secs(1), |world| world.hosts[3].observed.blocks.contains_key(&slot));
         assert!(deceived, "node 3 executes the version of slot {slot} that it got");
         // It may have learnt from the liar already that its version lost.
-        let executed = world.hosts[3].lost.get(&slot).or_else(|| world.hosts[3].blocks.get(&slot));
-        assert_ne!(executed, world.hosts[0].blocks.get(&slot), "it is another");
+        let executed = world.hosts[3].observed.lost.get(&slot).or_else(|| world.hosts[3].observed.blocks.get(&slot));
+        assert_ne!(executed, world.hosts[0].observed.blocks.get(&slot), "it is another");
         forked.insert(slot);
         // The others vote before they hear that there are two versions; otherwise neither version would get votes.
         run_for(&mut world, Duration::from_millis(500));
@@ -113,10 +140,14 @@ fn outage_2022_09_a_node_replaces_the_duplicate_that_it_voted_for() {
             skipped += 1;
             continue;
         }
-        let lost = world.hosts[3].lost.get(&slot);
-        voted += usize::from(world.hosts[3].votes.iter().any(|vote| Some(&vote.hash) == lost));
+        let lost = world.hosts[3].observed.lost.get(&slot);
+        voted += usize::from(world.hosts[3].observed.votes.iter().any(|vote| Some(&vote.hash) == lost));
         assert!(lost.is_some(), "node 3 threw its version of slot {slot} away");
-        assert_eq!(world.hosts[3].blocks.get(&slot), world.hosts[0].blocks.get(&slot), "it has what the others have");
+        assert_eq!(
+            world.hosts[3].observed.blocks.get(&slot),
+            world.hosts[0].observed.blocks.get(&slot),
+            "it has what the others have"
+        );
     }
     assert!(voted > 0, "node 3 voted for a version that lost");
 }
@@ -130,7 +161,7 @@ fn signed(signers: &[&Keypair], instructions: &[Instruction], blockhash: Hash) -
 
 /// The value of a nonce and the balance of a payer, in a node's newest finalized bank.
 fn nonce_and_balance(world: &World, host: usize, nonce: &Pubkey, payer: &Pubkey) -> Option<(Hash, u64)> {
-    let bank = &world.hosts[host].view.as_ref()?.finalized;
+    let bank = &world.hosts[host].observed.view.as_ref()?.finalized;
     let account = bank.account(nonce)?;
     let value = account.data().get(40..72)?;
     Some((Hash::new_from_array(value.try_into().expect("32 bytes")), bank.balance(payer)))
@@ -146,7 +177,7 @@ fn outage_2022_06_a_failed_nonce_transaction_executes_once() {
     run_to_root(&mut world, 4);
     let (faucet, payer) = (World::faucet(421), Keypair::new_from_array([21; 32]));
     let nonce = Keypair::new_from_array([22; 32]);
-    let blockhash = |world: &World| world.hosts[0].view.as_ref().expect("a view").confirmed.last_blockhash();
+    let blockhash = |world: &World| world.hosts[0].observed.view.as_ref().expect("a view").confirmed.last_blockhash();
     let fund = bincode::serialize(&payments::transfer(&faucet, &payer.pubkey(), 5_000_000_000, blockhash(&world)));
     world.submit(0, vec![fund.expect("it serialises").into()]);
     run_for(&mut world, Duration::from_secs(1));
@@ -180,7 +211,7 @@ fn outage_2022_06_a_failed_nonce_transaction_executes_once() {
     assert_ne!(advanced, value, "the failed transaction has advanced the nonce");
     assert_eq!(before - after, 5_000, "and has paid its fee once");
     for slot in (1..=target).map(Slot::new) {
-        let hashes: BTreeSet<_> = world.hosts.iter().filter_map(|host| host.blocks.get(&slot)).collect();
+        let hashes: BTreeSet<_> = world.hosts.iter().filter_map(|host| host.observed.blocks.get(&slot)).collect();
         assert!(hashes.len() <= 1, "slot {slot} has one hash on all nodes");
     }
     agrees_after(&mut world);

@@ -6,7 +6,7 @@
 
 use crate::support::{agrees_after, finalized, holds, run_for, run_to_root, sample};
 use std::time::Duration;
-use sundog_validator::sim::{World, WorldConfig};
+use sundog_sim::{World, WorldConfig};
 
 /// Validators with these stakes.
 fn cluster(seed: u64, stakes: &[u64]) -> World {

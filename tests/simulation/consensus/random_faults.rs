@@ -4,7 +4,7 @@
 
 use crate::support::{Dice, agrees_after, holds, run_for, run_to_root};
 use std::time::Duration;
-use sundog_validator::sim::{Network, World, WorldConfig};
+use sundog_sim::{Network, World, WorldConfig};
 
 /// Applies a random fault to a cluster.
 fn strike(world: &mut World, dice: &mut Dice) {

@@ -5,13 +5,13 @@
 //! are over.
 
 use crate::support::{PATIENCE, finalized, holds, identity, oracle, root, run_to_root, three};
+use sundog_sim::World;
 use sundog_tower::SavedTower;
 use sundog_types::sign::Identity;
-use sundog_validator::sim::World;
 
 /// The last slot that a node voted for.
 fn last_vote(world: &World, host: usize) -> u64 {
-    world.hosts[host].voted.last().expect("it voted").get()
+    world.hosts[host].observed.voted.last().expect("it voted").get()
 }
 
 /// Runs until the others have finalized `slots` slots more.
@@ -23,7 +23,7 @@ fn others_go_on(world: &mut World, slots: u64) {
 
 /// How often a node refused to vote for this reason since its last start.
 fn refused(world: &World, host: usize, why: &str) -> u64 {
-    let view = world.hosts[host].view.as_ref().expect("it runs");
+    let view = world.hosts[host].observed.view.as_ref().expect("it runs");
     view.counters.abstained.get(why).copied().unwrap_or_default()
 }
 
@@ -33,7 +33,7 @@ fn back_with(world: &mut World, file: impl FnOnce(Option<Vec<u8>>) -> Option<Vec
     let tower = world.hosts[2].tower.take();
     world.hosts[2].tower = file(tower);
     world.start(2);
-    world.hosts[2].voted.len()
+    world.hosts[2].observed.voted.len()
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_node_without_its_tower_file_follows_and_refuses_to_vote() {
     run_to_root(&mut world, 20);
     let votes = back_with(&mut world, |_| None);
     others_go_on(&mut world, 270);
-    assert_eq!(world.hosts[2].voted.len(), votes, "not one vote, whatever has run out");
+    assert_eq!(world.hosts[2].observed.voted.len(), votes, "not one vote, whatever has run out");
     assert!(refused(&world, 2, "forgotten") > 0);
     let root = root(&world, 2).get();
     assert!(root + 40 > finalized(&world, 0), "it follows: {root}");
@@ -57,9 +57,9 @@ fn a_node_without_tower_and_ledger_refuses_to_vote_once_it_sees_its_old_votes() 
     world.hosts[2].tower = None;
     world.hosts[2].store = std::sync::Arc::default();
     world.start(2);
-    let votes = world.hosts[2].voted.len();
+    let votes = world.hosts[2].observed.voted.len();
     others_go_on(&mut world, 100);
-    assert_eq!(world.hosts[2].voted.len(), votes);
+    assert_eq!(world.hosts[2].observed.voted.len(), votes);
     assert_eq!(world.outcome().conflict, None);
     oracle::lockouts_kept(&world);
 }
@@ -71,13 +71,13 @@ fn a_node_that_refetches_its_ledger_keeps_the_lockouts_of_its_tower() {
         let mut world = three(seed);
         run_to_root(&mut world, 60);
         let promised = last_vote(&world, 2);
-        let votes = world.hosts[2].voted.len();
+        let votes = world.hosts[2].observed.voted.len();
         world.kill(2);
         world.hosts[2].store = std::sync::Arc::default();
         world.start(2);
-        let voted = world.run_until(PATIENCE, |world| world.hosts[2].voted.len() > votes + 40);
+        let voted = world.run_until(PATIENCE, |world| world.hosts[2].observed.voted.len() > votes + 40);
         assert!(voted, "seed {seed}: it votes again: {:?}", world.outcome());
-        assert!(world.hosts[2].voted[votes].get() > promised, "seed {seed}");
+        assert!(world.hosts[2].observed.voted[votes].get() > promised, "seed {seed}");
         run_to_root(&mut world, promised + 60);
         assert_eq!(refused(&world, 2, "forgotten"), 0, "seed {seed}");
         holds(&world);
@@ -92,9 +92,9 @@ fn a_node_told_to_vote_without_its_tower_waits_out_its_lockouts() {
     let promised = last_vote(&world, 2);
     world.hosts[2].tower_policy.vote_without = true;
     let votes = back_with(&mut world, |_| None);
-    let voted = world.run_until(PATIENCE * 4, |world| world.hosts[2].voted.len() > votes);
+    let voted = world.run_until(PATIENCE * 4, |world| world.hosts[2].observed.voted.len() > votes);
     assert!(voted, "it votes again: {:?}", world.outcome());
-    let first = world.hosts[2].voted[votes].get();
+    let first = world.hosts[2].observed.voted[votes].get();
     assert!(first > promised + 128, "the vote eight deep bound for 256 slots: {first} after {promised}");
     assert!(refused(&world, 2, "waiting") > 0);
     let target = first + 60;
@@ -111,7 +111,7 @@ fn an_older_tower_file_is_noticed_by_the_votes_on_the_chain() {
     let promised = last_vote(&world, 2);
     let votes = back_with(&mut world, |_| old);
     others_go_on(&mut world, 100);
-    let again = &world.hosts[2].voted[votes..];
+    let again = &world.hosts[2].observed.voted[votes..];
     assert!(again.is_empty(), "promised up to {promised}, and voted for {again:?}");
     assert!(refused(&world, 2, "forgotten") > 0);
     holds(&world);
@@ -130,7 +130,7 @@ fn a_tower_file_that_is_a_few_votes_old_is_noticed_before_one_of_them_is_cast_ag
         // Its newest votes have landed in blocks that it has above its root.
         let votes = back_with(&mut world, |_| old);
         others_go_on(&mut world, 40);
-        let again = &world.hosts[2].voted[votes..];
+        let again = &world.hosts[2].observed.voted[votes..];
         assert!(again.is_empty(), "seed {seed}: promised up to {slots} after {saved}, and voted for {again:?}");
         assert!(refused(&world, 2, "recalling") > 0 && refused(&world, 2, "forgotten") > 0, "seed {seed}");
         holds(&world);
@@ -143,8 +143,8 @@ fn a_node_with_its_tower_file_votes_again_after_replaying_its_ledger() {
     run_to_root(&mut world, 20);
     let promised = last_vote(&world, 2);
     let votes = back_with(&mut world, |file| file);
-    assert!(world.run_until(PATIENCE, |world| world.hosts[2].voted.len() > votes), "{:?}", world.outcome());
-    assert!(world.hosts[2].voted[votes].get() > promised && refused(&world, 2, "recalling") > 0);
+    assert!(world.run_until(PATIENCE, |world| world.hosts[2].observed.voted.len() > votes), "{:?}", world.outcome());
+    assert!(world.hosts[2].observed.voted[votes].get() > promised && refused(&world, 2, "recalling") > 0);
     run_to_root(&mut world, promised + 40);
     assert_eq!(refused(&world, 2, "forgotten"), 0);
     holds(&world);

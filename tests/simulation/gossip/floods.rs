@@ -11,11 +11,11 @@ use sundog_gossip::{
     table::Limits,
     wire::{Carrier, contact::ContactInfo, pack},
 };
-use sundog_types::{Pubkey, peer::Addresses, sign::Identity};
-use sundog_validator::sim::{
-    SHRED_VERSION,
+use sundog_sim::{
+    Play as _, SHRED_VERSION,
     gossip::{GossipWorld, GossipWorldConfig},
 };
+use sundog_types::{Pubkey, peer::Addresses, sign::Identity};
 
 /// The number of contact infos of nodes that do not exist.
 const SPOOFED: usize = 10_000;
@@ -31,7 +31,8 @@ fn spoofed(world: &GossipWorld, number: usize) -> Bytes {
     let keypair = Keypair::new_from_array(secret);
     let gossip = SocketAddr::from(([10, 9, (number >> 8) as u8, number as u8], 8_001));
     let addresses = Addresses { gossip: Some(gossip), ..Addresses::default() };
-    let mut data = CrdsData::ContactInfo(Box::new(ContactInfo::new(keypair.pubkey(), 1, SHRED_VERSION, &addresses)));
+    let mut data =
+        CrdsData::ContactInfo(Box::new(ContactInfo::new(keypair.pubkey(), 1, SHRED_VERSION, &addresses, None)));
     data.restamp(keypair.pubkey(), world.engine.now().unix_ms);
     CrdsValue::sign(data, &Identity::new(keypair)).bytes().clone()
 }

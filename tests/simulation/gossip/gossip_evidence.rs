@@ -7,15 +7,13 @@ use sundog_gossip::{
     wire::{Carrier, duplicate::DuplicateProof, pack},
 };
 use sundog_ledger::{Ledger, MemoryStore};
+use sundog_node::Input;
+use sundog_sim::{Port, World, WorldConfig};
 use sundog_turbine::Shredder;
 use sundog_types::{
     Hash, Slot,
     entry::{self, Entry},
     sign::{Identity, Sign as _},
-};
-use sundog_validator::{
-    node::Input,
-    sim::{Port, World, WorldConfig},
 };
 
 /// A shred of a block in `slot` with this content, signed by a node.
@@ -44,7 +42,7 @@ fn accuse(world: &mut World, (from, to): (usize, usize), slot: Slot, shreds: [Ve
 
 /// A slot of this leader, some way ahead.
 fn slot_of(world: &World, leader: usize) -> Slot {
-    let view = world.hosts[0].view.as_ref().expect("a view");
+    let view = world.hosts[0].observed.view.as_ref().expect("a view");
     view.leaders
         .next_slot_of(&identity(world, leader), view.clock_slot.saturating_add(12), 1_000)
         .expect("it has stake")
@@ -65,7 +63,11 @@ fn a_duplicate_proof_from_one_node_convinces_all_others() {
     let convinced = |world: &World| (0..3).all(|host| has_proof(world, host, slot) || host == 1);
     assert!(world.run_until(PATIENCE, convinced), "the proof of slot {slot} did not reach all");
     for host in [0, 2] {
-        assert_eq!(world.hosts[host].duplicates.keys().collect::<Vec<_>>(), [&slot], "node {host} reports it once");
+        assert_eq!(
+            world.hosts[host].observed.duplicates.keys().collect::<Vec<_>>(),
+            [&slot],
+            "node {host} reports it once"
+        );
     }
     run_to_root(&mut world, slot.get() + 40);
     assert_eq!(world.outcome().conflict, None);
@@ -83,12 +85,13 @@ fn an_invalid_duplicate_proof_is_counted_and_dropped() {
     let second = shred(&world, 2, slot, 2);
     accuse(&mut world, (2, 0), other, [good.clone(), second]);
     accuse(&mut world, (2, 1), slot, [good.clone(), good]);
-    let counted = |world: &World, host: usize| world.hosts[host].view.as_ref().map_or(0, |v| v.counters.false_proofs);
+    let counted =
+        |world: &World, host: usize| world.hosts[host].observed.view.as_ref().map_or(0, |v| v.counters.false_proofs);
     assert!(world.run_until(PATIENCE, |world| counted(world, 0) >= 2 && counted(world, 1) >= 1), "they are looked at");
     run_to_root(&mut world, slot.get() + 4);
     for host in 0..3 {
         assert!(!has_proof(&world, host, slot) && !has_proof(&world, host, other));
-        assert!(world.hosts[host].duplicates.is_empty() && world.hosts[host].dead.is_empty());
+        assert!(world.hosts[host].observed.duplicates.is_empty() && world.hosts[host].observed.dead.is_empty());
     }
     holds(&world);
 }
@@ -100,9 +103,9 @@ fn a_leader_whose_blocks_reach_nobody_pauses_until_it_is_heard_again() {
     run_to_root(&mut world, 8);
     let begun = |world: &World| {
         let me = identity(world, 2);
-        world.hosts[2].started.values().filter(|leader| **leader == me).count()
+        world.hosts[2].observed.started.values().filter(|leader| **leader == me).count()
     };
-    let counters = |world: &World| Arc::clone(&world.hosts[2].view.as_ref().expect("a view").counters);
+    let counters = |world: &World| Arc::clone(&world.hosts[2].observed.view.as_ref().expect("a view").counters);
     let before = begun(&world);
     // A fifth of the stake: less than the third that must have a leader's blocks before it makes more.
     world.part(&[&[2]]);
@@ -140,7 +143,7 @@ fn every_node_publishes_its_start_time_and_its_slots() {
     let mut world = three(75);
     run_to_root(&mut world, 12);
     for host in 0..3 {
-        let view = world.hosts[host].view.as_ref().expect("a view");
+        let view = world.hosts[host].observed.view.as_ref().expect("a view");
         assert_eq!(view.peers.len(), 3);
         assert!(view.peers.iter().all(|peer| peer.outset_us > 0), "node {host} knows since when they run");
         assert!(view.gossip.slots_reported > 0, "node {host} heard which slots others have");

@@ -4,11 +4,11 @@
 use crate::support::gossip::{SECOND, origins};
 use std::collections::BTreeMap;
 use sundog_gossip::{GossipConfig, wire::value::Label};
-use sundog_types::Hash;
-use sundog_validator::sim::{
+use sundog_sim::{
     Network, Play as _,
     gossip::{GossipWorld, GossipWorldConfig, Plan, Row, measure},
 };
+use sundog_types::Hash;
 
 /// A thousand nodes: 50 of them publish values, 3 of these vote.
 fn thousand(loss_percent: u32) -> Row {

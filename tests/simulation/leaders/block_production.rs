@@ -2,13 +2,11 @@
 
 use crate::support::{Dice, PATIENCE, finalized, holds, identity, run_for, run_to_root, three};
 use std::{collections::BTreeMap, time::Duration};
+use sundog_sim::{World, WorldConfig};
+use sundog_types::payments;
 use sundog_types::{
     Hash, Pubkey, Slot, entry,
     shred::{Kind, View, merkle},
-};
-use sundog_validator::{
-    payments,
-    sim::{World, WorldConfig},
 };
 
 /// The number of ticks in a slot of these worlds.
@@ -55,8 +53,8 @@ impl<'a> Block<'a> {
 
 /// What the leaders sent since the world started to record, by slot.
 fn blocks(world: &World) -> BTreeMap<Slot, Block<'_>> {
-    let leaders = &world.hosts[0].view.as_ref().expect("a view").leaders;
-    let mut blocks = BTreeMap::new();
+    let leaders = &world.hosts[0].observed.view.as_ref().expect("a view").leaders;
+    let (mut blocks, mut copied) = (BTreeMap::new(), std::collections::BTreeSet::new());
     for sent in world.wire.kept.iter().flatten() {
         let view = View::read(&sent.bytes).expect("nodes send shreds");
         let leader = leaders.leader(view.slot()).expect("an epoch that began");
@@ -66,7 +64,11 @@ fn blocks(world: &World) -> BTreeMap<Slot, Block<'_>> {
         let empty = || Block { leader, data: BTreeMap::new(), code: BTreeMap::new() };
         let block = blocks.entry(view.slot()).or_insert_with(empty);
         let kind = if view.kind() == Kind::Data { &mut block.data } else { &mut block.code };
-        assert!(kind.insert(view.index().get(), view).is_none(), "a leader sends each shred once");
+        if kind.insert(view.index().get(), view).is_some() {
+            let is_first_copy = copied.insert((view.slot(), view.kind(), view.index()));
+            let has_next_leader = leaders.leader(view.slot().saturating_add(4)) != Some(leader);
+            assert!(is_first_copy && has_next_leader, "a leader sends each shred once, and once to the next leader");
+        }
     }
     blocks
 }
@@ -130,7 +132,7 @@ fn is_standard(slot: Slot, block: &Block<'_>, first_chained: Hash) -> (usize, us
 fn listen(world: &mut World) -> Slot {
     run_to_root(world, 2);
     world.wire.kept = Some(Vec::new());
-    world.hosts[0].view.as_ref().expect("a view").clock_slot.saturating_add(2)
+    world.hosts[0].observed.view.as_ref().expect("a view").clock_slot.saturating_add(2)
 }
 
 /// Asserts that every complete block from `first` on is standard and chains to its parent. Returns the numbers of sets
@@ -156,7 +158,7 @@ fn load(world: &mut World, rounds: u32, per_round: u32) {
     let faucet = World::faucet(world.config.seed);
     for round in 0..rounds {
         let host = world.hosts.iter().position(|host| host.node.is_some()).expect("one runs");
-        let view = world.hosts[host].view.as_ref().expect("a view");
+        let view = world.hosts[host].observed.view.as_ref().expect("a view");
         let blockhash = view.confirmed.last_blockhash();
         let packets = (0..per_round).map(|number| {
             let to = Pubkey::new_from_array([u8::try_from(number % 200).expect("small"); 32]);
@@ -172,7 +174,11 @@ fn load(world: &mut World, rounds: u32, per_round: u32) {
 
 fn nobody_is_accused(world: &World) {
     for (number, host) in world.hosts.iter().enumerate() {
-        assert!(host.duplicates.is_empty(), "node {number} accuses honest leaders: {:?}", host.duplicates);
+        assert!(
+            host.observed.duplicates.is_empty(),
+            "node {number} accuses honest leaders: {:?}",
+            host.observed.duplicates
+        );
     }
 }
 
@@ -231,7 +237,7 @@ const MOMENTS: [Moment; 5] = [Moment::Before, Moment::Begun, Moment::Middle, Mom
 /// The last slot of its own that a node has begun.
 fn begun(world: &World, host: usize) -> Slot {
     let me = identity(world, host);
-    let own = world.hosts[host].started.iter().filter(|(_, leader)| **leader == me).map(|(slot, _)| *slot);
+    let own = world.hosts[host].observed.started.iter().filter(|(_, leader)| **leader == me).map(|(slot, _)| *slot);
     own.max().unwrap_or_default()
 }
 
@@ -240,11 +246,12 @@ fn run_to_moment(world: &mut World, host: usize, moment: Moment, dice: &mut Dice
     let slot_us = u64::try_from(world.config.slot.as_micros()).expect("short");
     let me = identity(world, host);
     if moment == Moment::Before {
-        let view = world.hosts[host].view.clone()?;
+        let view = world.hosts[host].observed.view.clone()?;
         let own = view.leaders.next_slot_of(&me, view.clock_slot.saturating_add(3), 1_000)?;
         let at = own.saturating_sub(1);
         let came = world.run_until(PATIENCE, |world| {
-            world.hosts[host].view.as_ref().is_some_and(|view| view.clock_slot >= at) || begun(world, host) >= own
+            world.hosts[host].observed.view.as_ref().is_some_and(|view| view.clock_slot >= at)
+                || begun(world, host) >= own
         });
         run_for(world, Duration::from_micros(dice.roll(slot_us)));
         return came.then_some(own);
@@ -264,7 +271,7 @@ fn run_to_moment(world: &mut World, host: usize, moment: Moment, dice: &mut Dice
         Moment::BetweenSets => world.run_until(limit, |world| world.wire.sets(slot) == 1),
         Moment::Unfrozen => {
             let ended = world.run_until(limit, |world| world.wire.ended.contains(&slot));
-            ended && !world.hosts[host].blocks.contains_key(&slot)
+            ended && !world.hosts[host].observed.blocks.contains_key(&slot)
         }
     };
     came.then_some(slot)
@@ -299,7 +306,7 @@ fn kill_leaders(seed: u64) -> Vec<Moment> {
         let led_again = world.run_until(PATIENCE, |world| begun(world, host) > slot.saturating_add(4));
         assert!(led_again, "seed {seed}: node {host}, killed in {slot}, leads again");
         let ended = world.wire.ended.contains(&slot);
-        let frozen: Vec<bool> = world.hosts.iter().map(|host| host.blocks.contains_key(&slot)).collect();
+        let frozen: Vec<bool> = world.hosts.iter().map(|host| host.observed.blocks.contains_key(&slot)).collect();
         assert!(ended || !frozen.contains(&true), "seed {seed}: half of {slot} left, and is no block: {frozen:?}");
     }
     let target = (0..3).map(|host| finalized(&world, host)).max().expect("three") + 8;

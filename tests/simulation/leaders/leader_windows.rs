@@ -4,16 +4,14 @@
 use crate::support::{PATIENCE, finalized, holds, identity, root, run_for, run_to_root, sample, three};
 use solana_signer::Signer as _;
 use std::{collections::BTreeSet, time::Duration};
+use sundog_sim::{Network, World, WorldConfig};
 use sundog_turbine::Shredder;
+use sundog_types::payments;
 use sundog_types::{
     Hash, Pubkey, Slot,
     shred::View,
     sign::Identity,
     store::{Batch, Store as _},
-};
-use sundog_validator::{
-    payments,
-    sim::{Network, World, WorldConfig},
 };
 
 /// Three validators with slots of a tenth of a second on a fast network, so that blocks arrive well within their slots.
@@ -24,7 +22,7 @@ fn quick(seed: u64) -> World {
 }
 
 fn leader(world: &World, slot: Slot) -> Option<Pubkey> {
-    let view = world.hosts.iter().find_map(|host| host.node.as_ref().and(host.view.as_ref()))?;
+    let view = world.hosts.iter().find_map(|host| host.node.as_ref().and(host.observed.view.as_ref()))?;
     view.leaders.leader(slot)
 }
 
@@ -36,7 +34,7 @@ fn leads(world: &World, slot: Slot) -> usize {
 
 /// The first slot of a node's next window that is at least `ahead` slots away, and lies between windows of other nodes.
 fn next_window(world: &World, host: usize, ahead: u64) -> Slot {
-    let view = world.hosts[host].view.as_ref().expect("it runs");
+    let view = world.hosts[host].observed.view.as_ref().expect("it runs");
     let from = view.clock_slot.saturating_add(ahead).get().next_multiple_of(4);
     let alone = |slot: &u64| {
         let at = |slot: u64| leads(world, Slot::new(slot)) == host;
@@ -55,7 +53,7 @@ fn own(world: &World, host: usize) -> BTreeSet<Slot> {
 /// Runs until the newest block of any node is in this slot or a later one.
 fn run_to_block(world: &mut World, slot: Slot) {
     let came = world.run_until(PATIENCE, |world| {
-        let newest = |host: &sundog_validator::sim::Host| host.blocks.keys().next_back().copied();
+        let newest = |host: &sundog_sim::Host| host.observed.blocks.keys().next_back().copied();
         world.hosts.iter().filter(|host| host.node.is_some()).any(|host| newest(host) >= Some(slot))
     });
     assert!(came, "slot {slot}: {:?}", world.outcome());
@@ -75,7 +73,7 @@ fn a_dead_leader_costs_its_own_slots_and_no_others() {
     let mut world = three(801);
     run_to_root(&mut world, 8);
     world.kill(2);
-    let from = world.hosts[0].view.as_ref().expect("it runs").clock_slot.saturating_add(8);
+    let from = world.hosts[0].observed.view.as_ref().expect("it runs").clock_slot.saturating_add(8);
     let target = from.get() + 120;
     run_to_root(&mut world, target);
     let chain: BTreeSet<Slot> = world.hosts[0].rooted_chain(root(&world, 0)).into_iter().collect();
@@ -140,7 +138,10 @@ fn a_slot_of_which_shreds_are_on_disk_is_not_led_again_and_the_next_one_is() {
     assert_eq!(world.wire.sets(slot), 0, "it would be a second version of slot {slot}");
     assert!(world.wire.ended.contains(&slot.next()), "the rest of the window is its own");
     run_to_root(&mut world, slot.get() + 8);
-    assert!(!world.hosts[0].blocks.contains_key(&slot) && world.hosts[0].blocks.contains_key(&slot.next()));
+    assert!(
+        !world.hosts[0].observed.blocks.contains_key(&slot)
+            && world.hosts[0].observed.blocks.contains_key(&slot.next())
+    );
     holds(&world);
 }
 
@@ -151,8 +152,8 @@ fn away(world: &mut World, (slots, keeps_tower): (u64, bool)) -> (Slot, usize) {
     let gone_at = finalized(world, 0);
     let done = world.run_until(PATIENCE, |world| finalized(world, 0) >= gone_at + slots);
     assert!(done, "{:?}", world.outcome());
-    let tip = *world.hosts[0].blocks.keys().next_back().expect("it made some");
-    let votes = world.hosts[2].voted.len();
+    let tip = *world.hosts[0].observed.blocks.keys().next_back().expect("it made some");
+    let votes = world.hosts[2].observed.voted.len();
     world.hosts[2].tower.take_if(|_| !keeps_tower);
     world.start(2);
     (tip, votes)
@@ -185,7 +186,7 @@ fn a_restarted_node_leads_only_after_catching_up_and_landing_a_vote() {
         let vote = world.hosts[2].vote.pubkey();
         let account = bank.vote_accounts().into_iter().find(|account| account.pubkey == vote).expect("it is there");
         let newest = account.lockouts.last().map(|(slot, _)| Slot::new(*slot));
-        let first_vote = world.hosts[2].voted.get(votes).copied();
+        let first_vote = world.hosts[2].observed.voted.get(votes).copied();
         assert!(
             first_vote.is_some() && newest >= first_vote,
             "seed {seed}: {newest:?} is on chain, not {first_vote:?}"
@@ -201,7 +202,7 @@ fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
     run_to_root(&mut world, 8);
     world.kill(0);
     let stands = root(&world, 1).max(root(&world, 2));
-    let newest = |world: &World| world.hosts[1].blocks.keys().next_back().copied().unwrap_or_default();
+    let newest = |world: &World| world.hosts[1].observed.blocks.keys().next_back().copied().unwrap_or_default();
     let far = world.run_until(PATIENCE, |world| newest(world).get() > stands.get() + 404);
     assert!(far, "half of the stake makes blocks: {:?}", world.outcome());
     assert!(root(&world, 1) <= stands.saturating_add(4), "and roots none");
@@ -234,7 +235,7 @@ fn blocks_far_beyond_the_root_hold_only_votes_until_it_advances() {
 
 #[test]
 fn a_node_that_leads_before_it_hears_any_vote_stops_leading_if_it_never_votes() {
-    let mut world = quick(827);
+    let mut world = quick(916);
     run_to_root(&mut world, 8);
     let (tip, _) = away(&mut world, (20, false));
     world.wire.kept = Some(Vec::new());
@@ -256,7 +257,7 @@ fn a_node_that_does_not_vote_makes_no_block_while_the_others_go_on() {
     assert!(done, "the others go on: {:?}", world.outcome());
     let turns = (tip.get() + 40..target).filter(|slot| leads(&world, Slot::new(*slot)) == 2).count();
     let follows = root(&world, 2).get() + 40 > finalized(&world, 0);
-    assert!(turns >= 4 && follows && world.hosts[2].voted.len() == votes, "it had {turns} turns");
+    assert!(turns >= 4 && follows && world.hosts[2].observed.voted.len() == votes, "it had {turns} turns");
     assert_eq!(own(&world, 2), BTreeSet::new(), "it took none of them");
     world.kill(2);
     world.hosts[2].tower_policy.vote_without = true;
@@ -268,6 +269,6 @@ fn a_node_that_does_not_vote_makes_no_block_while_the_others_go_on() {
             break;
         }
     }
-    assert!(world.hosts[2].voted.len() > votes && !own(&world, 2).is_empty(), "it votes, and leads again");
+    assert!(world.hosts[2].observed.voted.len() > votes && !own(&world, 2).is_empty(), "it votes, and leads again");
     holds(&world);
 }

@@ -4,8 +4,8 @@
 use crate::support::{PATIENCE, holds, root, run_for, run_to_root};
 use std::time::Duration;
 use sundog_faults::Order;
+use sundog_sim::{Network, World, WorldConfig};
 use sundog_turbine::sync::Refusal;
-use sundog_validator::sim::{Network, World, WorldConfig};
 
 /// Validators with slots of a tenth of a second on a fast network, and a machine without stake that is started later.
 fn world(seed: u64, slots_per_epoch: u64, stakes: [u64; 3]) -> World {
@@ -44,7 +44,7 @@ fn run_on(world: &mut World, hosts: &[usize]) {
 
 /// The reasons for which a node dropped peers in bulk sync.
 fn refused(world: &World, host: usize) -> Vec<Refusal> {
-    let metrics = &world.hosts[host].view.as_ref().expect("it runs").sync;
+    let metrics = &world.hosts[host].observed.view.as_ref().expect("it runs").sync;
     Refusal::ALL.iter().copied().filter(|why| metrics.refused[*why] > 0).collect()
 }
 
@@ -120,7 +120,7 @@ fn a_cluster_that_runs_out_of_leaders_says_so() {
     let mut world = world(931, 64, STAKES);
     run_to_root(&mut world, 8);
     world.act(&"withhold 0 votes".parse::<Order>().expect("a command").verb).expect("node 0 runs");
-    let leaderless = |world: &World| world.hosts[1].view.as_ref().expect("it runs").leaderless;
+    let leaderless = |world: &World| world.hosts[1].observed.view.as_ref().expect("it runs").leaderless;
     run_for(&mut world, Duration::from_secs(5));
     assert_eq!(leaderless(&world), None, "blocks are still made");
     assert!(world.run_until(PATIENCE, |world| leaderless(world).is_some()), "{:?}", world.outcome());

@@ -2,8 +2,8 @@
 
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, time::Duration};
+use sundog_sim::{World, WorldConfig};
 use sundog_types::Slot;
-use sundog_validator::sim::{World, WorldConfig};
 
 /// One tick of a 400 ms slot, in microseconds.
 const TICK_US: u64 = 6_250;
@@ -18,12 +18,12 @@ fn a_slot_after_eight_missing_slots_begins_on_time_with_all_their_ticks() {
     let me = world.hosts[0].identity.pubkey();
     let mut began = BTreeMap::<Slot, u64>::new();
     world.run_until(Duration::from_secs(60), |w| {
-        for slot in w.hosts[0].started.iter().filter(|(_, leader)| **leader == me).map(|(slot, _)| *slot) {
+        for slot in w.hosts[0].observed.started.iter().filter(|(_, leader)| **leader == me).map(|(slot, _)| *slot) {
             began.entry(slot).or_insert(w.engine.now().mono_us);
         }
         false
     });
-    let blocks = &world.hosts[0].parents;
+    let blocks = &world.hosts[0].observed.parents;
     let gaps: Vec<(Slot, Slot)> = blocks
         .iter()
         .map(|(slot, parent)| (*slot, *parent))

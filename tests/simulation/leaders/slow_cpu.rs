@@ -2,36 +2,36 @@
 
 use crate::support::{PATIENCE, holds_under, identity, run_for};
 use std::time::Duration;
-use sundog_faults::{Order, Verb};
+use sundog_faults::{FaultCommand, Order};
+use sundog_sim::{Setup, World, WorldConfig, stress::HeavyCall};
 use sundog_types::{Slot, alpenglow::Scheme, cost::UNITS_MAX, transaction::encode_transaction};
-use sundog_validator::sim::{Setup, World, WorldConfig, stress::HeavyCall};
 
 /// It has a fifth of the stake.
 const SLOW: usize = 2;
 const SEED: u64 = 1;
 
-fn verb(command: &str) -> Verb {
+fn verb(command: &str) -> FaultCommand {
     command.parse::<Order>().expect(command).verb
 }
 
 fn confirmed(world: &World, host: usize) -> Slot {
-    world.hosts[host].view.as_ref().map_or(Slot::ZERO, |view| view.confirmed.slot())
+    world.hosts[host].observed.view.as_ref().map_or(Slot::ZERO, |view| view.confirmed.slot())
 }
 
 /// A cluster in which the small validator has just begun a leader window, with a heavy call in its queue.
 fn at_its_window(setup: Setup) -> World {
     sundog_shell::log_to_stderr("off");
-    let mut world = World::with_setup(WorldConfig { seed: SEED, ..WorldConfig::default() }, setup);
+    let mut world = World::new(WorldConfig { seed: SEED, setup, ..WorldConfig::default() });
     let leader = identity(&world, SLOW);
     let has_begun = |world: &World| {
-        let newest = world.hosts[SLOW].started.last_key_value();
+        let newest = world.hosts[SLOW].observed.started.last_key_value();
         newest.is_some_and(|(slot, led_by)| slot.get() >= 8 && *led_by == leader)
     };
     assert!(world.run_until(PATIENCE, has_begun));
 
     let mut call = HeavyCall::new(UNITS_MAX);
     call.is_large = true;
-    let blockhash = world.hosts[SLOW].view.as_ref().expect("it runs").confirmed.last_blockhash();
+    let blockhash = world.hosts[SLOW].observed.view.as_ref().expect("it runs").confirmed.last_blockhash();
     let packet = encode_transaction(&call.sign(&World::faucet(SEED), 0, blockhash));
     assert!(world.offer(SLOW, packet.into(), (None, None)));
     world
@@ -51,10 +51,7 @@ fn longest_gap(world: &mut World) -> Duration {
 }
 
 fn costs_little_more_than_a_dead_leader(alpenglow: Option<Scheme>) {
-    let mut setup = Setup::default();
-    setup.alpenglow = alpenglow;
-    setup.real_timers = true;
-    setup.heavy_programs = true;
+    let setup = Setup { alpenglow, real_timers: true, heavy_programs: true, ..Setup::default() };
 
     let mut dead = at_its_window(setup);
     dead.kill(SLOW);

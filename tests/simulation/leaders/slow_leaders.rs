@@ -2,9 +2,9 @@
 
 use crate::support::{PATIENCE, holds_under, identity, run_for};
 use std::time::Duration;
+use sundog_sim::{Setup, World, WorldConfig, stress::HeavyCall};
+use sundog_telemetry::Cause;
 use sundog_types::{alpenglow::Scheme, transaction::encode_transaction};
-use sundog_validator::sim::{Setup, World, WorldConfig, stress::HeavyCall};
-use sundog_watch::Cause;
 
 /// It has a fifth of the stake.
 const SMALLEST: usize = 2;
@@ -17,18 +17,18 @@ fn cluster(alpenglow: bool, separate_hosts: bool, change: impl FnOnce(&mut Setup
     setup.heavy_programs = true;
     setup.separate_hosts = separate_hosts;
     change(&mut setup);
-    (setup, World::with_setup(WorldConfig::default(), setup))
+    (setup, World::new(WorldConfig { seed: 1, setup, ..WorldConfig::default() }))
 }
 
 fn confirmed(world: &World) -> (u64, u64) {
-    let bank = world.hosts[0].view.as_ref().map(|view| &view.confirmed);
+    let bank = world.hosts[0].observed.view.as_ref().map(|view| &view.confirmed);
     bank.map_or((0, 0), |bank| (bank.slot().get(), bank.block_height()))
 }
 
 /// Runs until the smallest node is about to lead a single window.
 fn run_to_its_window(world: &mut World) {
     let is_next = |world: &World| {
-        let Some(view) = world.hosts[0].view.as_ref() else { return false };
+        let Some(view) = world.hosts[0].observed.view.as_ref() else { return false };
         let leads = |ahead| view.leaders.leader(view.processed.slot().saturating_add(ahead));
         let pattern = [0, 1, 4, 5, 9].map(|ahead| leads(ahead) == Some(identity(world, SMALLEST)));
         confirmed(world).0 > 8 && pattern == [false, true, true, false, false]
@@ -39,7 +39,7 @@ fn run_to_its_window(world: &mut World) {
 fn call_large_program(world: &mut World, host: usize) {
     let mut call = HeavyCall::new(5_000);
     call.is_large = true;
-    let blockhash = world.hosts[0].view.as_ref().expect("it runs").confirmed.last_blockhash();
+    let blockhash = world.hosts[0].observed.view.as_ref().expect("it runs").confirmed.last_blockhash();
     let transaction = call.sign(&World::faucet(world.config.seed), confirmed(world).0, blockhash);
     world.submit(host, vec![encode_transaction(&transaction).into()]);
 }
@@ -74,7 +74,7 @@ fn cost_of_window(alpenglow: bool, separate_hosts: bool, slowdown: Option<u32>) 
 }
 
 fn slow_slots(world: &World, host: usize) -> Option<String> {
-    let holds = world.hosts[host].view.as_ref()?.holds();
+    let holds = &world.hosts[host].observed.view.as_ref()?.holds;
     holds.iter().find(|hold| hold.cause == Cause::SlowSlots).map(|hold| hold.text.clone())
 }
 

@@ -1,8 +1,8 @@
 //! Cheats as scenario steps, in the simulator.
 
-use sundog_scenario::{Scenario, Stage as _};
+use sundog_scenario::{Period, Scenario, Stage as _};
+use sundog_sim::SimStage;
 use sundog_types::Pubkey;
-use sundog_validator::sim::SimStage;
 
 const TARGET: Pubkey = Pubkey::new_from_array([7; 32]);
 
@@ -24,11 +24,11 @@ fn cheats_reach_every_node_through_faults_and_replay_from_the_seed() {
     let histories = [1, 2, 1].map(|seed| {
         let scenario = scenario(seed);
         let mut stage = SimStage::new(&scenario);
-        let report = stage.play(&scenario, &|_, _| {});
+        let report = stage.play(&scenario, &|_, _| {}, Period::Scenario);
         assert_eq!(report.broken, None, "seed {seed}");
         for node in 0..4 {
             assert_eq!(stage.account(node, &TARGET), Some((5_000_000_000, vec![10, 255])), "node {node}");
-            let bank = &stage.world.hosts[node].view.as_ref().expect("it runs").finalized;
+            let bank = &stage.world.hosts[node].observed.view.as_ref().expect("it runs").finalized;
             assert!(bank.clock().epoch >= 9_000 && bank.epoch().get() < 9, "node {node}");
         }
         report.history
@@ -40,6 +40,6 @@ fn cheats_reach_every_node_through_faults_and_replay_from_the_seed() {
 fn a_step_that_cheats_on_a_sysvar_fails_the_run() {
     let text = "title = 'a'\n[[step]]\ndo = 'set-account SysvarRent111111111111111111111111111111111 --lamports 0'";
     let scenario: Scenario = text.parse().expect("a scenario");
-    let broken = SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken.expect("it is refused");
+    let broken = SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken.expect("it is refused");
     assert!(broken.why.contains("consensus depends on"), "{}", broken.why);
 }

@@ -3,19 +3,17 @@
 use crate::support::{PATIENCE, run_for};
 use std::time::Duration;
 use sundog_gulfstream::Source;
+use sundog_node::{Input, View};
 use sundog_scenario::{Protocol, Scenario};
+use sundog_sim::{
+    Setup, World, WorldConfig,
+    chaos::{self, ChaosConfig},
+    search::Trial,
+    votes::{self, VotesConfig},
+    votor,
+};
 use sundog_turbine::SendKind;
 use sundog_types::{Pubkey, alpenglow::Scheme, payments, transaction::encode_transaction};
-use sundog_validator::{
-    node::{Input, View},
-    sim::{
-        Setup, World, WorldConfig,
-        chaos::{self, ChaosConfig},
-        search::Trial,
-        votes::{self, VotesConfig},
-        votor,
-    },
-};
 
 const SOL: u64 = 1_000_000_000;
 const PAYEE: Pubkey = Pubkey::new_from_array([9; 32]);
@@ -24,14 +22,14 @@ fn both(seed: u64) -> [World; 2] {
     sundog_shell::log_to_stderr("off");
     [Setup::default(), Setup::alpenglow(Scheme::StandIn)].map(|mut setup| {
         setup.instant = true;
-        let mut world = World::with_setup(WorldConfig { seed, ..WorldConfig::default() }, setup);
+        let mut world = World::new(WorldConfig { seed, setup, ..WorldConfig::default() });
         assert!(world.run_until(PATIENCE, |world| (0..3).all(|host| view(world, host).confirmed.slot().get() > 4)));
         world
     })
 }
 
 fn view(world: &World, host: usize) -> &View {
-    world.hosts[host].view.as_ref().expect("it has run")
+    world.hosts[host].observed.view.as_ref().expect("it has run")
 }
 
 /// Sends a payment through a node, and returns the balance that it leads to.
@@ -156,7 +154,7 @@ fn a_scenario_with_instant_slots_passes_its_slots_in_a_fraction_of_the_time() {
         let seconds = |is_instant: bool| {
             let file = format!("slots = 80\nload.rate = 20\ncluster = {{ slot-ms = 400, instant = {is_instant} }}");
             let mut scenario: Scenario = file.parse().expect("a scenario");
-            scenario.rules.set_protocol(Some(protocol));
+            scenario.rules.protocol = Some(protocol);
             let (_, report, _) = chaos::play(&scenario);
             assert!(report.broken.is_none() && report.transfers.landed > 0, "{report:?}");
             report.seconds
@@ -179,7 +177,7 @@ fn every_search_holds_its_rules_with_instant_slots_and_plays_another_history() {
         let mut instant = usual.clone();
         chaos::make_instant(&mut instant);
         let from_file: Scenario = instant.to_string().parse().expect("the search's files can be read");
-        assert!(from_file.is_instant());
+        assert!(from_file.cluster.instant);
         let [usual, instant] = [usual, from_file].map(Trial::of);
         assert_eq!(instant.broken, None, "{}", instant.scenario);
         assert_ne!(format!("{:?}", instant.outcome), format!("{:?}", usual.outcome));

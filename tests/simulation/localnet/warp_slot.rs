@@ -2,8 +2,8 @@
 
 use crate::support::{holds, run_to_root};
 use std::time::Duration;
+use sundog_sim::{World, WorldConfig};
 use sundog_types::Epoch;
-use sundog_validator::sim::{World, WorldConfig};
 
 const EPOCH: u64 = 128;
 /// In the middle of an epoch, and beyond everything that SlotHistory remembers.
@@ -31,14 +31,20 @@ fn a_warped_cluster_crosses_epochs_and_new_or_wiped_nodes_follow() {
     }
     run_to_root(&mut world, FIRST + 200);
     holds(&world);
-    let finalized = |host: usize| &world.hosts[host].view.as_ref().expect("it runs").finalized;
+    let finalized = |host: usize| &world.hosts[host].observed.view.as_ref().expect("it runs").finalized;
     for host in 0..world.hosts.len() {
         let bank = finalized(host);
         assert!(bank.epoch() >= Epoch::new(2_000_002), "node {host} is in epoch {}", bank.epoch());
         // The real time since the start, and not that of the slots before.
         let since = bank.clock().unix_timestamp - world.genesis.creation_time;
         assert!((40..=160).contains(&since), "node {host} is {since} s after the start");
-        let blocks = &world.hosts[host].blocks;
-        assert!(blocks.iter().all(|(slot, hash)| world.hosts[0].blocks.get(slot).is_none_or(|other| other == hash)));
+        let blocks = &world.hosts[host].observed.blocks;
+        assert!(
+            blocks.iter().all(|(slot, hash)| world.hosts[0]
+                .observed
+                .blocks
+                .get(slot)
+                .is_none_or(|other| other == hash))
+        );
     }
 }

@@ -2,11 +2,11 @@
 
 use crate::support::{identity, sample};
 use std::time::Duration;
-use sundog_faults::{Network, Order, Verb};
-use sundog_scenario::{Scenario, Stage as _};
+use sundog_faults::{FaultCommand, Network, Order};
+use sundog_scenario::{Period, Scenario, Stage as _};
+use sundog_sim::{SimStage, World};
+use sundog_telemetry::{Cause, Condition, Diagnosis, Glance};
 use sundog_types::ConsensusKind;
-use sundog_validator::sim::{SimStage, World};
-use sundog_watch::{Cause, Condition, Diagnosis, Glance};
 
 /// Every fault command. N is the node, and P are its peers.
 const FAULTS: &str = "partition N|link N all --block|link N all --one-way --block|link N all --loss 60|kill N|stop N|\
@@ -22,7 +22,7 @@ struct Operator {
     glance: Glance,
 }
 
-fn verb(command: &str) -> Verb {
+fn verb(command: &str) -> FaultCommand {
     command.trim_start_matches("sundog localnet ").parse::<Order>().expect(command).verb
 }
 
@@ -207,7 +207,11 @@ fn leaders_and_voters_resume_when_the_protocol_allows_it() {
         let mut scenario: Scenario = file.parse().expect("a scenario");
         for seed in sample(1, 0..3) {
             scenario.sim.seed = seed;
-            assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None, "seed {seed}: {file}");
+            assert_eq!(
+                SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken,
+                None,
+                "seed {seed}: {file}"
+            );
         }
     }
 }
@@ -219,7 +223,7 @@ fn restarting_a_node_that_diverged_in_the_first_slots_ends_the_halt() {
         include_str!("../../fixtures/scenarios/diverge-0-early-restart.toml").parse().expect("a scenario");
     for seed in sample(3, [52, 63, 70, 75, 94, 99]) {
         scenario.sim.seed = seed;
-        assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None, "seed {seed}");
+        assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken, None, "seed {seed}");
     }
 }
 
@@ -227,7 +231,7 @@ fn restarting_a_node_that_diverged_in_the_first_slots_ends_the_halt() {
 fn a_scenario_that_halts_reports_the_cause_and_the_fix() {
     let scenario: Scenario =
         include_str!("../../fixtures/scenarios/two-versions-half-and-half.toml").parse().expect("a scenario");
-    let why = SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken.expect("it halts").why;
+    let why = SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken.expect("it halts").why;
     let words = ["the cluster is halted since slot", "duplicate block", "restart --hard-fork"];
     assert!(words.iter().all(|words| why.contains(words)), "{why}");
 }
@@ -237,7 +241,7 @@ fn a_backlog_that_the_leaders_cannot_land_degrades_the_cluster_until_it_is_gone(
     let mut operator = Operator::new("stakes = [1000]");
     let world = &mut operator.stage.world;
     world.config.transaction = world.config.slot / 4;
-    let blockhash = world.hosts[0].view.as_ref().expect("a view").confirmed.last_blockhash();
+    let blockhash = world.hosts[0].observed.view.as_ref().expect("a view").confirmed.last_blockhash();
     let faucet = World::faucet(world.config.seed);
     for lamports in 1..=240 {
         let transfer = sundog_types::payments::transfer(&faucet, &identity(world, 0), lamports, blockhash);

@@ -7,8 +7,8 @@ use sundog_node::{
     Effect, Event, Voter,
     failover::{Candidate, Continuity, Incumbent, Refusal, Takeover},
 };
+use sundog_sim::{Setup, World, WorldConfig};
 use sundog_types::{alpenglow::Scheme, store::Store as _};
-use sundog_validator::sim::{Setup, World, WorldConfig};
 
 const PRIMARY: usize = 2;
 const SPARE: usize = 3;
@@ -17,7 +17,8 @@ const SPARE: usize = 3;
 fn worlds(seed: u64) -> [World; 2] {
     sundog_shell::log_to_stderr("off");
     let config = WorldConfig { seed, stakes: vec![1_000, 600, 400, 0], ..WorldConfig::default() };
-    let mut worlds = [World::new(config.clone()), World::with_setup(config, Setup::alpenglow(Scheme::StandIn))];
+    let mut worlds =
+        [World::new(config.clone()), World::new(WorldConfig { setup: Setup::alpenglow(Scheme::StandIn), ..config })];
     worlds.iter_mut().for_each(|world| run_to_root(world, 4));
     worlds
 }
@@ -68,7 +69,7 @@ fn a_takeover_within_a_leader_window_keeps_lockouts_and_repeats_no_slot() {
         assert!(world.run_until(PATIENCE, |world| node(world, PRIMARY).last_led() > last_led), "it leads");
         let led = node(&world, PRIMARY).last_led().expect("it has stake");
         run_to_root(&mut world, led.get());
-        assert!(world.hosts[PRIMARY].view.as_ref().expect("it runs").counters.votes > 0);
+        assert!(world.hosts[PRIMARY].observed.view.as_ref().expect("it runs").counters.votes > 0);
         assert!(world.violation().is_none() && world.signed_twice().is_empty());
         if has_lockouts {
             holds(&world);
@@ -117,7 +118,7 @@ fn a_hot_spare_has_the_authorized_voter_but_never_votes() {
     world.hosts[SPARE].is_voter = true;
     world.start(SPARE);
     run_to_root(&mut world, 4);
-    assert!(world.hosts[SPARE].voted.is_empty() && world.hosts[SPARE].tower.is_none());
+    assert!(world.hosts[SPARE].observed.voted.is_empty() && world.hosts[SPARE].tower.is_none());
     assert!([PRIMARY, SPARE].into_iter().all(|host| !node(&world, host).has_wrong_role(&voter(&world))));
     holds(&world);
 }
@@ -127,7 +128,7 @@ fn clients_see_no_commitment_level_go_back_while_the_successor_replays() {
     for mut world in worlds(693) {
         let levels =
             |view: &sundog_node::View| [&view.processed, &view.confirmed, &view.finalized].map(|bank| bank.slot());
-        let before = levels(world.hosts[SPARE].view.as_ref().expect("it runs"));
+        let before = levels(world.hosts[SPARE].observed.view.as_ref().expect("it runs"));
         let mut continuity = Continuity::default();
         continuity.retire(node(&world, SPARE).0);
         world.kill(SPARE);
@@ -137,7 +138,7 @@ fn clients_see_no_commitment_level_go_back_while_the_successor_replays() {
         assert!(continuity.admit(&mut Effect::Event(Event::Confirmed { slot: before[1].next() })));
         let mut was_behind = false;
         let has_moved_on = world.run_until(PATIENCE, |world| {
-            let view = world.hosts[SPARE].view.clone().expect("it runs");
+            let view = world.hosts[SPARE].observed.view.clone().expect("it runs");
             was_behind |= levels(&view) < before;
             let mut effect = Effect::Publish(view);
             continuity.admit(&mut effect);

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 use sundog_runtime::{Rules, rules::Support};
-use sundog_scenario::{Report, Scenario, Stage as _};
-use sundog_validator::sim::SimStage;
+use sundog_scenario::{Period, Report, Scenario, Stage as _};
+use sundog_sim::SimStage;
 
 const PROTOCOLS: [&str; 2] = ["tower", "alpenglow"];
 
@@ -11,7 +11,7 @@ fn play(cluster: &str, protocol: &str, steps: &str) -> (SimStage, Report) {
     let text = format!("[cluster]\nslot-ms = 400\n{cluster}\n[rules]\nprotocol = '{protocol}'\n{steps}");
     let scenario: Scenario = text.parse().expect("a scenario");
     let mut stage = SimStage::new(&scenario);
-    let report = stage.play(&scenario, &|_, _| {});
+    let report = stage.play(&scenario, &|_, _| {}, Period::Scenario);
     (stage, report)
 }
 
@@ -63,7 +63,11 @@ fn a_pending_gate_activates_in_the_first_slot_of_the_next_epoch() {
         let effect = report.log.iter().find(|(_, line)| line.ends_with("is in effect")).expect("it is logged");
         assert!((32..36).contains(&effect.0), "{protocol}: {effect:?}");
         for host in &stage.world.hosts {
-            assert_eq!(host.view.as_ref().expect("it runs").confirmed.rent_minimum(0), 128 * 696, "{protocol}");
+            assert_eq!(
+                host.observed.view.as_ref().expect("it runs").confirmed.rent_minimum(0),
+                128 * 696,
+                "{protocol}"
+            );
         }
     }
 }

@@ -2,25 +2,23 @@
 
 use crate::support::{PATIENCE, holds_under, run_for};
 use std::time::Duration;
-use sundog_faults::{Flow, LinkOrder, Treatment, Verb};
+use sundog_faults::{FaultCommand, Flow, LinkFaults, LinkOrder};
+use sundog_node::View;
+use sundog_sim::{Setup, World, WorldConfig};
 use sundog_types::{
     alpenglow::Scheme,
     health::{Health, Readiness},
-};
-use sundog_validator::{
-    node::View,
-    sim::{Setup, World, WorldConfig},
 };
 
 /// How far a node may be behind and still be ready. The tests cut one off for twice as long.
 const DISTANCE_SLOTS: u64 = 32;
 
 fn view(world: &World, host: usize) -> &View {
-    world.hosts[host].view.as_ref().expect("it has run")
+    world.hosts[host].observed.view.as_ref().expect("it has run")
 }
 
 fn states(world: &World) -> Vec<&'static str> {
-    (0..world.hosts.len()).map(|host| view(world, host).readiness().name()).collect()
+    (0..world.hosts.len()).map(|host| view(world, host).readiness.name()).collect()
 }
 
 /// Runs until all nodes follow the cluster.
@@ -31,7 +29,7 @@ fn all_follow(world: &mut World, setup: Setup) {
 
 fn four(seed: u64, setup: Setup) -> World {
     sundog_shell::log_to_stderr("off");
-    let mut world = World::with_setup(WorldConfig { seed, stakes: vec![500; 4], ..WorldConfig::default() }, setup);
+    let mut world = World::new(WorldConfig { seed, stakes: vec![500; 4], setup, ..WorldConfig::default() });
     assert_eq!(states(&world), ["starting"; 4]);
     all_follow(&mut world, setup);
     world
@@ -47,7 +45,7 @@ fn a_node_that_is_cut_off_is_not_ready_until_it_has_caught_up_again() {
             false
         });
         let alone = view(&world, 3);
-        assert_eq!((alone.readiness(), alone.online_peers()), (Readiness::CutOff { online_percent: 25 }, 0));
+        assert_eq!((alone.readiness, alone.online_peers), (Readiness::CutOff { online_percent: 25 }, 0));
         assert_eq!(alone.health(), Health::Ok, "as in Agave");
 
         run_for(&mut world, Duration::from_secs(10));
@@ -65,12 +63,12 @@ fn the_nodes_of_a_halted_cluster_are_ready_also_after_each_restarts() {
         [0, 1].into_iter().for_each(|host| world.kill(host));
 
         // A rolling update goes on to the next node only once the last one is ready.
-        let is_halted = |world: &World, host| view(world, host).readiness() == Readiness::Halted { online_percent: 50 };
+        let is_halted = |world: &World, host| view(world, host).readiness == Readiness::Halted { online_percent: 50 };
         for host in [3, 2] {
             assert!(world.run_until(PATIENCE, |world| is_halted(world, host)), "{:?}", states(&world));
             world.kill(host);
             world.start(host);
-            assert!(!view(&world, host).readiness().is_ready());
+            assert!(!view(&world, host).readiness.is_ready());
             assert!(world.run_until(PATIENCE, |world| is_halted(world, host)), "{:?}", states(&world));
         }
 
@@ -83,12 +81,12 @@ fn the_nodes_of_a_halted_cluster_are_ready_also_after_each_restarts() {
 fn a_node_that_gets_nothing_but_gossip_does_not_take_that_for_a_halt() {
     for setup in [Setup::default(), Setup::alpenglow(Scheme::StandIn)] {
         let mut world = four(42, setup);
-        let mut order = LinkOrder::one_way(None, Some(3), Treatment { block: true, ..Treatment::default() });
+        let mut order = LinkOrder::one_way(None, Some(3), LinkFaults { block: true, ..LinkFaults::default() });
         order.protocols = Flow::ALL.into_iter().filter(|flow| *flow != Flow::Gossip).collect();
-        world.act(&Verb::Link(order)).expect("the node exists");
+        world.act(&FaultCommand::Link(order)).expect("the node exists");
 
         run_for(&mut world, Duration::from_secs(25));
-        assert_eq!(view(&world, 3).online_peers(), 3);
-        assert!(!view(&world, 3).readiness().is_ready(), "{:?}", states(&world));
+        assert_eq!(view(&world, 3).online_peers, 3);
+        assert!(!view(&world, 3).readiness.is_ready(), "{:?}", states(&world));
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::support::{PATIENCE, finalized, holds, root};
 use std::time::Duration;
+use sundog_sim::{SyncFault, World, WorldConfig};
 use sundog_turbine::sync::Refusal;
-use sundog_validator::sim::{SyncFault, World, WorldConfig};
 
 /// Three validators, and a machine without stake that is started later.
 fn with_newcomer(seed: u64) -> World {
@@ -24,7 +24,7 @@ fn run_cluster_to(world: &mut World, slot: u64) {
 
 /// Blocks that a node received by bulk sync since its last start.
 fn synced(world: &World, host: usize) -> u64 {
-    world.hosts[host].view.as_ref().map_or(0, |view| view.sync.blocks_released)
+    world.hosts[host].observed.view.as_ref().map_or(0, |view| view.sync.blocks_released)
 }
 
 /// Runs until a node has rooted what the cluster has finalized at the call, and 80 slots more, so that it keeps up.
@@ -52,7 +52,7 @@ fn nodes_thousands_of_slots_behind_catch_up_by_bulk_sync() {
     assert!(synced(&world, 2) >= 750, "{} of the blocks came in bulk", synced(&world, 2));
     assert!(synced(&world, NEWCOMER) >= 1_700, "{} of the blocks came in bulk", synced(&world, NEWCOMER));
     assert!(took < Duration::from_secs(100), "virtual time: {took:?}");
-    let blocks = |host: usize| world.hosts[host].blocks.clone();
+    let blocks = |host: usize| world.hosts[host].observed.blocks.clone();
     let (newcomer, old) = (blocks(NEWCOMER), blocks(0));
     assert!(newcomer.iter().all(|(slot, hash)| old.get(slot).is_none_or(|other| other == hash)));
 }
@@ -91,7 +91,7 @@ fn honest_servers_are_never_blamed_wherever_their_roots_stand() {
         run_cluster_to(&mut world, 150 + more);
         world.start(NEWCOMER);
         run_to_arrival(&mut world, NEWCOMER);
-        let metrics = world.hosts[NEWCOMER].view.as_ref().expect("it runs").sync.clone();
+        let metrics = world.hosts[NEWCOMER].observed.view.as_ref().expect("it runs").sync.clone();
         let refused: Vec<_> = Refusal::ALL.iter().copied().filter(|why| metrics.refused[*why] > 0).collect();
         assert_eq!(refused, [], "{more} slots later");
         assert!(metrics.blocks_released >= 100, "{} blocks came in bulk", metrics.blocks_released);
@@ -105,7 +105,7 @@ fn arrives_among(seed: u64, faults: [SyncFault; 2]) {
     let honest = usize::try_from(seed % 3).expect("a small number");
     let liars = (0..3).filter(|host| *host != honest);
     for (host, fault) in liars.zip(faults) {
-        world.hosts[host].sync_fault = Some(fault);
+        world.hosts[host].faults.sync_fault = Some(fault);
     }
     world.start(NEWCOMER);
     run_to_arrival(&mut world, NEWCOMER);

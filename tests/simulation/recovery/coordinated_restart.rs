@@ -4,13 +4,11 @@
 use crate::support::{PATIENCE, finalized, holds, identity, oracle, root, run_for, run_to_root, three};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
+use sundog_node::{RestartOrder, blocks_above};
+use sundog_sim::{World, WorldConfig};
 use sundog_types::{
     Slot,
     store::{Batch, Store as _},
-};
-use sundog_validator::{
-    node::{RestartOrder, blocks_above},
-    sim::{World, WorldConfig},
 };
 
 /// What a node's disk holds: its root, and the complete blocks above it.
@@ -38,10 +36,10 @@ fn stop_all(world: &mut World) -> Slot {
     }
     let slot = newest_common(world);
     for host in &mut world.hosts {
-        host.blocks.retain(|at, _| *at <= slot);
-        host.parents.retain(|at, _| *at <= slot);
-        host.voted.clear();
-        host.votes.clear();
+        host.observed.blocks.retain(|at, _| *at <= slot);
+        host.observed.parents.retain(|at, _| *at <= slot);
+        host.observed.voted.clear();
+        host.observed.votes.clear();
     }
     slot
 }
@@ -52,11 +50,11 @@ fn order(slot: Slot) -> RestartOrder {
 
 /// The percentage of stake that a node reports as present; `None` once it does not wait.
 fn percent(world: &World, host: usize) -> Option<u64> {
-    world.hosts[host].view.as_ref().expect("it runs").waiting.as_ref().map(sundog_validator::node::Attendance::percent)
+    world.hosts[host].observed.view.as_ref().expect("it runs").waiting.as_ref().map(sundog_node::OnlineStake::percent)
 }
 
 fn version(world: &World, host: usize) -> u16 {
-    let view = world.hosts[host].view.as_ref().expect("it runs");
+    let view = world.hosts[host].observed.view.as_ref().expect("it runs");
     view.peers.iter().find(|peer| peer.identity == identity(world, host)).expect("itself").shred_version
 }
 
@@ -72,7 +70,7 @@ fn a_coordinated_restart_waits_for_80_percent_and_changes_the_shred_version() {
     let mut world = World::new(WorldConfig { seed: 901, stakes: vec![400; 5], ..WorldConfig::default() });
     run_to_root(&mut world, 12);
     let old = version(&world, 0);
-    let transactions = world.hosts[0].view.as_ref().expect("it runs").finalized.transaction_count();
+    let transactions = world.hosts[0].observed.view.as_ref().expect("it runs").finalized.transaction_count();
     let slot = stop_all(&mut world);
     (0..4).for_each(|host| world.hosts[host].restart = order(slot));
 
@@ -84,7 +82,10 @@ fn a_coordinated_restart_waits_for_80_percent_and_changes_the_shred_version() {
     for host in 0..3 {
         assert_eq!(percent(&world, host), Some(60), "node {host}");
         let waits = &world.hosts[host];
-        assert!(waits.voted.is_empty() && waits.blocks.keys().all(|at| *at <= slot), "node {host} does nothing");
+        assert!(
+            waits.observed.voted.is_empty() && waits.observed.blocks.keys().all(|at| *at <= slot),
+            "node {host} does nothing"
+        );
     }
 
     world.start(3);
@@ -93,7 +94,7 @@ fn a_coordinated_restart_waits_for_80_percent_and_changes_the_shred_version() {
     assert!(world.run_until(PATIENCE, |world| on(world, 4, goal)), "{:?}", world.outcome());
     let new = version(&world, 0);
     assert!(old != new && (0..4).all(|host| version(&world, host) == new && percent(&world, host).is_none()));
-    let bank = Arc::clone(&world.hosts[0].view.as_ref().expect("it runs").finalized);
+    let bank = Arc::clone(&world.hosts[0].observed.view.as_ref().expect("it runs").finalized);
     assert!(bank.transaction_count() > transactions, "what was there before still counts");
     assert!(world.hosts[0].rooted_chain(root(&world, 0)).contains(&slot), "they go on from the slot");
 
@@ -104,19 +105,19 @@ fn a_coordinated_restart_waits_for_80_percent_and_changes_the_shred_version() {
     assert!(world.run_until(PATIENCE, |world| on(world, 4, goal)), "it does not disturb them");
     assert_eq!(finalized(&world, 4), stays, "it hears nobody");
     assert_eq!(version(&world, 4), old);
-    let told = world.hosts.iter().flat_map(|host| &host.troubles).find(|text| text.contains("--hard-fork"));
+    let told = world.hosts.iter().flat_map(|host| &host.observed.troubles).find(|text| text.contains("--hard-fork"));
     assert!(told.is_some_and(|text| text.contains(&old.to_string()) && text.contains(&new.to_string())), "{told:?}");
 
     world.kill(4);
-    world.hosts[4].voted.clear();
-    world.hosts[4].votes.clear();
-    world.hosts[4].blocks.retain(|at, _| *at <= slot);
-    world.hosts[4].parents.retain(|at, _| *at <= slot);
+    world.hosts[4].observed.voted.clear();
+    world.hosts[4].observed.votes.clear();
+    world.hosts[4].observed.blocks.retain(|at, _| *at <= slot);
+    world.hosts[4].observed.parents.retain(|at, _| *at <= slot);
     world.hosts[4].restart = RestartOrder { hard_forks: vec![slot], ..RestartOrder::default() };
     world.start(4);
     let goal = finalized(&world, 0) + 40;
     assert!(world.run_until(PATIENCE, |world| on(world, 5, goal)), "it joins: {:?}", world.outcome());
-    assert!(world.hosts[4].voted.len() > 5, "it votes again");
+    assert!(world.hosts[4].observed.voted.len() > 5, "it votes again");
 
     // Without flags the ledger knows of the restart, and with the same flags it is not repeated.
     for (host, restart) in [(2, RestartOrder::default()), (3, order(slot))] {
@@ -181,9 +182,9 @@ fn a_node_without_a_ledger_joins_a_restarted_chain_with_the_flag_and_its_void_to
     world.start(2);
     let goal = finalized(&world, 0) + 60;
     assert!(world.run_until(PATIENCE, |world| on(world, 3, goal)), "{:?}", world.outcome());
-    let (first, third) = (&world.hosts[0].blocks, &world.hosts[2].blocks);
+    let (first, third) = (&world.hosts[0].observed.blocks, &world.hosts[2].observed.blocks);
     assert!(third.range(..slot).count() > 5, "it executed blocks of the old version");
     assert!(third.range(..slot).all(|(at, hash)| first.get(at).is_none_or(|known| known == hash)));
-    assert!(world.hosts[2].voted.len() > 5, "it votes");
+    assert!(world.hosts[2].observed.voted.len() > 5, "it votes");
     assert_eq!(world.outcome().conflict, None);
 }

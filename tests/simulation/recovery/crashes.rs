@@ -3,8 +3,8 @@
 use crate::support::{PATIENCE, finalized, holds, identity, root, run_for, run_to_root, three};
 use std::sync::Arc;
 use sundog_ledger::{Ledger, MemoryStore};
+use sundog_sim::{World, WorldConfig};
 use sundog_types::{Slot, shred::Shred};
-use sundog_validator::sim::{World, WorldConfig};
 
 /// Runs until a node itself has finalized `slot`.
 fn run_to_finalized(world: &mut World, host: usize, slot: u64) {
@@ -17,7 +17,7 @@ fn run_to_finalized(world: &mut World, host: usize, slot: u64) {
 fn same_banks(world: &mut World, slot: u64) {
     run_to_root(world, slot);
     let banks = |world: &World| -> Vec<_> {
-        let views = world.hosts.iter().filter_map(|h| h.view.as_ref());
+        let views = world.hosts.iter().filter_map(|h| h.observed.view.as_ref());
         views.map(|v| (v.finalized.slot(), v.finalized.hash(), v.finalized.transaction_count())).collect()
     };
     let level = world.run_until(PATIENCE, |world| banks(world).windows(2).all(|pair| pair[0].0 == pair[1].0));
@@ -34,11 +34,11 @@ fn the_smallest_validator_crashes_catches_up_and_votes_again() {
     let before = finalized(&world, 0);
     run_to_finalized(&mut world, 0, before + 40);
     run_to_finalized(&mut world, 1, before + 40);
-    let votes = world.hosts[2].voted.len();
+    let votes = world.hosts[2].observed.voted.len();
     world.start(2);
     let target = finalized(&world, 0) + 60;
     run_to_root(&mut world, target);
-    assert!(world.hosts[2].voted.len() > votes + 20, "it votes again");
+    assert!(world.hosts[2].observed.voted.len() > votes + 20, "it votes again");
     same_banks(&mut world, target + 4);
 }
 
@@ -73,8 +73,8 @@ fn validators_killed_at_once_resume_from_their_ledgers_and_towers() {
     }
     let durable: Vec<Slot> = (0..3).map(|host| durable_root(&world, host)).collect();
     assert!(durable.iter().all(|root| root.get() >= 40), "{durable:?}");
-    let last: Vec<_> = world.hosts.iter().map(|h| h.voted.last().copied()).collect();
-    let votes: Vec<usize> = world.hosts.iter().map(|h| h.voted.len()).collect();
+    let last: Vec<_> = world.hosts.iter().map(|h| h.observed.voted.last().copied()).collect();
+    let votes: Vec<usize> = world.hosts.iter().map(|h| h.observed.voted.len()).collect();
     for (host, durable) in durable.iter().enumerate() {
         assert!(world.hosts[host].tower.is_some(), "a tower is on disk");
         world.start(host);
@@ -83,8 +83,11 @@ fn validators_killed_at_once_resume_from_their_ledgers_and_towers() {
     }
     run_to_root(&mut world, 100);
     for (host, (last, votes)) in world.hosts.iter().zip(last.into_iter().zip(votes)) {
-        assert!(host.voted.get(votes).copied() > last, "the next vote is above the last one of the earlier run");
-        let chain = host.rooted_chain(host.rooted.last().copied().expect("it rooted"));
+        assert!(
+            host.observed.voted.get(votes).copied() > last,
+            "the next vote is above the last one of the earlier run"
+        );
+        let chain = host.rooted_chain(host.observed.rooted.last().copied().expect("it rooted"));
         assert!(durable.iter().all(|root| chain.contains(root)), "the chain goes on from there");
     }
     same_banks(&mut world, 110);
@@ -105,16 +108,16 @@ fn a_node_without_stake_and_without_a_ledger_joins_late_and_follows() {
     world.start(3);
     let behind = finalized(&world, 0);
     let caught_up =
-        world.run_until(PATIENCE, |world| world.hosts[3].blocks.keys().last() > Some(&Slot::new(behind + 40)));
+        world.run_until(PATIENCE, |world| world.hosts[3].observed.blocks.keys().last() > Some(&Slot::new(behind + 40)));
     assert!(caught_up, "{:?}", world.outcome());
-    let view = world.hosts[3].view.clone().expect("a view");
+    let view = world.hosts[3].observed.view.clone().expect("a view");
     assert!(view.turbine.repaired > 0, "what it missed came by repair");
-    assert!(world.hosts[3].voted.is_empty(), "without stake nobody votes");
-    let tip = *world.hosts[0].blocks.keys().last().expect("blocks");
-    let own = *world.hosts[3].blocks.keys().last().expect("blocks");
+    assert!(world.hosts[3].observed.voted.is_empty(), "without stake nobody votes");
+    let tip = *world.hosts[0].observed.blocks.keys().last().expect("blocks");
+    let own = *world.hosts[3].observed.blocks.keys().last().expect("blocks");
     assert!(tip.get() <= own.get() + 4, "it keeps up: {own} of {tip}");
-    for (slot, hash) in &world.hosts[3].blocks {
-        if let Some(known) = world.hosts[0].blocks.get(slot) {
+    for (slot, hash) in &world.hosts[3].observed.blocks {
+        if let Some(known) = world.hosts[0].observed.blocks.get(slot) {
             assert_eq!(hash, known, "slot {slot}");
         }
     }
@@ -127,10 +130,10 @@ fn a_node_that_dies_right_after_a_vote_for_its_own_block_still_has_the_block() {
     let mut world = three(24);
     run_to_root(&mut world, 4);
     for _ in 0..12 {
-        let (me, before) = (identity(&world, 0), world.hosts[0].voted.last().copied());
+        let (me, before) = (identity(&world, 0), world.hosts[0].observed.voted.last().copied());
         let own = |world: &World| {
-            let leaders = &world.hosts[0].view.as_ref()?.leaders;
-            let voted = world.hosts[0].voted.last().copied().filter(|slot| Some(*slot) > before)?;
+            let leaders = &world.hosts[0].observed.view.as_ref()?.leaders;
+            let voted = world.hosts[0].observed.voted.last().copied().filter(|slot| Some(*slot) > before)?;
             (leaders.leader(voted) == Some(me)).then_some(voted)
         };
         assert!(world.run_until(PATIENCE, |world| own(world).is_some()), "it votes for a block of its own");

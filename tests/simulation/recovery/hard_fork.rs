@@ -2,8 +2,8 @@
 
 use crate::support::{PATIENCE, run_for, run_to_root};
 use sundog_faults::{Order, Refusal};
+use sundog_sim::{Setup, World, WorldConfig};
 use sundog_types::{Slot, alpenglow::Scheme};
-use sundog_validator::sim::{Setup, World, WorldConfig};
 
 /// What happens before the hard fork. A number is a wait, in slots.
 const HISTORIES: [&str; 8] = [
@@ -32,7 +32,7 @@ fn play(world: &mut World, history: &str) {
 
 fn start(seed: u64, setup: Setup) -> World {
     sundog_shell::log_to_stderr("off");
-    let mut world = World::with_setup(WorldConfig { seed, ..WorldConfig::default() }, setup);
+    let mut world = World::new(WorldConfig { seed, setup, ..WorldConfig::default() });
     // The faults begin at another point of a slot for each seed.
     let time = world.config.slot * (120 + 13 * seed as u32) / 10;
     run_for(&mut world, time);
@@ -45,7 +45,7 @@ fn assert_keeps_confirmed(seed: u64, setup: Setup, history: &str) {
     let case = format!("seed {seed}: {history}");
     play(&mut world, history);
     // A killed node keeps its last view.
-    let views = world.hosts.iter().filter_map(|host| host.view.as_ref());
+    let views = world.hosts.iter().filter_map(|host| host.observed.view.as_ref());
     let confirmed = views.map(|view| &view.confirmed).max_by_key(|bank| bank.slot()).expect("a view");
     let (slot, blockhash) = (confirmed.slot(), confirmed.last_blockhash());
     assert!(slot > Slot::ZERO, "{case}");
@@ -67,7 +67,7 @@ fn assert_keeps_confirmed(seed: u64, setup: Setup, history: &str) {
     };
     assert!(world.run_until(PATIENCE, is_finalized), "{case}: {:?}", world.outcome());
     for host in &world.hosts {
-        let root = &host.view.as_ref().expect("it runs").finalized;
+        let root = &host.observed.view.as_ref().expect("it runs").finalized;
         assert!(root.last_valid_block_height(&blockhash).is_some(), "{case}: the block of slot {slot} was rolled back");
     }
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use sundog_ledger::Ledger;
 use sundog_node::rejoin::{Descent, DescentError};
 use sundog_runtime::Bank;
+use sundog_sim::{World, stress::offer_state};
 use sundog_types::Slot;
-use sundog_validator::sim::{World, stress::offer_state};
 
 const SEED: u64 = 1;
 const REJOINER: usize = 2;
@@ -26,7 +26,7 @@ fn stored_root(world: &World) -> Option<Slot> {
 }
 
 fn finalize(world: &mut World, slot: u64) -> Arc<Bank> {
-    let bank = |world: &World| Some(Arc::clone(&world.hosts[0].view.as_ref()?.finalized));
+    let bank = |world: &World| Some(Arc::clone(&world.hosts[0].observed.view.as_ref()?.finalized));
     assert!(world.run_until(PATIENCE, |world| bank(world).is_some_and(|bank| bank.slot().get() >= slot)));
     bank(world).expect("it runs")
 }

@@ -9,15 +9,13 @@ use sundog_light::{
     prove::{self, Blocks},
     verify_ancestry,
 };
+use sundog_node::way_back;
 use sundog_runtime::{
     Bank,
     snapshot::{Rebuild, SnapshotError, Subtotal},
 };
-use sundog_types::{HardForks, Slot, header::Header};
-use sundog_validator::{
-    node::way_back,
-    sim::{World, WorldConfig},
-};
+use sundog_sim::{World, WorldConfig};
+use sundog_types::{HardForks, Slot, alpenglow::Scheme, header::Header};
 
 /// A bank with what a peer serves of it.
 struct Served {
@@ -35,7 +33,7 @@ impl Chain {
             parts.push(part.to_vec());
             Ok(())
         };
-        bank.write_parts(20_000, &mut keep).expect("memory");
+        sundog_runtime::snapshot::write_parts(&bank, 20_000, &mut keep).expect("memory");
         Served { draft: Draft::new(&bank, subtotals, self).expect("the ledger is whole"), bank, parts }
     }
 
@@ -80,8 +78,9 @@ impl Chain {
         };
         assert_eq!(facts(&bank), facts(&served.bank));
         let later = self.slots_from(bank.slot(), 40)[39];
-        let executed = way_back(&self.ledger(), bank, &HardForks::default(), later).expect("the blocks are valid");
-        assert_eq!(executed.bank.hash(), self.0.hosts[0].blocks[&later]);
+        let executed =
+            way_back(Scheme::Bls, &self.ledger(), bank, &HardForks::default(), later).expect("the blocks are valid");
+        assert_eq!(executed.bank.hash(), self.0.hosts[0].observed.blocks[&later]);
     }
 }
 

@@ -2,17 +2,23 @@
 
 use super::PATIENCE;
 use sundog_faults::Fault;
+use sundog_sim::World;
 use sundog_types::Slot;
-use sundog_validator::sim::World;
 
 /// Gives a leader a fault for its first block from slot `from` on. Returns that slot once the block has been sent.
-pub fn one_block(world: &mut World, leader: usize, fault: Fault, from: Slot) -> Slot {
+pub(crate) fn one_block(world: &mut World, leader: usize, fault: Fault, from: Slot) -> Slot {
     one_block_with(world, leader, fault, from, |_| {})
 }
 
 /// Like [`one_block`], and calls `at_start` before the block's first shreds arrive.
-pub fn one_block_with(world: &mut World, leader: usize, fault: Fault, from: Slot, at_start: fn(&mut World)) -> Slot {
-    let has_reached = |world: &World| world.hosts[leader].started.range(from..).next().is_some();
+pub(crate) fn one_block_with(
+    world: &mut World,
+    leader: usize,
+    fault: Fault,
+    from: Slot,
+    at_start: fn(&mut World),
+) -> Slot {
+    let has_reached = |world: &World| world.hosts[leader].observed.started.range(from..).next().is_some();
     assert!(world.run_until(PATIENCE, has_reached), "the leader reaches slot {from}");
 
     let command = fault.of(leader);

@@ -1,19 +1,20 @@
 //! An independent check of lockouts, from the votes that the nodes sent; it shares no code with the tower.
 
 use std::collections::BTreeMap;
+use sundog_sim::{Host, World};
 use sundog_types::Slot;
-use sundog_validator::sim::{Host, World};
 
 /// The number of votes in a full tower; one more vote makes the oldest the root.
 const TOWER_VOTES: usize = 31;
 
 /// Asserts that every vote of every node, across all its restarts, respected the lockouts of its earlier votes.
-pub fn lockouts_kept(world: &World) {
+pub(crate) fn lockouts_kept(world: &World) {
     // A vote for a block that was discarded later still counts.
-    let lost = world.hosts.iter().flat_map(|h| h.lost_parents.clone());
-    let parents: BTreeMap<Slot, Slot> = lost.chain(world.hosts.iter().flat_map(|h| h.parents.clone())).collect();
+    let lost = world.hosts.iter().flat_map(|h| h.observed.lost_parents.clone());
+    let parents: BTreeMap<Slot, Slot> =
+        lost.chain(world.hosts.iter().flat_map(|h| h.observed.parents.clone())).collect();
     for (number, host) in world.hosts.iter().enumerate() {
-        if let Err(broken) = replay(&host.voted, &parents).and_then(|()| ascending(host)) {
+        if let Err(broken) = replay(&host.observed.voted, &parents).and_then(|()| ascending(host)) {
             panic!("seed {}: node {number} {broken}", world.config.seed);
         }
     }
@@ -64,7 +65,7 @@ fn descends(slot: Slot, ancestor: Slot, parents: &BTreeMap<Slot, Slot>) -> bool 
 fn ascending(host: &Host) -> Result<(), String> {
     let mut hashes = BTreeMap::new();
     let (mut slot, mut root) = (0, 0);
-    for vote in &host.votes {
+    for vote in &host.observed.votes {
         let last = vote.last_slot().ok_or("voted for nothing")?;
         let voted_root = vote.root.unwrap_or_default();
         if last < slot || voted_root < root {

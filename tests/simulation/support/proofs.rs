@@ -7,34 +7,31 @@ use std::sync::Arc;
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_light::{Footers, prove::Blocks};
 use sundog_runtime::{Bank, RootedAccounts};
+use sundog_sim::World;
 use sundog_types::{Epoch, ShredIndex, Slot, alpenglow::Outline, header::Header, stakes::EpochStakes};
-use sundog_validator::sim::World;
 
 /// A cluster, seen from its first node.
-pub struct Chain(pub World);
+pub(crate) struct Chain(pub World);
 
 impl Chain {
-    pub fn ledger(&self) -> Ledger {
+    pub(crate) fn ledger(&self) -> Ledger {
         Ledger::new(Arc::<MemoryStore>::clone(&self.0.hosts[0].store))
     }
 
-    pub fn view(&self) -> &sundog_validator::node::View {
-        self.0.hosts[0].view.as_ref().expect("it runs")
+    pub(crate) fn view(&self) -> &sundog_node::View {
+        self.0.hosts[0].observed.view.as_ref().expect("it runs")
     }
 
-    pub fn genesis(&self) -> Arc<Bank> {
+    pub(crate) fn genesis(&self) -> Arc<Bank> {
         Bank::genesis_block(&self.0.genesis, Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new()))))
             .expect("a genesis")
     }
 
     /// Runs until the newest block is one for which this holds, and returns its bank.
-    pub fn run_to(&mut self, holds: impl Fn(&Bank) -> bool) -> Arc<Bank> {
-        assert!(
-            self.0.run_until(2 * PATIENCE, |world| world.hosts[0]
-                .view
-                .as_ref()
-                .is_some_and(|view| holds(&view.processed)))
-        );
+    pub(crate) fn run_to(&mut self, holds: impl Fn(&Bank) -> bool) -> Arc<Bank> {
+        assert!(self.0.run_until(2 * PATIENCE, |world| {
+            world.hosts[0].observed.view.as_ref().is_some_and(|view| holds(&view.processed))
+        }));
         Arc::clone(&self.view().processed)
     }
 }
@@ -82,7 +79,7 @@ impl Footers for Chain {
 }
 
 /// A copy of a proof with a change.
-pub fn forged<T: Clone>(proof: &T, change: impl FnOnce(&mut T)) -> T {
+pub(crate) fn forged<T: Clone>(proof: &T, change: impl FnOnce(&mut T)) -> T {
     let mut copy = proof.clone();
     change(&mut copy);
     copy

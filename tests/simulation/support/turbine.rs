@@ -12,6 +12,10 @@ use std::{
     fmt::Debug,
     time::Duration,
 };
+use sundog_sim::{
+    Network, Play as _, SHRED_VERSION,
+    spread::{Actor, Block, Datagram, Sending, SpreadConfig, SpreadHost, SpreadWorld},
+};
 use sundog_turbine::{
     DuplicateReason, FecSet, Input, Shredder,
     window::duplicate_proof::{ProofKind, conflicts, decode},
@@ -20,12 +24,8 @@ use sundog_types::{
     Hash, Now, Slot,
     shred::{Kind, Shred, Signed, seal, signature_holds},
 };
-use sundog_validator::sim::{
-    Network, SHRED_VERSION,
-    spread::{Actor, Block, Datagram, Sending, SpreadConfig, SpreadHost, SpreadWorld},
-};
 
-pub const SLOT: Duration = Duration::from_millis(400);
+pub(crate) const SLOT: Duration = Duration::from_millis(400);
 /// How often memory is checked.
 const LOOK: Duration = Duration::from_millis(20);
 /// Slots after the last block within which all nodes must have everything.
@@ -33,22 +33,22 @@ const PATIENCE_SLOTS: u32 = 60;
 /// The distance of the root from the current slot: a vote is rooted by the 31 votes after it.
 const ROOT_BEHIND: u64 = 32;
 /// Bytes that a node holds for an FEC set with all 64 shreds: the shreds, and the table that holds them.
-pub const SET_BYTES: usize = 64 * 1_228 + SET_TABLE_BYTES;
+pub(crate) const SET_BYTES: usize = 64 * 1_228 + SET_TABLE_BYTES;
 /// Bytes that a node holds for an FEC set besides its shreds: the table, one shred as a witness, and index entries.
-pub const SET_TABLE_BYTES: usize = 8_000;
+pub(crate) const SET_TABLE_BYTES: usize = 8_000;
 /// Bytes that a node keeps for an FEC set that is finished: a witness, verified roots, marks, and how each of its
 /// shreds arrived.
 const DONE_BYTES: usize = 5_000;
 /// The memory for blocks with up to four FEC sets: the sets of four slots, and what is kept of 80 slots.
-pub const SMALL: usize = 4 * 4 * SET_BYTES + 80 * 4 * DONE_BYTES;
+pub(crate) const SMALL: usize = 4 * 4 * SET_BYTES + 80 * 4 * DONE_BYTES;
 
 /// What a hostile node sends in response to a datagram.
-pub type Hear = Box<dyn FnMut(Now, &Datagram) -> Vec<Sending> + Send>;
+pub(crate) type Hear = Box<dyn FnMut(Now, &Datagram) -> Vec<Sending> + Send>;
 /// What a hostile node sends every 10 ms.
-pub type Tick = Box<dyn FnMut(Now) -> Vec<Sending> + Send>;
+pub(crate) type Tick = Box<dyn FnMut(Now) -> Vec<Sending> + Send>;
 
 /// Takes the place of a node, and does what two closures say.
-pub struct Acts {
+pub(crate) struct Acts {
     /// Whether the node's own machine keeps running as well.
     pub honest: bool,
     pub hear: Hear,
@@ -57,7 +57,7 @@ pub struct Acts {
 
 impl Acts {
     /// Sends nothing except what the node's machine sends, if that keeps running.
-    pub fn idle(honest: bool) -> Self {
+    pub(crate) fn idle(honest: bool) -> Self {
         Self { honest, hear: Box::new(|_, _| Vec::new()), tick: Box::new(|_| Vec::new()) }
     }
 }
@@ -77,7 +77,7 @@ impl Actor for Acts {
 }
 
 /// A run of Turbine machines, some of them hostile.
-pub struct Trial {
+pub(crate) struct Trial {
     pub world: SpreadWorld,
     pub hostile: BTreeSet<usize>,
     /// Slots whose leader makes conflicting blocks.
@@ -89,39 +89,39 @@ pub struct Trial {
     pub peak: usize,
 }
 
-pub fn config(seed: u64, nodes: usize) -> SpreadConfig {
+pub(crate) fn config(seed: u64, nodes: usize) -> SpreadConfig {
     let network =
         Network { delay_min: Duration::from_millis(20), delay_max: Duration::from_millis(60), ..Network::default() };
     SpreadConfig { seed, nodes, network, note_copies: true, ..SpreadConfig::default() }
 }
 
-pub fn with_loss(config: SpreadConfig, percent: u32) -> SpreadConfig {
+pub(crate) fn with_loss(config: SpreadConfig, percent: u32) -> SpreadConfig {
     let network = Network { loss_ppm: percent * 10_000, ..config.network };
     SpreadConfig { network, ..config }
 }
 
 impl Trial {
-    pub fn new(config: SpreadConfig) -> Self {
+    pub(crate) fn new(config: SpreadConfig) -> Self {
         let world = SpreadWorld::new(config);
         let (hostile, forked) = (BTreeSet::new(), BTreeSet::new());
         Self { world, hostile, forked, tip: Slot::ZERO, blocks: Vec::new(), peak: 0 }
     }
 
-    pub fn replace(&mut self, node: usize, actor: Acts) {
+    pub(crate) fn replace(&mut self, node: usize, actor: Acts) {
         self.world.replace(node, Box::new(actor));
         self.hostile.insert(node);
     }
 
-    pub fn honest(&self) -> impl Iterator<Item = (usize, &SpreadHost)> {
+    pub(crate) fn honest(&self) -> impl Iterator<Item = (usize, &SpreadHost)> {
         self.world.hosts.iter().enumerate().filter(|(number, _)| !self.hostile.contains(number))
     }
 
-    pub fn others(&self, node: usize) -> Vec<usize> {
+    pub(crate) fn others(&self, node: usize) -> Vec<usize> {
         (0..self.world.hosts.len()).filter(|other| *other != node).collect()
     }
 
     /// Lets time pass, and checks the memory of all honest nodes meanwhile.
-    pub fn pass(&mut self, time: Duration) {
+    pub(crate) fn pass(&mut self, time: Duration) {
         let mut left = time;
         while !left.is_zero() {
             let step = left.min(LOOK);
@@ -133,7 +133,7 @@ impl Trial {
     }
 
     /// Starts a slot: votes report the blocks up to two slots ago, and the root follows.
-    pub fn begin(&mut self, slot: Slot) {
+    pub(crate) fn begin(&mut self, slot: Slot) {
         self.tip = slot;
         self.world.input_all(|| Input::Tip(slot));
         let complete = |slot: &&Slot| self.world.complete_everywhere(**slot);
@@ -147,7 +147,7 @@ impl Trial {
     }
 
     /// Runs slots until honest leaders have made `blocks` blocks of `sets` FEC sets each.
-    pub fn lead(&mut self, blocks: usize, sets: usize) {
+    pub(crate) fn lead(&mut self, blocks: usize, sets: usize) {
         let target = self.blocks.len() + blocks;
         while self.blocks.len() < target {
             self.lead_one(sets);
@@ -170,7 +170,7 @@ impl Trial {
     }
 
     /// Runs empty slots until every honest node has every honest block.
-    pub fn finish(&mut self) {
+    pub(crate) fn finish(&mut self) {
         for _ in 0..PATIENCE_SLOTS {
             if self.blocks.iter().all(|slot| self.world.complete_everywhere(*slot)) {
                 return;
@@ -181,14 +181,14 @@ impl Trial {
     }
 
     /// The next leader whose window begins at or after this slot, and the first slot of that window.
-    pub fn turn_from(&self, slot: u64) -> (usize, Slot) {
+    pub(crate) fn turn_from(&self, slot: u64) -> (usize, Slot) {
         let leader = |slot: u64| self.world.leader(Slot::new(slot));
         let first = (slot..).find(|slot| leader(*slot) != leader(slot - 1)).expect("leaders change");
         (leader(first), Slot::new(first))
     }
 
     /// Makes blocks of two sets up to a slot, and returns that slot's parent.
-    pub fn lead_up_to(&mut self, slot: Slot) -> Slot {
+    pub(crate) fn lead_up_to(&mut self, slot: Slot) -> Slot {
         while self.tip.next() < slot {
             self.lead_one(2);
         }
@@ -198,7 +198,7 @@ impl Trial {
 
     /// Asserts what must hold after every run.
     #[track_caller]
-    pub fn check(&self, name: &str, bound: usize) {
+    pub(crate) fn check(&self, name: &str, bound: usize) {
         assert!(self.peak <= bound, "{name}: {} bytes held, {bound} allowed", self.peak);
         for (number, host) in self.honest() {
             let missing: Vec<_> = self.blocks.iter().filter(|slot| !host.reports.complete.contains_key(slot)).collect();
@@ -236,17 +236,17 @@ impl Trial {
     }
 
     /// What two runs with the same seed have in common.
-    pub fn outcome(&self) -> impl PartialEq + Debug + use<> {
+    pub(crate) fn outcome(&self) -> impl PartialEq + Debug + use<> {
         (self.world.engine.history(), self.world.engine.delivered(), self.peak)
     }
 
     /// How many shreds all honest nodes dropped for this reason.
-    pub fn dropped(&self, why: sundog_turbine::DropReason) -> u64 {
+    pub(crate) fn dropped(&self, why: sundog_turbine::DropReason) -> u64 {
         self.honest().map(|(_, host)| host.turbine.metrics().dropped[why]).sum()
     }
 
     /// A block by the slot's leader: a single batch that fills `sets` FEC sets.
-    pub fn one_batch(&self, slot: Slot, parent: Slot, sets: usize) -> Vec<FecSet> {
+    pub(crate) fn one_batch(&self, slot: Slot, parent: Slot, sets: usize) -> Vec<FecSet> {
         let mut shredder = Shredder::new(slot, parent, SHRED_VERSION, Hash::default()).unwrap();
         let bytes = vec![slot.get() as u8; shredder.room(true) - (1_024 - sets) * 30_816];
         let made = shredder.shred(&bytes, 63, true, &*self.world.hosts[self.world.leader(slot)].identity).unwrap();
@@ -255,7 +255,7 @@ impl Trial {
     }
 
     /// A set that its leader changed before signing it.
-    pub fn remake(&self, set: &FecSet, change: impl Fn(usize, &mut BytesMut)) -> FecSet {
+    pub(crate) fn remake(&self, set: &FecSet, change: impl Fn(usize, &mut BytesMut)) -> FecSet {
         let shreds = shreds(set).enumerate().map(|(place, shred)| {
             let mut bytes = BytesMut::from(&shred.payload()[..]);
             change(place, &mut bytes);
@@ -268,16 +268,16 @@ impl Trial {
     }
 }
 
-pub fn shreds(set: &FecSet) -> impl Iterator<Item = &Shred<Signed>> {
+pub(crate) fn shreds(set: &FecSet) -> impl Iterator<Item = &Shred<Signed>> {
     set.data.iter().chain(&set.code)
 }
 
-pub fn datagrams(set: &FecSet) -> Vec<Bytes> {
+pub(crate) fn datagrams(set: &FecSet) -> Vec<Bytes> {
     shreds(set).map(|shred| shred.payload().clone()).collect()
 }
 
 /// The rest of a set whose leader withholds shreds.
-pub fn part_of(set: &FecSet, keep: impl Fn(usize) -> bool) -> FecSet {
+pub(crate) fn part_of(set: &FecSet, keep: impl Fn(usize) -> bool) -> FecSet {
     let (data, code) = shreds(set)
         .enumerate()
         .filter(|(place, _)| keep(*place))

@@ -2,14 +2,14 @@
 
 use crate::support::three;
 use std::time::Duration;
-use sundog_validator::sim::votes::{self, VotesConfig};
-use sundog_watch::{Glance, What};
+use sundog_sim::votes::{self, VotesConfig};
+use sundog_telemetry::{Glance, NoteKind};
 
 #[test]
 fn a_recording_describes_a_fork_and_does_not_change_the_history() {
     let [unwatched, mut world] = [false, true].map(|is_watched| {
         let mut world = three(7);
-        is_watched.then(|| world.start_film());
+        is_watched.then(|| world.start_journal());
         for (groups, seconds) in [(&[][..], 3), (&[&[1][..]], 3), (&[], 20)] {
             world.part(groups);
             world.run_until(Duration::from_secs(seconds), |_| false);
@@ -18,7 +18,7 @@ fn a_recording_describes_a_fork_and_does_not_change_the_history() {
     });
     assert_eq!(unwatched.history(), world.history());
     let mut glance = Glance::default();
-    glance.take(world.end_film(None));
+    glance.take(world.end_journal(None));
     let mut events = glance.events.iter().map(|(_, words)| words);
     for words in [
         "the network is partitioned: 0,2 | 1",
@@ -30,17 +30,17 @@ fn a_recording_describes_a_fork_and_does_not_change_the_history() {
     }
     for (place, host) in world.hosts.iter().enumerate() {
         let vote = glance.row(place).vote.as_ref().expect("a vote");
-        assert_eq!(Some(vote.block.0), host.voted.last().map(|slot| slot.get()));
+        assert_eq!(Some(vote.block.0), host.observed.voted.last().map(|slot| slot.get()));
     }
 }
 
 #[test]
 fn recording_consensus_alone_notes_every_block_and_keeps_the_outcome() {
     for config in (0..5).map(|seed| VotesConfig { seed, ..VotesConfig::default() }) {
-        let (outcome, batch) = votes::film(&votes::scenario(&config));
+        let (outcome, batch) = votes::play_with_journal(&votes::scenario(&config));
         assert_eq!(outcome, votes::run(&config));
         assert_eq!(
-            batch.notes.iter().filter(|note| matches!(note.what, What::Block { .. })).count() as u64,
+            batch.notes.iter().filter(|note| matches!(note.what, NoteKind::Block { .. })).count() as u64,
             outcome.blocks
         );
     }

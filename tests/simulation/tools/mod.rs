@@ -2,6 +2,5 @@
 
 mod dashboard_recording;
 mod network_model;
-mod released_faults;
 mod scenario_rules;
 mod scenarios;

@@ -3,8 +3,8 @@
 use crate::support::holds;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_network::{Cluster, Outcome, Plan, Protocol, Validator, mainnet};
+use sundog_sim::{Setup, World, WorldConfig};
 use sundog_types::{Slot, alpenglow::Scheme};
-use sundog_validator::sim::{Setup, World, WorldConfig};
 
 const STAKES_SOL: [u64; 10] = [1_000, 600, 400, 100, 100, 100, 100, 100, 100, 100];
 /// The full simulator's nodes find each other during the first slots, so those are not measured.
@@ -22,9 +22,7 @@ fn block_success(erasure: &str) -> (f64, f64) {
     // One of the two large validators leads, so the other is the root of every tree.
     let stakes = [1 << 60; 2].into_iter().chain([1; LEAVES as usize]);
     let cluster = Cluster::new(stakes.map(Validator::new).collect(), mainnet::uniform_geography(2.0));
-    let mut plan = Plan::default();
-    plan.protocol = Protocol::TurbineOnly;
-    plan.erasure = erasure.parse().unwrap();
+    let mut plan = Plan { protocol: Protocol::TurbineOnly, erasure: erasure.parse().unwrap(), ..Plan::default() };
     (plan.slots, plan.block_shreds, plan.loss_percent, plan.bandwidth_mbps) = (1, 6_400, 15.0, 100_000);
     (plan.repair, plan.relay_recovered) = (false, false);
 
@@ -57,22 +55,21 @@ fn medians(outcome: &Outcome) -> [f64; 3] {
 
 /// The same medians, for full validators.
 fn full_medians(setup: Setup) -> [f64; 3] {
-    let mut world =
-        World::with_setup(WorldConfig { seed: 1, stakes: STAKES_SOL.into(), ..WorldConfig::default() }, setup);
+    let mut world = World::new(WorldConfig { seed: 1, stakes: STAKES_SOL.into(), setup, ..WorldConfig::default() });
     // By stage and slot: the time and stake of each node that got there, in order.
     let mut arrivals = BTreeMap::<(usize, u64), Vec<(u64, u64)>>::new();
     let mut reached = [[0; 3]; 10];
     let done = world.run_until(Duration::from_secs(120), |world| {
         for (node, host) in world.hosts.iter().enumerate() {
-            let frozen = host.blocks.last_key_value().map_or(Slot::ZERO, |(slot, _)| *slot);
-            let confirmed = host.view.as_ref().map_or(Slot::ZERO, |view| view.confirmed.slot());
-            for (stage, newest) in [frozen, confirmed, host.finalized].into_iter().enumerate() {
+            let frozen = host.observed.blocks.last_key_value().map_or(Slot::ZERO, |(slot, _)| *slot);
+            let confirmed = host.observed.view.as_ref().map_or(Slot::ZERO, |view| view.confirmed.slot());
+            for (stage, newest) in [frozen, confirmed, host.observed.finalized].into_iter().enumerate() {
                 while reached[node][stage] < newest.get() {
                     reached[node][stage] += 1;
                     arrivals
                         .entry((stage, reached[node][stage]))
                         .or_default()
-                        .push((world.now().mono_us, STAKES_SOL[node]));
+                        .push((world.engine.now().mono_us, STAKES_SOL[node]));
                 }
             }
         }
@@ -129,8 +126,7 @@ fn ten_votors_are_within_15_percent_of_full_validators() {
 #[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
 fn pooling_tower_votes_moves_the_medians_by_less_than_5_percent() {
     let cluster = Cluster::new(mainnet::validators(250), mainnet::geography());
-    let mut plan = Plan::default();
-    plan.block_shreds = 32;
+    let mut plan = Plan { block_shreds: 32, ..Plan::default() };
     let pooled = medians(&run(&plan, &cluster));
     plan.exact_votes = true;
     agree(pooled, medians(&run(&plan, &cluster)), 0.05);

@@ -3,14 +3,14 @@
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
-use sundog_faults::{Refusal, Verb};
+use sundog_faults::{FaultCommand, Refusal};
 use sundog_scenario::{
-    Broken, Level, Life, NO_BROKEN_LOCKOUT, NO_HALT, NO_NODE_FAILS, NO_TWO_ROOTS, RECOVERS, Report, Scenario, Sending,
-    Stage, Verdict,
+    Broken, Level, Life, NO_BROKEN_LOCKOUT, NO_HALT, NO_NODE_FAILS, NO_TWO_ROOTS, Period, RECOVERS, Report, Scenario,
+    Sending, Stage, Verdict,
 };
+use sundog_sim::SimStage;
+use sundog_telemetry::{Batch, NoteKind};
 use sundog_types::{Hash, Pubkey, Signature};
-use sundog_validator::sim::SimStage;
-use sundog_watch::{Batch, What};
 
 /// Something that correct simulated nodes never show.
 #[derive(Clone, Copy, PartialEq)]
@@ -40,12 +40,14 @@ impl Stage for Defective {
         let mut batch = self.0.wait(time)?;
         for note in &mut batch.notes {
             match (&mut note.what, self.1) {
-                (What::Block { parent, .. }, Defect::Siblings | Defect::RootedSiblings) => parent.0 = parent.0.min(1),
-                (What::Vote(vote), Defect::RootedSiblings) => {
+                (NoteKind::Block { parent, .. }, Defect::Siblings | Defect::RootedSiblings) => {
+                    parent.0 = parent.0.min(1)
+                }
+                (NoteKind::Vote(vote), Defect::RootedSiblings) => {
                     vote.root = vote.block.0;
                     vote.tower.clear();
                 }
-                (What::State(state), Defect::NoRoots) => state.finalized = 0,
+                (NoteKind::State(state), Defect::NoRoots) => state.finalized = 0,
                 _ => {}
             }
         }
@@ -74,13 +76,13 @@ impl Stage for Defective {
     fn now(&self) -> Duration {
         self.0.now()
     }
-    fn act(&mut self, verb: &Verb) -> Result<(), Refusal> {
+    fn act(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
         if self.1 == Defect::SlowCommands {
             self.0.world.run_until(Duration::from_secs(3), |_| false);
         }
         self.0.act(verb)
     }
-    fn undo(&mut self, verb: &Verb) -> Result<(), Refusal> {
+    fn undo(&mut self, verb: &FaultCommand) -> Result<(), Refusal> {
         self.0.undo(verb)
     }
     fn recover(&mut self) -> Option<Result<bool, Broken>> {
@@ -111,7 +113,7 @@ impl Stage for Defective {
 
 fn play(file: &str, defect: Defect) -> Report {
     let scenario: Scenario = file.parse().expect(file);
-    sundog_scenario::play(&scenario, &mut Defective(SimStage::new(&scenario), defect), &|_, _| {})
+    sundog_scenario::play(&scenario, &mut Defective(SimStage::new(&scenario), defect), &|_, _| {}, Period::Scenario)
 }
 
 /// Asserts that `rule` breaks under `key` in a file that starts with `setup`, and returns the reason.

@@ -1,7 +1,7 @@
 //! The files of the scenario library.
 
-use sundog_scenario::{Protocol, Scenario};
-use sundog_validator::sim::{SimStage, search::Trial, votes::checker::Standstill};
+use sundog_scenario::{Period, Protocol, Scenario};
+use sundog_sim::{SimStage, search::Trial, votes::checker::HaltCause};
 
 /// Plays each scenario of a set as it is written. With a protocol, plays those that name none under that one.
 fn all_pass(set: &str, protocol: Option<Protocol>) -> usize {
@@ -12,13 +12,13 @@ fn all_pass(set: &str, protocol: Option<Protocol>) -> usize {
         let mut scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
         match (protocol, scenario.only_under()) {
             (Some(_), Some(_)) => continue,
-            (Some(_), None) => scenario.rules.set_protocol(protocol),
+            (Some(_), None) => scenario.rules.protocol = protocol,
             (None, _) => {}
         }
 
-        let report = SimStage::new(&scenario).play(&scenario, &|_, _| {});
+        let report = SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario);
         assert_eq!(report.broken, None, "sundog scenario run {}", path.display());
-        assert_eq!(report.has_allowed_halt(), scenario.rules.allows_halt(), "whether {} halts", path.display());
+        assert_eq!(report.has_allowed_halt(), scenario.rules.allow_halt, "whether {} halts", path.display());
         played += 1;
     }
     played
@@ -46,10 +46,10 @@ fn the_app_fault_and_outage_scenarios_pass() {
 
 #[test]
 fn each_cause_of_a_halt_has_a_scenario_that_shows_it() {
-    for cause in [Standstill::Divided, Standstill::Versions, Standstill::Bound, Standstill::Deadlock] {
+    for cause in [HaltCause::Divided, HaltCause::Versions, HaltCause::Bound, HaltCause::Deadlock] {
         let path = format!("{}/../tools/scenario/library/{}.toml", env!("CARGO_MANIFEST_DIR"), cause.scenario());
         let scenario: Scenario = std::fs::read_to_string(&path).expect("text").parse().expect("a scenario");
-        assert!(scenario.rules.allows_halt(), "{path}");
+        assert!(scenario.rules.allow_halt, "{path}");
 
         let trial = Trial::of(scenario);
         assert_eq!((trial.broken, trial.halt), (None, Some(cause)), "{path}");
@@ -57,20 +57,19 @@ fn each_cause_of_a_halt_has_a_scenario_that_shows_it() {
 }
 
 #[test]
-fn rules_that_quote_the_released_wording_of_an_event_still_hold() {
-    let reworded = [
-        ("faults/one-way-cut", "fork_switch", "switched away from the fork", "left the fork"),
-        ("faults/losing-duplicate", "block_dumped", "the cluster chose a different version", "another version won"),
-        ("faults/endless-equivocation", "duplicate_detected", "detected a duplicate block", "saw two versions"),
-        ("outages/2025-04-09-bank-hash-mismatch", "bank_hash_mismatch", "bank hash mismatch", "differently"),
+fn a_rule_can_quote_the_text_of_an_event() {
+    let events = [
+        ("faults/one-way-cut", "fork_switch", "switched away from the fork"),
+        ("faults/losing-duplicate", "block_dumped", "the cluster chose a different version"),
+        ("faults/endless-equivocation", "duplicate_detected", "detected a duplicate block"),
+        ("outages/2025-04-09-bank-hash-mismatch", "bank_hash_mismatch", "bank hash mismatch"),
     ];
-    for (name, code, current, released) in reworded {
+    for (name, code, words) in events {
         let path = format!("{}/../tools/scenario/library/{name}.toml", env!("CARGO_MANIFEST_DIR"));
         let file = std::fs::read_to_string(path).expect("text");
-        let mut scenario: Scenario =
-            file.replace(&format!("reports {code}"), &format!("says '{released}'")).parse().expect("a scenario");
-        assert!(scenario.to_string().contains(released), "{name} waits for the event");
-        scenario.rules.end.push(format!("a node says '{current}' within 1 slot").parse().expect("a rule"));
-        assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}).broken, None, "{name}");
+        let scenario: Scenario =
+            file.replace(&format!("reports {code}"), &format!("says '{words}'")).parse().expect("a scenario");
+        assert!(scenario.to_string().contains(words), "{name} waits for the event");
+        assert_eq!(SimStage::new(&scenario).play(&scenario, &|_, _| {}, Period::Scenario).broken, None, "{name}");
     }
 }

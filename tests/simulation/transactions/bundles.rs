@@ -10,12 +10,10 @@ use solana_system_interface::instruction::{allocate_with_seed, transfer};
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_gulfstream::bundles::Status;
+use sundog_node::View;
 use sundog_runtime::bank::bundle::TIP_ACCOUNTS;
+use sundog_sim::{Setup, World, WorldConfig};
 use sundog_types::{Pubkey, alpenglow::Scheme, payments, transaction::encode_transaction};
-use sundog_validator::{
-    node::View,
-    sim::{Setup, World, WorldConfig},
-};
 
 /// Enough for the rent of a tip account, which a simulated genesis lacks.
 const TIP: u64 = 1_000_000;
@@ -31,13 +29,13 @@ fn setup(number: u64) -> Setup {
 fn started(seed: u64) -> World {
     sundog_shell::log_to_stderr("off");
     let config = WorldConfig { seed, transaction: Duration::from_millis(10), ..WorldConfig::default() };
-    let mut world = World::with_setup(config, setup(seed));
+    let mut world = World::new(WorldConfig { setup: setup(seed), ..config });
     assert!(world.run_until(PATIENCE, |world| (0..3).all(|host| view(world, host).confirmed.slot().get() > 4)));
     world
 }
 
 fn view(world: &World, host: usize) -> &View {
-    world.hosts[host].view.as_ref().expect("it has run")
+    world.hosts[host].observed.view.as_ref().expect("it has run")
 }
 
 fn faucet(world: &World) -> Keypair {
@@ -55,7 +53,7 @@ fn tip(payer: &Keypair, lamports: u64) -> Instruction {
 
 /// Runs until the node that accepted a bundle is done with it.
 fn outcome(world: &mut World, host: usize, ticket: u64) -> Status {
-    let status = |world: &World| view(world, host).bundles().get(&ticket).cloned();
+    let status = |world: &World| view(world, host).bundles.get(&ticket).cloned();
     let is_done = |world: &World| matches!(status(world), Some(Status::Confirmed | Status::Rejected { .. }));
     assert!(world.run_until(PATIENCE, is_done), "seed {}: {:?}", world.config.seed, status(world));
     status(world).expect("it is done")
@@ -102,7 +100,7 @@ fn survives_faults(seed: u64) -> bool {
         }
     };
     let run_until_leader = |world: &mut World, host: usize| {
-        let leads = |world: &World| world.hosts[host].started.values().last() == Some(&identity(world, host));
+        let leads = |world: &World| world.hosts[host].observed.started.values().last() == Some(&identity(world, host));
         assert!(world.run_until(PATIENCE, |world| !leads(world)) && world.run_until(PATIENCE, leads));
     };
 
@@ -194,7 +192,8 @@ fn a_bundle_that_outlasts_its_slot_lands_whole_and_the_next_such_bundle_waits() 
     let mut world = started(0);
     world.config.transaction = Duration::from_millis(50);
     let faucet = faucet(&world);
-    let newest = |world: &World| world.hosts[0].started.last_key_value().map(|(slot, leader)| (slot.get(), *leader));
+    let newest =
+        |world: &World| world.hosts[0].observed.started.last_key_value().map(|(slot, leader)| (slot.get(), *leader));
     let opens_window =
         |world: &World| newest(world).is_some_and(|(slot, leader)| slot % 4 == 0 && leader == identity(world, 0));
 

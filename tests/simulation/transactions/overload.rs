@@ -4,11 +4,9 @@ use crate::support::{PATIENCE, holds, run_for, run_to_root};
 use std::{sync::Arc, time::Duration};
 use sundog_gulfstream::DropReason;
 use sundog_ledger::Ledger;
+use sundog_sim::{World, WorldConfig};
+use sundog_types::payments;
 use sundog_types::{Pubkey, Slot};
-use sundog_validator::{
-    payments,
-    sim::{World, WorldConfig},
-};
 
 /// Transfers offered in each slot, four times as many as fit into a block.
 const OFFERED: usize = 256;
@@ -26,7 +24,7 @@ fn overloaded_rpc_lands_what_it_accepts_and_refuses_the_rest_at_once() {
         if number % OFFERED == 0 {
             run_for(&mut world, slot);
         }
-        let confirmed = &world.hosts[0].view.as_ref().expect("a view").confirmed;
+        let confirmed = &world.hosts[0].observed.view.as_ref().expect("a view").confirmed;
         let blockhash = confirmed.last_blockhash();
         let last_valid = confirmed.last_valid_block_height(&blockhash);
         let transfer = payments::transfer(&faucet, &to, 1_000_000 + number as u64, blockhash);
@@ -37,10 +35,10 @@ fn overloaded_rpc_lands_what_it_accepts_and_refuses_the_rest_at_once() {
             refused += 1;
         }
     }
-    let settled = |world: &World| world.hosts[0].view.as_ref().is_some_and(|view| view.backlog.waiting == 0);
-    assert!(world.run_until(PATIENCE * 2, settled), "{:?}", world.hosts[0].view);
+    let settled = |world: &World| world.hosts[0].observed.view.as_ref().is_some_and(|view| view.backlog.waiting == 0);
+    assert!(world.run_until(PATIENCE * 2, settled), "{:?}", world.hosts[0].observed.view);
     run_for(&mut world, slot * 64);
-    let metrics = Arc::clone(&world.hosts[0].view.as_ref().expect("a view").gulfstream);
+    let metrics = Arc::clone(&world.hosts[0].observed.view.as_ref().expect("a view").gulfstream);
     let ledger = Ledger::new(Arc::<sundog_ledger::MemoryStore>::clone(&world.hosts[0].store));
     let is_rooted = |slot: Slot| ledger.is_rooted(slot).expect("memory does not fail");
     let positions = |signature| ledger.positions(signature).expect("memory does not fail");
@@ -59,7 +57,7 @@ fn a_full_rpc_backlog_still_takes_a_transaction_that_outbids_it() {
     let config = WorldConfig { seed, transaction: Duration::from_millis(20), ..WorldConfig::default() };
     let mut world = World::new(config);
     run_for(&mut world, Duration::from_secs(4));
-    let blockhash = world.hosts[0].view.as_ref().expect("a view").confirmed.last_blockhash();
+    let blockhash = world.hosts[0].observed.view.as_ref().expect("a view").confirmed.last_blockhash();
     let faucet = World::faucet(seed);
     let mut units = 10_000..;
     let mut offer = |world: &mut World, price: u64| {
@@ -75,7 +73,7 @@ fn a_full_rpc_backlog_still_takes_a_transaction_that_outbids_it() {
     let signature = offer(&mut world, 100_000_000).expect("it outbids the backlog");
 
     let has_landed = |world: &World| {
-        world.hosts[0].view.as_ref().is_some_and(|view| view.confirmed.signature_status(&signature).is_some())
+        world.hosts[0].observed.view.as_ref().is_some_and(|view| view.confirmed.signature_status(&signature).is_some())
     };
     assert!(world.run_until(world.config.slot * 4, has_landed));
     holds(&world);
@@ -92,11 +90,11 @@ fn accepted_transactions_land_on_machines_too_slow_for_the_slot_time() {
         world.config.work_max = slot * 6 / 5;
         run_for(&mut world, slot * 200);
         let faucet = World::faucet(seed);
-        let blocks = |world: &World| world.hosts[0].view.as_ref().expect("a view").confirmed.block_height();
+        let blocks = |world: &World| world.hosts[0].observed.view.as_ref().expect("a view").confirmed.block_height();
         let (before, mut sent) = (blocks(&world), Vec::new());
         for number in 0..60 {
             let host = number as usize % 3;
-            let bank = Arc::clone(&world.hosts[host].view.as_ref().expect("a view").confirmed);
+            let bank = Arc::clone(&world.hosts[host].observed.view.as_ref().expect("a view").confirmed);
             let to = Pubkey::new_from_array([number + 1; 32]);
             let transfer = payments::transfer(&faucet, &to, 1_000_000_000, bank.last_blockhash());
             let bytes = bincode::serialize(&transfer).expect("a transaction serialises");

@@ -2,11 +2,11 @@
 
 use crate::support::{holds, run_for, run_to_root, sample, three};
 use std::time::Duration;
-use sundog_types::cost::UNITS_MAX;
-use sundog_validator::sim::{
+use sundog_sim::{
     World,
-    stress::{self, HeavyCall, Plan, StressOutcome, Trouble},
+    stress::{self, Disruption, HeavyCall, Plan, StressOutcome},
 };
+use sundog_types::cost::UNITS_MAX;
 
 const HEAVIEST: HeavyCall = HeavyCall::new(UNITS_MAX);
 
@@ -32,7 +32,7 @@ fn passes(plan: &Plan) -> StressOutcome {
 #[test]
 fn forty_of_the_heaviest_calls_land_and_no_slot_is_skipped() {
     for mut plan in plans(1, 400) {
-        plan.add(0, 0, Trouble::Burst { host: 0, count: 40, call: HEAVIEST });
+        plan.add(0, 0, Disruption::Burst { host: 0, count: 40, call: HEAVIEST });
         let outcome = passes(&plan);
         assert!(outcome.landed > 40 && outcome.skipped == 0, "{outcome:?}");
         assert!(outcome.transfer_ms_max <= 4 * plan.slot_ms, "{outcome:?}");
@@ -47,10 +47,10 @@ fn a_call_a_bundle_and_a_program_that_each_outlast_several_slots_land() {
     for instant in [false, true] {
         for mut plan in plans(2, 50) {
             plan.instant = instant;
-            plan.add(0, 140, Trouble::Slow { hosts: vec![0, 1, 2], factor: 10 });
-            plan.add(1, 0, Trouble::Burst { host: 0, count: 1, call: HEAVIEST });
-            plan.add(20, 0, Trouble::Bundle { host: 1, call: HEAVIEST });
-            plan.add(60, 0, Trouble::Burst { host: 2, count: 1, call: first_call });
+            plan.add(0, 140, Disruption::Slow { hosts: vec![0, 1, 2], factor: 10 });
+            plan.add(1, 0, Disruption::Burst { host: 0, count: 1, call: HEAVIEST });
+            plan.add(20, 0, Disruption::Bundle { host: 1, call: HEAVIEST });
+            plan.add(60, 0, Disruption::Burst { host: 2, count: 1, call: first_call });
             assert!(passes(&plan).landed >= 3);
         }
     }
@@ -59,8 +59,8 @@ fn a_call_a_bundle_and_a_program_that_each_outlast_several_slots_land() {
 #[test]
 fn a_leader_is_not_skipped_during_a_batch_of_several_seconds() {
     for mut plan in plans(7, 50) {
-        plan.add(0, 140, Trouble::Slow { hosts: vec![0, 1, 2], factor: 30 });
-        plan.add(20, 0, Trouble::Bundle { host: 1, call: HEAVIEST });
+        plan.add(0, 140, Disruption::Slow { hosts: vec![0, 1, 2], factor: 30 });
+        plan.add(20, 0, Disruption::Bundle { host: 1, call: HEAVIEST });
         assert_eq!(passes(&plan).skipped, 0);
     }
 }
@@ -70,7 +70,7 @@ fn a_starved_lone_validator_skips_no_slot() {
     for mut plan in plans(3, 50) {
         plan.stakes.truncate(1);
         plan.slots_per_epoch = 32;
-        plan.add(0, 400, Trouble::Starve { hosts: vec![0], run_ms: 80, stall_ms: 1_200 });
+        plan.add(0, 400, Disruption::Starve { hosts: vec![0], run_ms: 80, stall_ms: 1_200 });
         let outcome = passes(&plan);
         assert!(outcome.skipped == 0 && (1..200).contains(&outcome.slots), "{outcome:?}");
     }
@@ -80,7 +80,7 @@ fn a_starved_lone_validator_skips_no_slot() {
 fn a_partition_that_outlasts_the_leader_schedule_heals_by_itself() {
     for mut plan in plans(4, 50) {
         plan.slots_per_epoch = 32;
-        plan.add(10, 300, Trouble::Partition { hosts: vec![0] });
+        plan.add(10, 300, Disruption::Partition { hosts: vec![0] });
         passes(&plan);
     }
 }
@@ -90,7 +90,7 @@ fn a_partition_that_outlasts_the_leader_schedule_heals_by_itself() {
 fn a_node_that_was_down_for_longer_than_its_peers_keep_blocks_rejoins() {
     for mut plan in plans(5, 100) {
         plan.ledger_slots = Some(96);
-        plan.add(40, 340, Trouble::Absence { host: 2 });
+        plan.add(40, 340, Disruption::Absence { host: 2 });
         assert_eq!(passes(&plan).state_syncs, 1);
     }
 }
@@ -165,7 +165,7 @@ fn a_paused_cluster_misses_its_slots_and_a_stalled_one_does_not() {
         run_to_root(&mut world, 24);
 
         holds(&world);
-        let confirmed = &world.hosts[0].view.as_ref().expect("it runs").confirmed;
+        let confirmed = &world.hosts[0].observed.view.as_ref().expect("it runs").confirmed;
         confirmed.slot().get() - confirmed.block_height()
     };
     assert_eq!(skipped(World::stall), 0);

@@ -8,18 +8,16 @@ use solana_transaction::versioned::VersionedTransaction;
 use solana_vote_interface::instruction;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use sundog_ledger::Ledger;
+use sundog_sim::{World, WorldConfig};
+use sundog_types::payments;
 use sundog_types::{Hash, Pubkey, Signature, Slot};
-use sundog_validator::{
-    payments,
-    sim::{World, WorldConfig},
-};
 
 /// One SOL in lamports.
 const SOL: u64 = 1_000_000_000;
 
 /// The newest confirmed blockhash, as a client would request it from a node.
 fn blockhash(world: &World, host: usize) -> Hash {
-    world.hosts[host].view.as_ref().expect("a view").confirmed.last_blockhash()
+    world.hosts[host].observed.view.as_ref().expect("a view").confirmed.last_blockhash()
 }
 
 /// Sends a transfer through a node, and returns its signature.
@@ -88,7 +86,7 @@ fn two_thousand_transfers_over_three_nodes_land_once_and_add_up_to_the_lamport()
     for host in 0..3 {
         let twice: Vec<_> = signatures.iter().filter(|s| landed(&world, host, s).len() != 1).collect();
         assert!(twice.is_empty(), "node {host}: {twice:?} landed more than once");
-        let bank = &world.hosts[host].view.as_ref().expect("a view").finalized;
+        let bank = &world.hosts[host].observed.view.as_ref().expect("a view").finalized;
         let held: Vec<u64> = accounts.iter().map(|a| bank.balance(&a.pubkey())).collect();
         assert_eq!(held, due, "node {host}");
     }
@@ -121,18 +119,18 @@ fn withdrawals_and_commissions_of_vote_accounts_that_are_sent_once_land() {
             signatures.push(transaction.signatures[0]);
         }
     }
-    let first = world.hosts[0].view.as_ref().expect("a view").clock_slot;
+    let first = world.hosts[0].observed.view.as_ref().expect("a view").clock_slot;
     run_to_landed(&mut world, &signatures);
     let last = signatures.iter().flat_map(|signature| landed(&world, 0, signature)).max().expect("they landed");
     assert!(last <= first.saturating_add(8), "sent at {first}, landed by {last}: the next two leaders take them");
-    let bank = &world.hosts[0].view.as_ref().expect("a view").finalized;
+    let bank = &world.hosts[0].observed.view.as_ref().expect("a view").finalized;
     assert!(bank.vote_accounts().iter().all(|account| account.commission == 7));
     holds(&world);
 }
 
 /// The identities of the next two leaders from the current slot on, as a node predicts them.
 fn next_two(world: &World, host: usize) -> Vec<Pubkey> {
-    let view = world.hosts[host].view.as_ref().expect("a view");
+    let view = world.hosts[host].observed.view.as_ref().expect("a view");
     let mut leaders = Vec::new();
     for slot in (0..64).map(|offset| view.clock_slot.saturating_add(offset)) {
         if let Some(leader) = view.leaders.leader(slot).filter(|leader| !leaders.contains(leader)) {
@@ -159,7 +157,7 @@ fn transactions_sent_to_a_non_leader_land_with_the_next_two_leaders() {
     }
     let signatures: Vec<Signature> = sent.iter().map(|(signature, _)| *signature).collect();
     run_to_landed(&mut world, &signatures);
-    let leaders = world.hosts[0].view.as_ref().expect("a view").leaders.clone();
+    let leaders = world.hosts[0].observed.view.as_ref().expect("a view").leaders.clone();
     let predicted = |(signature, leaders_then): &&(Signature, Vec<Pubkey>)| {
         let slot = landed(&world, 0, signature)[0];
         leaders.leader(slot).is_some_and(|leader| leaders_then.contains(&leader))

@@ -12,9 +12,9 @@ use std::{
     ops::Range,
     time::Duration,
 };
+use sundog_sim::spread::{Block, SpreadConfig, SpreadHost};
 use sundog_turbine::DeadReason;
 use sundog_types::Slot;
-use sundog_validator::sim::spread::{Block, SpreadConfig, SpreadHost};
 
 /// The leader of a slot sends `count` versions of it to disjoint groups of nodes.
 fn forked(seed: u64, count: usize) -> Trial {

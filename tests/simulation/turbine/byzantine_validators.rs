@@ -4,8 +4,8 @@ use crate::support::{PATIENCE, byzantine, identity, oracle, root, run_to_root, s
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_faults::{Fault, Flaw, Flood};
 use sundog_ledger::{Ledger, MemoryStore};
+use sundog_sim::{World, WorldConfig};
 use sundog_types::{Pubkey, Slot};
-use sundog_validator::sim::{World, WorldConfig};
 
 /// Slots that must be rooted after the one with two versions.
 const GO_ON: u64 = 40;
@@ -42,8 +42,8 @@ fn a_duplicate_block_is_proven_to_every_node_once_and_the_cluster_goes_on() {
         assert_eq!(world.signed_twice(), &BTreeSet::from([slot]), "both versions are on the wire, of that slot alone");
         for number in HONEST {
             let host = &world.hosts[number];
-            let reported: Vec<_> = host.duplicates.keys().collect();
-            assert_eq!(reported, [&slot], "seed {seed}: node {number} reports {:?}", host.duplicates);
+            let reported: Vec<_> = host.observed.duplicates.keys().collect();
+            assert_eq!(reported, [&slot], "seed {seed}: node {number} reports {:?}", host.observed.duplicates);
             let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
             assert!(ledger.duplicate(slot).unwrap().is_some(), "seed {seed}: node {number} keeps no proof");
             assert!(root(&world, number) >= slot.saturating_add(GO_ON));
@@ -64,7 +64,10 @@ fn a_duplicate_block_is_proven_to_every_node_once_and_the_cluster_goes_on() {
 fn a_block_with_bad_code_shreds_is_executed_everywhere_from_its_data_shreds() {
     let (world, slot) = faulty(54, Fault::Spoil { how: Flaw::Erasure });
     for number in HONEST {
-        assert!(world.hosts[number].dead.is_empty() && world.hosts[number].duplicates.is_empty(), "node {number}");
+        assert!(
+            world.hosts[number].observed.dead.is_empty() && world.hosts[number].observed.duplicates.is_empty(),
+            "node {number}"
+        );
         assert!(world.hosts[number].rooted_chain(root(&world, number)).contains(&slot));
     }
 }
@@ -76,7 +79,8 @@ fn a_node_that_floods_the_others_with_replays_and_forgeries_stops_nothing() {
     world.act(&Fault::Flood { with: Flood::Shreds, rate: 50_000, price: 0 }.of(2)).expect("there is such a node");
 
     // The run includes a leader slot of the flooding node.
-    let current = |world: &World| world.hosts[2].started.last_key_value().map(|(slot, leader)| (*slot, *leader));
+    let current =
+        |world: &World| world.hosts[2].observed.started.last_key_value().map(|(slot, leader)| (*slot, *leader));
     let flooder = identity(&world, 2);
     let leads = |world: &World| current(world).is_some_and(|(slot, leader)| slot.get() >= 12 && leader == flooder);
     assert!(world.run_until(PATIENCE, leads));
@@ -84,7 +88,11 @@ fn a_node_that_floods_the_others_with_replays_and_forgeries_stops_nothing() {
     goes_on(&mut world, slot);
 
     for (number, host) in world.hosts.iter().enumerate() {
-        assert!(host.dead.is_empty() && host.duplicates.is_empty(), "node {number}: {:?}", host.dead);
+        assert!(
+            host.observed.dead.is_empty() && host.observed.duplicates.is_empty(),
+            "node {number}: {:?}",
+            host.observed.dead
+        );
         let last = root(&world, number);
         let rooted = host.rooted_chain(last).len() as u64;
         assert!(rooted + 2 >= last.get(), "node {number} skipped {} slots", last.get() - rooted);

@@ -9,14 +9,14 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_turbine::{Codec, DropReason};
+use sundog_sim::{
+    Port,
+    spread::{Block, Datagram, Sending, SpreadConfig},
+};
+use sundog_turbine::{DropReason, recover};
 use sundog_types::{
     FecSetIndex, Now, Slot,
     shred::{Shred, Signed},
-};
-use sundog_validator::sim::{
-    Port,
-    spread::{Block, Datagram, Sending, SpreadConfig},
 };
 
 /// Memory for the queues: 8,192 shreds that wait for a check, and 1,024 checks.
@@ -76,7 +76,6 @@ fn replayed_shreds_are_dropped_as_already_seen() {
 /// Decodes every set of which it has 32 shreds, and sends all 64 shreds to all nodes.
 struct Rebroadcast {
     others: Vec<usize>,
-    codec: Codec,
     sets: BTreeMap<(Slot, FecSetIndex), Vec<Shred<Signed>>>,
 }
 
@@ -92,7 +91,7 @@ impl Rebroadcast {
         if set.len() < 32 {
             return Vec::new();
         }
-        let decoded = self.codec.recover(set).unwrap_or_default();
+        let decoded = recover(set).unwrap_or_default();
         let all =
             set.iter().chain(&decoded).flat_map(|shred| self.others.iter().map(|to| to_tvu(*to, shred.payload())));
         all.collect()
@@ -103,7 +102,7 @@ impl Rebroadcast {
 fn recovered_shreds_sent_to_all_nodes_are_retransmitted_once() {
     let mut trial = Trial::new(SpreadConfig { fanout: 4, ..with_loss(config(21, 20), 5) });
     let (node, others) = stranger(&trial);
-    let mut rebroadcast = Rebroadcast { others, codec: Codec::new(), sets: BTreeMap::new() };
+    let mut rebroadcast = Rebroadcast { others, sets: BTreeMap::new() };
     let hear = Box::new(
         move |_, datagram: &Datagram| {
             if datagram.port == Port::TvuQuic { rebroadcast.hear(datagram) } else { Vec::new() }

@@ -2,6 +2,7 @@
 
 mod byzantine_leaders;
 mod byzantine_validators;
+mod distance;
 mod floods;
 mod repair_abuse;
 mod shred_timelines;

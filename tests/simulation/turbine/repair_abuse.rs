@@ -6,6 +6,10 @@ use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
+use sundog_sim::{
+    Port,
+    spread::{Datagram, Sending, SpreadConfig},
+};
 use sundog_turbine::{
     DropReason,
     repair::wire::{Ask, Packet, Request, decode_ping, encode_pong, encode_shred_response},
@@ -16,10 +20,6 @@ use sundog_types::{
     ping::Pong,
     shred::{Kind, Shred},
     sign::Sign as _,
-};
-use sundog_validator::sim::{
-    Port,
-    spread::{Datagram, Sending, SpreadConfig},
 };
 
 #[test]

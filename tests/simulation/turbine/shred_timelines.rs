@@ -3,12 +3,12 @@
 use crate::support::{holds, identity, root, run_to_root};
 use std::{collections::BTreeSet, sync::Arc};
 use sundog_ledger::{Ledger, MemoryStore};
+use sundog_sim::{World, WorldConfig};
 use sundog_turbine::{
     Sender,
-    window::timeline::{How, Timeline},
+    window::timeline::{ArrivalPath, Timeline},
 };
 use sundog_types::Slot;
-use sundog_validator::sim::{World, WorldConfig};
 
 fn timeline(world: &World, host: usize, slot: Slot) -> Timeline {
     let ledger = Ledger::new(Arc::<MemoryStore>::clone(&world.hosts[host].store));
@@ -30,8 +30,8 @@ fn seven_nodes_with_a_fanout_of_two_record_three_turbine_layers() {
             let leads = timeline.leader == identity(&world, host);
             assert!(timeline.complete_ms.is_some() && timeline.arrivals.len() >= 32, "{timeline:?}");
             for arrival in &timeline.arrivals {
-                assert_eq!(leads, arrival.how == How::Own, "node {host}: {arrival:?}");
-                if let How::Turbine { layer, from } = arrival.how {
+                assert_eq!(leads, arrival.how == ArrivalPath::Own, "node {host}: {arrival:?}");
+                if let ArrivalPath::Turbine { layer, from } = arrival.how {
                     assert_eq!(layer == 0, from == Sender::Peer(timeline.leader), "the leader sends to the root");
                     layers.insert(layer);
                 }

@@ -1,7 +1,7 @@
 //! Turbine among 20, 200, 2,000 and 10,000 nodes: whatever is lost on the way, every living node has every block in
 //! the end. `docs/essays/turbine.md` has the figures of larger runs.
 
-use sundog_validator::sim::spread::{Plan, Row, measure};
+use sundog_sim::spread::{Plan, Row, measure};
 
 /// With 5 percent of the nodes dead.
 fn plan(nodes: usize, fanout: usize, loss_percent: u32, slots: u64) -> Plan {

@@ -65,7 +65,7 @@ fn batches(entries: &[Entry]) -> Vec<Bytes> {
     batches
 }
 
-pub fn parts() -> anyhow::Result<Vec<Part<'static>>> {
+pub(crate) fn parts() -> anyhow::Result<Vec<Part<'static>>> {
     let largest = BLOCKS.iter().map(|(transfers, ..)| *transfers).max().unwrap_or_default();
     let scene = Scene::new(largest)?;
     let transfers = scene.transfers();

@@ -81,7 +81,7 @@ impl Scene {
         let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
         let mut rules = GenesisRules::default();
         rules.bls_keys.extend(voters.iter().enumerate().map(|(number, voter)| (pubkey(5, number), bls_key(voter))));
-        let root = Bank::genesis_block(&genesis.build_under(&rules)?, Arc::clone(&accounts))?;
+        let root = Bank::genesis_block(&genesis.build(&rules)?, Arc::clone(&accounts))?;
         accounts.store().commit(&root.root_batch(), true)?;
         root.squash();
         root.written();
@@ -188,7 +188,7 @@ fn freezing(
     })
 }
 
-pub fn parts() -> anyhow::Result<Vec<Part<'static>>> {
+pub(crate) fn parts() -> anyhow::Result<Vec<Part<'static>>> {
     let scene = Scene::new(TRANSFERS)?;
     let (transfers, votes) = (scene.transfers(), scene.votes());
     let high = scene.high(&transfers);

@@ -20,17 +20,17 @@ use sundog_types::{
 };
 
 /// New accounts in a transaction.
-pub const PER_TRANSACTION: u64 = 10;
+pub(crate) const PER_TRANSACTION: u64 = 10;
 /// Blocks from one written root to the next.
 const WRITE_EVERY: u64 = 20;
 /// So many of the first accounts belong to this program.
-pub const OWNED: u64 = 1_000;
-pub const PROGRAM: Pubkey = Pubkey::new_from_array([7; 32]);
+pub(crate) const OWNED: u64 = 1_000;
+pub(crate) const PROGRAM: Pubkey = Pubkey::new_from_array([7; 32]);
 /// Slots left out after the root: the node may have made blocks and cast votes there.
 const GAP: u64 = 64;
 
 /// Adds rooted blocks to a ledger, in place of all that is above its root. Each makes `per_block` accounts.
-pub fn fill(ledger: &Path, payer: Pubkey, blocks: u64, per_block: u64) -> anyhow::Result<()> {
+pub(crate) fn fill(ledger: &Path, payer: Pubkey, blocks: u64, per_block: u64) -> anyhow::Result<()> {
     let store: Arc<dyn Store> = Arc::new(FjallStore::open_left_to_system(ledger)?);
     let mut parent = Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(&store))))?;
     let mut batch: Batch = Ledger::new(Arc::clone(&store)).purge_above(parent.slot(), usize::MAX)?;
@@ -77,6 +77,6 @@ fn paying(payer: Pubkey, first: u64, blockhash: Hash) -> VersionedTransaction {
 }
 
 /// The account with this number.
-pub fn address(number: u64) -> Pubkey {
+pub(crate) fn address(number: u64) -> Pubkey {
     Pubkey::new_from_array(Sha256::digest(number.to_le_bytes()).into())
 }

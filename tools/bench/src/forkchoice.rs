@@ -159,7 +159,7 @@ fn verifying(signer: &Keypair) -> (usize, Duration) {
 }
 
 /// Measures and prints the figures. `stretch`: how long each figure is measured.
-pub fn run(stretch: Duration, json: bool) {
+pub(crate) fn run(stretch: Duration, json: bool) {
     let scene = Scene::new();
     let resident_bytes = scene.resident_bytes();
     let signer = Keypair::new_from_array([1; 32]);

@@ -9,7 +9,7 @@ use serde::Serialize;
 use solana_keypair::Keypair;
 use std::{net::SocketAddr, time::Duration};
 use sundog_gossip::{
-    CrdsData, CrdsValue, check_all,
+    CrdsData, CrdsValue, ValueCache, check_all,
     pull::filters::{self, FilterSize},
     table::{Limits, Table},
     wire::{Protocol, contact::ContactInfo, kinds::Vote},
@@ -113,7 +113,7 @@ fn contact(number: usize) -> CrdsValue {
         rpc_pubsub: socket(8_900),
         ..Addresses::default()
     };
-    let mut info = ContactInfo::new(signer.identity(), 1, 1, &sockets);
+    let mut info = ContactInfo::new(signer.identity(), 1, 1, &sockets, None);
     info.wallclock = START.unix_ms;
     CrdsValue::sign(CrdsData::ContactInfo(Box::new(info)), &signer)
 }
@@ -193,7 +193,9 @@ fn merging_checked(packets: &[Vec<u8>]) -> Work<'_> {
     Box::new(move || {
         let (mut table, verifier) = (table(), Verifier::without_memory());
         let done = timed(SIGNED, || {
-            for checked in packets.chunks(CHECKS_AT_ONCE).flat_map(|some| check_all(some, &verifier)) {
+            for checked in
+                packets.chunks(CHECKS_AT_ONCE).flat_map(|some| check_all(some, &verifier, ValueCache::disabled()))
+            {
                 for value in values_of(checked.expect("what we signed").message()) {
                     keep(table.offer(START, value.clone()));
                 }
@@ -275,7 +277,7 @@ fn weigh() -> Memory {
 }
 
 /// Measures and prints the figures. `stretch`: how long each figure is measured.
-pub fn run(stretch: Duration, json: bool) {
+pub(crate) fn run(stretch: Duration, json: bool) {
     let report = report(stretch);
     if json {
         say_json(&report);

@@ -25,7 +25,7 @@ const CALLS: u64 = 21;
 
 /// Arguments of `sundog bench growth`.
 #[derive(Args)]
-pub struct GrowthArgs {
+pub(crate) struct GrowthArgs {
     /// Grow the chain in tenfold steps from 10,000 accounts up to this many. Ten million take a few minutes and 3 GB of
     /// disk.
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(ACCOUNTS_MIN..=10_000_000))]
@@ -45,7 +45,7 @@ struct Size {
     get_signatures_for_address_ms: f64,
 }
 
-pub fn run(args: &GrowthArgs, json: bool) -> anyhow::Result<()> {
+pub(crate) fn run(args: &GrowthArgs, json: bool) -> anyhow::Result<()> {
     let sizes = std::iter::successors(Some(ACCOUNTS_MIN), |size| Some(size * 10));
     let sizes = sizes.take_while(|size| *size <= args.accounts).map(measure);
     if json {

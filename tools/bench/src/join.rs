@@ -10,11 +10,12 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_localnet::{Cluster, OwnLocalnet};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
 use sundog_platform::{
     kernel::process::{self, Signal},
     usage::memory_bytes,
 };
+use sundog_rpc::Commitment;
 use sundog_storage::{files, ledger_files::renew::renew};
 use sundog_terminal::{say, say_json, tell};
 use sundog_types::compact::CompactCollect;
@@ -23,7 +24,7 @@ const PATIENCE: Duration = Duration::from_secs(600);
 
 /// Arguments of `sundog bench join`.
 #[derive(Args)]
-pub struct JoinArgs {
+pub(crate) struct JoinArgs {
     /// Number of accounts in the cluster; at least ten per slot.
     #[arg(long, default_value_t = 1_000_000, value_parser = value_parser!(u64).range(..=10_000_000))]
     accounts: u64,
@@ -46,7 +47,7 @@ struct Joined {
     liars: usize,
 }
 
-pub fn run(args: &JoinArgs, json: bool) -> anyhow::Result<()> {
+pub(crate) fn run(args: &JoinArgs, json: bool) -> anyhow::Result<()> {
     let mut localnet = OwnLocalnet::new(None)?;
     localnet.start(&[])?;
     localnet.stop();

@@ -11,13 +11,13 @@
 //! How the command line is dispatched.
 
 mod block;
-mod compat;
 mod execute;
 mod fill;
 mod forkchoice;
 mod gossip;
 mod growth;
 mod join;
+mod network;
 mod parts;
 mod slot;
 mod tps;
@@ -44,6 +44,7 @@ use turns::Rate;
   sundog bench gossip --json
   sundog bench forkchoice --json
   sundog bench slot --validators 4,8,16
+  sundog bench network --delay 80 --loss 0,1,15
   sundog bench tps --rate 500 --seconds 20
   sundog bench tps --by rpc --rate 5000
   sundog bench tps --load tokens --find
@@ -87,6 +88,8 @@ enum What {
     Gossip,
     /// Measure a cluster's transactions per second, over the standard TPU path or JSON-RPC.
     Tps(tps::TpsArgs),
+    /// Measure what delay, loss and bandwidth do to a loaded cluster: over QUIC, over UDP, and in the simulator.
+    Network(network::NetworkArgs),
     /// Measure what an empty slot costs a node: CPU time by thread, wake-ups, allocations and bytes written.
     Slot(slot::SlotArgs),
     /// Measure a node's startup time, memory, disk usage and RPC latency as the chain grows.
@@ -136,10 +139,7 @@ impl<'a> Part<'a> {
 /// One measured figure.
 #[derive(Debug, Serialize)]
 struct Figure {
-    /// The key for scripts, which never changes.
     name: &'static str,
-    /// The text for people.
-    label: &'static str,
     /// What is counted.
     unit: &'static str,
     /// Units per second, on one core unless the name says otherwise.
@@ -167,8 +167,7 @@ fn report(stretch: Duration, parts: Vec<Part<'_>>) -> Report {
     });
     let rates = turns::rates_of_all(stretch, works.collect());
     let figure = |(part, per_second): (&Part<'_>, Rate)| Figure {
-        name: compat::json_name(part.name),
-        label: part.name,
+        name: part.name,
         unit: part.unit,
         per_second,
         megabytes_per_second: (part.bytes > 0).then(|| per_second.median / part.count as f64 * part.bytes as f64 / 1e6),
@@ -210,7 +209,9 @@ pub(crate) fn resident_bytes() -> Option<usize> {
 /// Runs the benchmark that the arguments name, and prints its figures.
 pub fn run(args: BenchArgs) -> anyhow::Result<()> {
     let stretch = Duration::from_secs(args.measure.unwrap_or(2));
-    if args.measure.is_some() && matches!(args.what, What::Join(_) | What::Growth(_) | What::Tps(_) | What::Slot(_)) {
+    if args.measure.is_some()
+        && matches!(args.what, What::Join(_) | What::Growth(_) | What::Tps(_) | What::Slot(_) | What::Network(_))
+    {
         sundog_terminal::tell(
             "--measure has no effect on benchmarks of a whole cluster; see their own flags in --help",
         );
@@ -235,6 +236,7 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
         }
         What::Join(join) => return join::run(&join, args.json),
         What::Growth(growth) => return growth::run(&growth, args.json),
+        What::Network(network) => return network::run(&network, args.json),
         What::Slot(slot) => return slot::run(&slot, args.json),
         What::Tps(tps) => return tps::run(&tps, args.json),
     };
@@ -246,7 +248,7 @@ pub fn run(args: BenchArgs) -> anyhow::Result<()> {
     for figure in report.calibration.iter().chain(&report.figures) {
         let bytes = figure.megabytes_per_second.map_or_else(String::new, |mb| format!("  {mb:.1} MB/s"));
         let Rate { median, lowest, highest } = figure.per_second;
-        let (name, unit) = (figure.label, figure.unit);
+        let (name, unit) = (figure.name, figure.unit);
         say(format_args!("{name:<50} {median:>12.0} {unit}/s  ({lowest:.0} to {highest:.0}){bytes}"));
     }
     Ok(())

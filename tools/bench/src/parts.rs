@@ -7,7 +7,7 @@ use solana_keypair::Keypair;
 use std::collections::BTreeMap;
 use sundog_poh::Chain;
 use sundog_turbine::{
-    Codec, FecSet, Shredder,
+    FecSet, Shredder,
     cluster_nodes::tree::{ClusterNodes, FANOUT, TreeRng},
 };
 use sundog_types::{
@@ -28,13 +28,13 @@ const STAKED: usize = 2_000;
 const SET_BYTES: usize = 30_816;
 
 /// One chain of hashes.
-pub fn poh() -> Vec<Part<'static>> {
+pub(crate) fn poh() -> Vec<Part<'static>> {
     let mut chain = Chain::new(Hash::default(), None);
     vec![Part::new("PoH hash rate", "hashes", 10_000, move || keep(chain.advance(10_000)))]
 }
 
 /// Verifying a block of ticks.
-pub fn verify() -> anyhow::Result<Vec<Part<'static>>> {
+pub(crate) fn verify() -> anyhow::Result<Vec<Part<'static>>> {
     let mut hash = Hash::default();
     let entries: Vec<Entry> = (0..TICKS)
         .map(|_| {
@@ -67,20 +67,19 @@ fn sets(bytes: &[u8], signer: &dyn Sign) -> Vec<FecSet> {
 }
 
 /// Shredding entries into FEC sets.
-pub fn shred() -> Vec<Part<'static>> {
+pub(crate) fn shred() -> Vec<Part<'static>> {
     let (signer, bytes) = (signer(), vec![7; SET_BYTES * 8]);
     let work = move || keep(sets(&bytes, &signer));
     vec![Part::new("building and signing data and coding shreds", "shreds", 8 * 64, work).of_bytes(8 * SET_BYTES)]
 }
 
 /// Recovering FEC sets with missing shreds.
-pub fn recover() -> Vec<Part<'static>> {
+pub(crate) fn recover() -> Vec<Part<'static>> {
     let set = sets(&[7; SET_BYTES], &signer()).remove(0);
     let all_missing = set.code.clone();
     let mut one_missing: Vec<_> = set.data[1..].to_vec();
     one_missing.push(set.code[0].clone());
     let half = set.data[..16].iter().chain(&set.code[..16]).cloned().collect();
-    let codec = Codec::new();
     [
         ("all 32 data shreds missing", all_missing),
         ("half of the data and coding shreds missing", half),
@@ -88,14 +87,14 @@ pub fn recover() -> Vec<Part<'static>> {
     ]
     .into_iter()
     .map(|(name, held)| {
-        let work = move || keep(codec.recover(&held).expect("32 shreds are enough"));
+        let work = move || keep(sundog_turbine::recover(&held).expect("32 shreds are enough"));
         Part::new(name, "sets", 1, work).of_bytes(SET_BYTES)
     })
     .collect()
 }
 
 /// Building Merkle trees over FEC sets.
-pub fn merkle() -> Vec<Part<'static>> {
+pub(crate) fn merkle() -> Vec<Part<'static>> {
     let set = sets(&[7; SET_BYTES], &signer()).remove(0);
     let shreds: Vec<_> = set.data.into_iter().chain(set.code).collect();
     let work = move || {
@@ -106,7 +105,7 @@ pub fn merkle() -> Vec<Part<'static>> {
 }
 
 /// Finding a node's children in the Turbine trees of a cluster, for every node in turn.
-pub fn tree() -> Vec<Part<'static>> {
+pub(crate) fn tree() -> Vec<Part<'static>> {
     let key = |number| pubkey(7, number);
     let stakes: BTreeMap<Pubkey, u64> =
         (0..STAKED).map(|number| (key(number), 1_000_000_000_000 / (number as u64 + 1))).collect();
@@ -123,7 +122,7 @@ pub fn tree() -> Vec<Part<'static>> {
 
 /// Checking transfer packets, with everything that a verifier can remember, and shreds whose set's root is known or
 /// not.
-pub fn sigverify() -> Vec<Part<'static>> {
+pub(crate) fn sigverify() -> Vec<Part<'static>> {
     let payer = Keypair::new_from_array([1; 32]);
     let packets: Vec<Bytes> = (0..64_u8)
         .map(|i| {
@@ -141,6 +140,7 @@ pub fn sigverify() -> Vec<Part<'static>> {
     let mut parts = vec![
         transfers("transfer packets, one core", 64, Verifier::without_memory()),
         transfers("transfer packets, one at a time", 1, Verifier::without_memory()),
+        transfers("transfer packets, cached key", 64, Verifier::of_keys()),
         transfers("transfer packets, one at a time, cached key", 1, Verifier::of_keys()),
         transfers("transfer packets, already verified", 64, Verifier::default()),
     ];

@@ -21,7 +21,7 @@ pub(crate) struct Yardstick {
 }
 
 impl Yardstick {
-    pub fn start() -> Self {
+    pub(crate) fn start() -> Self {
         let (stop, stopped) = flume::bounded(0);
         let sampler = std::thread::spawn(move || {
             let (mut total, mut samples) = (sample(0), 1);
@@ -35,7 +35,7 @@ impl Yardstick {
     }
 
     /// The mean CPU time of a verification since the start, in microseconds.
-    pub fn finish(self) -> f64 {
+    pub(crate) fn finish(self) -> f64 {
         drop(self.stop);
         self.sampler.join().expect("sampling does not panic").as_secs_f64() * 1e6
     }

@@ -9,7 +9,7 @@ use std::{
     thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
-use sundog_platform::lock;
+use sundog_types::lock;
 
 const TERMINAL_INTERVAL: Duration = Duration::from_secs(3);
 const PIPE_INTERVAL: Duration = Duration::from_secs(10);

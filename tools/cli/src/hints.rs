@@ -6,10 +6,10 @@ use std::ffi::OsString;
 use sundog_terminal::invocation::Invocation;
 
 /// Replaces clap's suggestions if there is a better one.
-pub fn added(mut error: Error, arguments: &[OsString]) -> Error {
+pub(crate) fn added(mut error: Error, arguments: &[OsString]) -> Error {
     if let Some(tip) = tip(&error, arguments) {
         error.remove(ContextKind::SuggestedSubcommand);
-        error.remove(ContextKind::SuggestedValue);
+        error.remove(ContextKind::SuggestedArg);
         let tip = Invocation::of_this_process().reworded(&tip);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
@@ -27,9 +27,8 @@ fn tip(error: &Error, arguments: &[OsString]) -> Option<String> {
             }
             if command == word || command == "localnet" { for_missing_command(&word) } else { None }
         }
-        ErrorKind::InvalidValue if command == "sim" && context(ContextKind::InvalidArg)?.starts_with("--scenario") => {
-            let name = context(ContextKind::InvalidValue).filter(|name| !name.is_empty())?;
-            Some(format!("to run a named scenario, use `sundog scenario run {name}`"))
+        ErrorKind::UnknownArgument if command == "sim" && context(ContextKind::InvalidArg)? == "--scenario" => {
+            Some("to run a named scenario, use `sundog scenario run NAME`; to search for failures, use --chaos".into())
         }
         _ => None,
     }
@@ -37,6 +36,8 @@ fn tip(error: &Error, arguments: &[OsString]) -> Option<String> {
 
 fn for_missing_command(word: &str) -> Option<String> {
     let tip = match word {
+        "up" => "`sundog localnet start` starts a localnet in the background",
+        "down" => "`sundog localnet stop` stops the localnet, and keeps its ledger",
         "reset" | "clean" => "to erase the ledger, stop the localnet and run `sundog localnet start --reset`",
         "fund" | "faucet" => "to fund a wallet, use `sundog airdrop 10 ADDRESS`",
         "explorer" | "open" | "watch" => "`sundog localnet dashboard` opens the dashboard",
@@ -67,19 +68,19 @@ mod tests {
 
     #[test]
     fn what_people_guess_works_or_leads_to_the_right_command() {
-        for guess in
-            ["status", "start", "stop", "localnet up", "localnet start -r", "localnet stop", "localnet dashboard"]
-        {
+        for guess in ["status", "start", "stop", "localnet start -r", "localnet stop", "localnet dashboard"] {
             assert_eq!(parsed(&format!("sundog {guess}")).err(), None, "{guess}");
         }
         for (guess, tip) in [
             ("localnet reset", "localnet start --reset`"),
+            ("localnet up", "localnet start`"),
+            ("down", "localnet stop`"),
             ("reset", "localnet start --reset`"),
             ("kill 2", "localnet kill`"),
             ("localnet start 2", "localnet restart 2`"),
             ("deploy a.so", "`solana program deploy"),
             ("localnet airdrop X", "the amount comes first"),
-            ("sim --scenario half-and-half", "scenario run half-and-half`"),
+            ("sim --scenario half-and-half", "scenario run NAME`"),
             ("localnet stauts", "'status'"),
         ] {
             let error = parsed(&format!("sundog {guess}")).err().expect(guess);

@@ -3,7 +3,7 @@
 //! This crate is internal, and offers no API of its own.
 //!
 //! # Design
-//! [`main`] parses the arguments and calls one of the [`commands`]. `sundog test`, `coverage`, `compare`, `merge` and
+//! [`main`] parses the arguments and calls one of the `commands`. `sundog test`, `coverage`, `compare`, `merge` and
 //! `bench` have crates of their own.
 //!
 //! # Invariants
@@ -12,14 +12,14 @@
 //! # What this crate does not know
 //! How a node decides, or how it reaches its sockets and disks.
 
-pub mod commands;
+mod commands;
 mod entrypoints;
 mod heartbeat;
 mod help;
 mod hints;
 mod node_settings;
 mod printer;
-pub mod query;
+mod query;
 mod spellings;
 
 use anyhow::Context as _;
@@ -37,6 +37,7 @@ use sundog_localnet::{
 };
 use sundog_terminal::{invocation::Invocation, say, tell};
 use sundog_types::kernel::Cpu;
+use sundog_types::quote::scrub;
 
 /// A real Solana cluster on your laptop that you can break, replay from a seed, and watch recover.
 #[derive(Parser)]
@@ -95,12 +96,10 @@ enum Command {
     /// Follow one transaction through all five mechanisms.
     Trace(trace::TraceArgs),
     /// Show Gulf Stream's forwards beside the leader schedule.
-    #[command(alias = "gulf-stream")]
     Gulfstream(gulfstream::GulfstreamArgs),
     /// Show a block's Proof of History: its ticks, entries and hashes.
     Poh(poh::PohArgs),
     /// Show how a block's shreds reached every node.
-    #[command(alias = "shreds")]
     Turbine(turbine::TurbineArgs),
     /// List the nodes in gossip, with their pushes, pulls and prunes.
     Gossip(gossip::GossipArgs),
@@ -158,8 +157,13 @@ fn parse_or_exit(version: &'static str) -> Cli {
         _ => {
             let error = hints::added(error, &arguments);
             let code = error.exit_code();
-            let _ = error.print();
-            Event::Error(&Problem::of_arguments(error)).emit();
+            // The message repeats the wrong value, which may be a secret key.
+            let message = error.to_string();
+            match scrub(&message) {
+                scrubbed if scrubbed == message => drop(error.print()),
+                scrubbed => tell(scrubbed.trim_end()),
+            }
+            Event::Error(&Problem::of_arguments(error).scrubbed()).emit();
             std::process::exit(code)
         }
     })
@@ -204,7 +208,7 @@ fn run(version: &'static str) -> ExitCode {
         Command::Explain(args) => explain::run(&args),
         Command::Anchor(args) => anchor::run(&args),
         Command::Surfpool(args) => surfpool::run(&args, &NodeLedgers),
-        Command::Validator(args) => validator::run(*args),
+        Command::Validator(args) => validator::run(*args, version),
         Command::Console(args) => console::run(args),
         Command::Genesis(args) => genesis::run(&args),
         Command::Stake(args) => stake::run(&args),
@@ -222,7 +226,7 @@ fn run(version: &'static str) -> ExitCode {
         Command::Forks(args) => forks::run(&args),
         Command::Sim(args) => sim::run(&args, version),
         Command::Scenario(command) => scenario::run(&command),
-        Command::Replay(args) => replay::run(&args),
+        Command::Replay(args) => replay::run(&args, version).map(|exit| code = exit),
         Command::Relay { routes } => relay::serve(&routes),
         Command::Bench(args) => sundog_bench::run(args),
         Command::Completions(args) => {
@@ -233,7 +237,7 @@ fn run(version: &'static str) -> ExitCode {
     match done {
         Ok(()) => code,
         Err(error) => {
-            let problem = Problem::of(&error).reworded(&Invocation::of_this_process());
+            let problem = Problem::of(&error).reworded(&Invocation::of_this_process()).scrubbed();
             let line = sundog_shell::logging::line(tracing::Level::ERROR, &problem.to_string());
             sundog_shell::logging::copy(&line);
             tell(line);

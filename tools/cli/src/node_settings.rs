@@ -3,7 +3,7 @@
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Arg, Args as _, Command};
 use std::path::Path;
-use sundog_config::{ExtraSettings, Settings};
+use sundog_config::Settings;
 use sundog_localnet::directory::setups::{self, check_is_free};
 use sundog_terminal::invocation::{meant, parse};
 
@@ -21,20 +21,12 @@ pub(crate) enum Origin {
     Scenario,
 }
 
-#[derive(clap::Args)]
-struct Parsed {
-    #[command(flatten)]
-    base: Settings,
-    #[command(flatten)]
-    extra: ExtraSettings,
-}
-
 /// The settings under the names of their flags, with absolute paths.
 pub(crate) fn resolve<'a>(
     given: impl IntoIterator<Item = (&'a str, &'a str)>,
     origin: Origin,
 ) -> anyhow::Result<setups::Settings> {
-    let command = Parsed::augment_args(Command::new("settings"));
+    let command = Settings::augment_args(Command::new("settings"));
     let mut settings = setups::Settings::new();
     let mut flags = Vec::new();
     for (written, value) in given {
@@ -87,15 +79,15 @@ fn unknown(command: &Command, key: &str) -> String {
 
 /// Finds what a node would refuse at its start, while it still runs.
 fn check_together(flags: &[String]) -> anyhow::Result<()> {
-    let Parsed { mut base, .. } = parse(flags).map_err(|error| {
+    let mut settings: Settings = parse(flags).map_err(|error| {
         let text = error.to_string();
         anyhow!(text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned())
     })?;
     // The localnet provides these.
-    for required in [&mut base.identity, &mut base.ledger, &mut base.genesis] {
+    for required in [&mut settings.identity, &mut settings.ledger, &mut settings.genesis] {
         required.get_or_insert_default();
     }
-    base.validate()?;
+    settings.validate()?;
     Ok(())
 }
 

@@ -1,17 +1,19 @@
 //! Turns the steps of a journey into terminal lines, each once, while the journey is still growing.
 
 use std::{collections::BTreeMap, time::Duration};
+use sundog_queries::text::grouped;
+use sundog_telemetry::trace::{Mechanism, Step, Tone};
 use sundog_terminal::{
     say,
     screen::{Screen, folded},
     style,
 };
-use sundog_watch::trace::{Mechanism, Step, Tone, grouped};
+use sundog_types::quote::printable;
 
 /// Nodes publish their records at least every 500 ms, so no earlier step should appear after this long.
 const SETTLE: Duration = Duration::from_millis(600);
 /// That something has not happened is worth a line only after this long.
-pub const OVERDUE: Duration = Duration::from_secs(2);
+pub(crate) const OVERDUE: Duration = Duration::from_secs(2);
 /// The most routine steps of a mechanism under one heading, so that a large cluster still fits on a screen.
 const ROUTINE_STEPS_MAX: usize = 7;
 const WIDTH_MAX: usize = 110;
@@ -33,7 +35,7 @@ impl Printer {
     }
 
     /// The lines of the steps that have settled by `now`. A step that has not holds back those after it.
-    pub fn settled(&mut self, steps: &[Step], now: Duration) -> Vec<String> {
+    pub(crate) fn settled(&mut self, steps: &[Step], now: Duration) -> Vec<String> {
         let since = |step: &Step| self.steps.get(&step.text).copied().unwrap_or(Some(now));
         let is_settled = |step| since(step).is_none_or(|since| now >= since + delay(step));
         let count = steps.iter().take_while(|step| is_settled(step)).count();
@@ -91,13 +93,8 @@ fn delay(step: &Step) -> Duration {
     if step.tone == Tone::Waiting { OVERDUE } else { SETTLE }
 }
 
-/// Text from a server must not send commands to the terminal.
-pub fn printable(text: &str) -> String {
-    text.replace(char::is_control, "\u{fffd}")
-}
-
 /// Prints a mechanism's name and purpose, and then these lines.
-pub fn print_page([name, purpose]: [&str; 2], lines: &[String]) {
+pub(crate) fn print_page([name, purpose]: [&str; 2], lines: &[String]) {
     say(format_args!("{} {}\n", style::bold(name), style::dim(purpose)));
     let lines: Vec<String> = lines.iter().map(|line| printable(line)).collect();
     say(Screen::now().once(|_| lines.join("\n")));
@@ -107,7 +104,8 @@ pub fn print_page([name, purpose]: [&str; 2], lines: &[String]) {
 mod tests {
     use super::*;
     use serde_json::json;
-    use sundog_watch::{Answer, NodeId, trace::Journey};
+    use sundog_queries::{Answer, NodeId};
+    use sundog_telemetry::trace::Journey;
 
     fn steps(count: u64) -> Vec<Step> {
         let marks = Vec::from_iter((0..count).map(|at| json!({"at": at, "words": format!("did {at}\u{7}")})));
@@ -120,7 +118,7 @@ mod tests {
         steps[1].tone = Tone::Waiting;
         let printed = [Duration::ZERO, SETTLE, SETTLE, OVERDUE].map(|now| printer.settled(&steps, now));
         assert_eq!(printed.each_ref().map(Vec::len), [0, 2, 0, 2]);
-        assert_eq!(printed[1][1], "      0 ms  another node did 0\u{fffd}");
+        assert_eq!(printed[1][1], "      0 ms  another node did 0");
         assert!(printer.remaining(&steps).is_empty());
     }
 

@@ -9,13 +9,13 @@ use sundog_runtime::Rules;
 
 const LOCALNET: &str = "localnet";
 /// These commands of `sundog localnet` also work without that word.
-const FORWARDED: [&str; 6] = ["start", "up", "stop", "down", "dashboard", "logs"];
+const FORWARDED: [&str; 4] = ["start", "stop", "dashboard", "logs"];
 /// These exist at both levels. Under the name `solana-test-validator`, they mean the localnet's, with its defaults.
 const SHORTCUTS: [&str; 2] = ["status", "airdrop"];
 
 /// The arguments of this process. The names `solana-test-validator`, `surfpool` and `agave-validator` each imply a
 /// subcommand. Explicit subcommands still work, because a localnet may start its nodes under such a name.
-pub fn of_this_process() -> Vec<OsString> {
+pub(crate) fn of_this_process() -> Vec<OsString> {
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     let first = arguments.get(1).and_then(|word| word.to_str()).unwrap_or_default();
     let has_subcommand = Command::has_subcommand(first);
@@ -36,7 +36,7 @@ pub fn of_this_process() -> Vec<OsString> {
 
 /// What `--version` prints. Under another program's name it begins as that program's does, because scripts compare
 /// the second word with a version that they need.
-pub fn version_line(own: &str) -> String {
+pub(crate) fn version_line(own: &str) -> String {
     let [major, minor, patch] = Rules::default().version();
     let agave = format!("{major}.{minor}.{patch}");
     for (name, version) in
@@ -50,7 +50,7 @@ pub fn version_line(own: &str) -> String {
 }
 
 /// Rewrites arguments, which begin with the program's name, into the form that the parser knows.
-pub fn normalized(mut arguments: Vec<OsString>) -> Vec<OsString> {
+pub(crate) fn normalized(mut arguments: Vec<OsString>) -> Vec<OsString> {
     if arguments.get(1).is_some_and(|word| FORWARDED.iter().any(|name| word == name)) {
         arguments.insert(1, LOCALNET.into());
     }
@@ -66,7 +66,7 @@ pub fn normalized(mut arguments: Vec<OsString>) -> Vec<OsString> {
 }
 
 /// The subcommands of `sundog localnet`.
-pub fn localnet() -> clap::Command {
+pub(crate) fn localnet() -> clap::Command {
     LocalnetArgs::augment_args(clap::Command::new(LOCALNET))
 }
 
@@ -110,16 +110,13 @@ mod tests {
     fn both_names_of_a_command_or_flag_mean_the_same() {
         for (taught, other) in [
             ("localnet logs 2", "logs 2"),
-            ("localnet dashboard", "localnet page"),
-            ("localnet save-dashboard a", "localnet record a"),
-            ("localnet --validators 4 --fanout 2 --dir a", "localnet --nodes 4 --turbine-fanout 2 --ledger a"),
+            ("localnet --dir a", "localnet --ledger a"),
             ("localnet --clone-from localhost", "localnet --url localhost"),
             ("validator --fanout 2", "validator --turbine-fanout 2"),
             ("export a --grpc-url b", "export a --url b"),
             ("ledger shreds 1 --metrics-url a", "ledger shreds 1 --url a"),
-            ("sim --validators 4 --save-dashboard a", "sim --nodes 4 --page a"),
-            ("sim --chaos --seeds 0..1 --resume a", "sim --chaos --seeds 0..1 --progress a"),
-            ("sim turbine --nodes 10 --fanout 2", "sim turbine --validators 10 --turbine-fanout 2"),
+            ("sim --validators 4", "sim --nodes 4"),
+            ("sim turbine --nodes 10", "sim turbine --validators 10"),
             ("sim gossip --nodes 10", "sim gossip --validators 10"),
         ] {
             assert_eq!(meaning(taught), meaning(other));
@@ -130,7 +127,7 @@ mod tests {
     fn start_takes_its_options_on_either_side_and_needs_no_localnet_before_it() {
         for (typed, meant) in [
             ("sundog start --fast", "sundog localnet --fast start"),
-            ("sundog localnet --dir a up --stakes 1 2", "sundog localnet --dir a --stakes 1 2 up"),
+            ("sundog localnet --dir a start --stakes 1 2", "sundog localnet --dir a --stakes 1 2 start"),
             ("sundog stop 2", "sundog localnet stop 2"),
             ("sundog localnet save start --dir a", "sundog localnet save start --dir a"),
             ("sundog surfpool start --offline", "sundog surfpool start --offline"),

@@ -11,15 +11,11 @@ pub(crate) type Elf<'a> = ElfFile64<'a, LittleEndian>;
 
 /// Why a file gives no symbols. The text follows the file's name.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum ElfError {
     #[error("is not a valid ELF file ({0})")]
     Malformed(object::Error),
     #[error("has no code to compare")]
     NoCode,
-    #[deprecated = "invalid debug information is a note, and no longer an error"]
-    #[error("has invalid debug information ({0})")]
-    Dwarf(gimli::Error),
 }
 
 pub(crate) fn parse(bytes: &[u8]) -> Result<Elf<'_>, ElfError> {

@@ -21,7 +21,6 @@ const IDL_BYTES_MAX: u64 = 16 << 20;
 
 /// How an account differs.
 #[derive(Clone, Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Changes {
     pub fields: Vec<FieldChange>,
     /// How many further fields differ.
@@ -30,7 +29,6 @@ pub struct Changes {
 
 /// One part of an account, with its two values.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct FieldChange {
     /// `lamports`, `owner`, `size`, `executable`, a path of the IDL such as `Vault.balance`, or else `data[START..END]`.
     /// A list whose length differs has the two lengths as its values.

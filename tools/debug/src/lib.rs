@@ -1,7 +1,5 @@
 //! Traces transactions through their programs: call stacks, source lines, profiles and coverage.
 //!
-//! This crate is internal to Sundog, and its API may change with any release.
-//!
 //! # Design
 //!
 //! ```text
@@ -24,7 +22,6 @@
 //! How nodes are reached, which fork won, and how a report is displayed.
 
 pub mod compare;
-mod compat;
 mod constraints;
 pub mod coverage;
 mod divergence;
@@ -38,6 +35,7 @@ mod logged;
 mod nodes;
 mod origin;
 mod profile;
+mod project_files;
 pub mod report;
 mod sources;
 mod steps;
@@ -45,8 +43,6 @@ mod symbols;
 mod traced;
 mod workspace;
 
-pub use compat::{Explore, explain, fetch_recording};
-pub use elf::ElfError;
 pub use nodes::trace;
 pub use report::Report;
 pub use symbols::{Frame, Symbols};

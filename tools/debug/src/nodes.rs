@@ -4,7 +4,7 @@ use crate::{
     divergence, failure,
     fields::Idls,
     profile,
-    report::{Divergence, Kind, Report, Run, Writer},
+    report::{Divergence, Report, Run, Writer},
     traced::Traced,
     workspace::Workspace,
 };
@@ -14,7 +14,7 @@ use sundog_queries::{
     executions::{Execution, ExecutionKind},
     query,
 };
-use sundog_runtime::bank::retained::Recording;
+use sundog_runtime::bank::retained::{Kind, Recording};
 use sundog_types::{RpcSlot, Signature};
 
 /// The most accounts whose writers are looked up, since each lookup reads blocks.

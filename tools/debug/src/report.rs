@@ -3,11 +3,10 @@
 use crate::{sources::may_be_in_crate, symbols::Frame};
 use serde::{Deserialize, Serialize};
 use std::rc::Rc;
-pub use sundog_runtime::bank::retained::Kind;
+use sundog_runtime::bank::retained::Kind;
 
 /// A traced transaction.
 #[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Report {
     /// Why there is no trace. If it is set, the other fields are empty.
     pub unavailable: Option<String>,
@@ -22,7 +21,6 @@ pub struct Report {
 
 /// One recorded execution of the transaction.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Run {
     pub kind: Kind,
     pub slot: u64,
@@ -38,7 +36,6 @@ pub struct Run {
 
 /// A deployed program that ran.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Program {
     pub address: String,
     pub name: Option<String>,
@@ -50,7 +47,6 @@ pub struct Program {
 
 /// Where and how the transaction failed.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Failure {
     pub kind: FailureKind,
     pub message: String,
@@ -67,7 +63,6 @@ pub struct Failure {
 /// What can give a failure its source line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Locator {
     LineTable,
     /// The failing program logged the line.
@@ -78,7 +73,6 @@ pub enum Locator {
 
 /// An error as an Anchor program logs it. All of it is untrusted text.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct LoggedError {
     pub name: String,
     /// What the program returns for it.
@@ -93,7 +87,6 @@ pub struct LoggedError {
 /// How a program failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum FailureKind {
     Panic,
     AccessViolation,
@@ -111,7 +104,6 @@ pub enum FailureKind {
 
 /// A point in an execution.
 #[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Place {
     /// Innermost first, across programs.
     pub stack: Vec<StackFrame>,
@@ -121,7 +113,6 @@ pub struct Place {
 
 /// A function on the call stack, or a builtin program.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct StackFrame {
     /// The invocation's number in the instruction tree, such as `2.1`.
     pub instruction: String,
@@ -136,7 +127,6 @@ pub struct StackFrame {
 
 /// A few lines of a source file.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Source {
     pub file: String,
     pub line: u32,
@@ -148,7 +138,6 @@ pub struct Source {
 
 /// Where the compute units went.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Profile {
     pub units: u64,
     /// The most expensive first. Their own units add up to `units`.
@@ -160,7 +149,6 @@ pub struct Profile {
 /// What used compute units.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum CostKind {
     Function,
     Syscall,
@@ -172,7 +160,6 @@ pub enum CostKind {
 
 /// The compute units of one function, syscall or program.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct FunctionCost {
     pub name: String,
     /// The program's name, or else its address.
@@ -185,7 +172,6 @@ pub struct FunctionCost {
 
 /// The compute units that were used with exactly this call stack.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct StackCost {
     /// Outermost first.
     #[serde(serialize_with = "names")]
@@ -200,7 +186,6 @@ fn names<S: serde::Serializer>(names: &[Rc<str>], serializer: S) -> Result<S::Ok
 
 /// How another execution of the same transaction differed.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Divergence {
     pub summary: String,
     pub other: Run,
@@ -213,7 +198,6 @@ pub struct Divergence {
 
 /// An account that two executions saw differently.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct AccountChange {
     pub address: String,
     /// Whether the step at which they diverge depends on it.
@@ -226,7 +210,6 @@ pub struct AccountChange {
 
 /// What last changed an account.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Writer {
     pub slot: u64,
     /// `None` for a cheatcode, the genesis or the runtime.

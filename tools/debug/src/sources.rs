@@ -31,11 +31,7 @@ pub(crate) struct Sources {
 }
 
 impl Sources {
-    pub(crate) fn new(root: &Path) -> Option<Self> {
-        Self::seen_from(root, root)
-    }
-
-    pub(crate) fn seen_from(base: &Path, root: &Path) -> Option<Self> {
+    pub(crate) fn new(base: &Path, root: &Path) -> Option<Self> {
         Some(Self {
             root: root.canonicalize().ok()?,
             base: base.canonicalize().ok()?,
@@ -150,7 +146,7 @@ mod tests {
 
     #[test]
     fn of_the_functions_that_claim_the_same_relative_path_only_the_root_crates_are_its_own() {
-        let sources = Sources::new(env!("CARGO_MANIFEST_DIR").as_ref()).unwrap();
+        let sources = Sources::new(env!("CARGO_MANIFEST_DIR").as_ref(), env!("CARGO_MANIFEST_DIR").as_ref()).unwrap();
         let functions = ["sundog_debug::run", "<u8 as sundog_debug::Run>::run", "sdk::sundog_debug::run", "entrypoint"];
         assert_eq!(
             functions.map(|name| sources.own_path("src/lib.rs", Some(name)).is_some()),
@@ -160,7 +156,7 @@ mod tests {
 
     #[test]
     fn a_logged_path_that_any_crate_could_have_is_only_the_root_crates() {
-        let sources = Sources::new(env!("CARGO_MANIFEST_DIR").as_ref()).unwrap();
+        let sources = Sources::new(env!("CARGO_MANIFEST_DIR").as_ref(), env!("CARGO_MANIFEST_DIR").as_ref()).unwrap();
         let paths = ["sundog_debug", "other"].map(|library| sources.logged_path("src/lib.rs", library));
         assert_eq!(paths, [Some("src/lib.rs".to_owned()), None]);
     }
@@ -177,6 +173,6 @@ mod tests {
             }
         }
         assert_eq!(directories(root.path()).count(), DIRECTORIES_MAX);
-        assert_eq!(Sources::new(root.path()).unwrap().of_crate("large").len(), CRATE_FILES_MAX);
+        assert_eq!(Sources::new(root.path(), root.path()).unwrap().of_crate("large").len(), CRATE_FILES_MAX);
     }
 }

@@ -23,7 +23,6 @@ const SYMBOL_BYTES_MAX: usize = 4_096;
 
 /// A function, and a place in it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Frame {
     pub function: Option<String>,
     /// Relative to the workspace if `is_own`, and otherwise as the compiler recorded it.
@@ -55,16 +54,12 @@ struct Function {
 }
 
 impl Symbols {
-    /// Reads an ELF file that was built in the workspace at `root`.
+    /// Reads an ELF file that was built in the workspace at `root`. Its sources are named relative to `base`.
     ///
     /// # Errors
     /// If the file is malformed.
-    pub fn parse(bytes: &[u8], root: &Path) -> Result<Self, ElfError> {
-        Self::parse_with(bytes, Sources::new(root))
-    }
-
-    pub(crate) fn parse_with(bytes: &[u8], sources: Option<Sources>) -> Result<Self, ElfError> {
-        Ok(Self { sources, ..Self::parse_foreign(bytes)? })
+    pub fn parse(bytes: &[u8], base: &Path, root: &Path) -> Result<Self, ElfError> {
+        Ok(Self { sources: Sources::new(base, root), ..Self::parse_foreign(bytes)? })
     }
 
     /// Reads an ELF file that anyone may have deployed, so none of its paths is opened.
@@ -90,13 +85,13 @@ impl Symbols {
 
     /// Whether it has line tables, not only function names.
     #[must_use]
-    pub const fn has_lines(&self) -> bool {
+    pub(crate) const fn has_lines(&self) -> bool {
         matches!(self.lines, LineTables::Sound(_))
     }
 
     /// Whether it has line tables that do not describe its code, as older platform tools write them. They are not used.
     #[must_use]
-    pub const fn has_corrupt_lines(&self) -> bool {
+    pub(crate) const fn has_corrupt_lines(&self) -> bool {
         matches!(self.lines, LineTables::Corrupt)
     }
 

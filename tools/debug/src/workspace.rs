@@ -1,7 +1,7 @@
 //! Finds the build that has a deployed program's symbols.
 
 use crate::{
-    elf,
+    elf, project_files,
     sources::{Sources, entries},
     symbols::{Frame, Symbols},
 };
@@ -21,8 +21,6 @@ pub const BUILD_COMMAND: &str = "CARGO_PROFILE_RELEASE_DEBUG=2 cargo build-sbf";
 const ANCHOR_BUILD_COMMAND: &str = "CARGO_PROFILE_RELEASE_DEBUG=2 anchor build";
 /// The first platform tools whose linker is known to keep line tables intact.
 const TOOLS_VERSION: &str = "v1.51";
-/// A larger file is reported instead of read. A large Anchor program has some 50 MB of debug information.
-const ELF_BYTES_MAX: u64 = 512 << 20;
 /// How many builds a note names when none is known to be the program's.
 const NAMED_MAX: usize = 3;
 /// A checkout or a copy writes a source and its build in any order, within about this time.
@@ -41,7 +39,6 @@ pub struct Workspace {
 
 /// The symbols of a deployed program, or why there are none.
 #[derive(Clone, Default)]
-#[non_exhaustive]
 pub struct Found {
     pub symbols: Option<Rc<Symbols>>,
     /// Where they are from, relative to the workspace. `None` if the deployed program has them itself.
@@ -140,7 +137,7 @@ impl Workspace {
 
     /// The same, with platform tools that do not corrupt them.
     #[must_use]
-    pub fn newer_tools_command(&self) -> String {
+    pub(crate) fn newer_tools_command(&self) -> String {
         // Anchor would also pass the option to the build of the IDL, which rejects it.
         self.command_with(" --no-idl --", &format!(" --tools-version {TOOLS_VERSION}"))
     }
@@ -154,7 +151,8 @@ impl Workspace {
         let mut command = String::new();
         if self.root != self.base {
             // The whole path works from any directory.
-            command = format!("cd {} && ", quoted(&self.root.to_string_lossy()));
+            let root = self.root.to_string_lossy();
+            command = format!("cd {} && ", shlex::try_quote(&root).unwrap_or_default());
         }
         if self.strips() {
             command += "CARGO_PROFILE_RELEASE_STRIP=none ";
@@ -254,13 +252,13 @@ impl Workspace {
     }
 
     fn sources(&self) -> Option<Sources> {
-        Sources::seen_from(&self.base, &self.root)
+        Sources::new(&self.base, &self.root)
     }
 
     fn read(&self, file: &Path, code: &[u8]) -> Build {
         let unreadable = |why| Build::Unusable(Unusable::Unreadable(why));
-        if file.metadata().is_ok_and(|metadata| metadata.len() > ELF_BYTES_MAX) {
-            return unreadable(format!("is larger than {} MiB", ELF_BYTES_MAX >> 20));
+        if file.metadata().is_ok_and(|metadata| metadata.len() > project_files::BYTES_MAX) {
+            return unreadable(format!("is larger than {} MiB", project_files::BYTES_MAX >> 20));
         }
         let bytes = match fs::read(file) {
             Ok(bytes) => bytes,
@@ -268,7 +266,7 @@ impl Workspace {
         };
         let build = elf::code(&bytes).and_then(|(_, built)| {
             if built == code {
-                return Ok(Build::Same(Symbols::parse_with(&bytes, self.sources())?.into()));
+                return Ok(Build::Same(Symbols::parse(&bytes, &self.base, &self.root)?.into()));
             }
             let other = elf::parse(&bytes)?;
             if other.elf_symbol_table().is_empty() {
@@ -281,7 +279,7 @@ impl Workspace {
 
     /// Whether a library's IDL or keypair gives it this address.
     fn declares(&self, name: &str, program: &Pubkey) -> bool {
-        let read = |path: String| fs::read(self.target.join(path)).unwrap_or_default();
+        let read = |path: String| project_files::read(self.target.join(path));
         let keypair = serde_json::from_slice::<Vec<u8>>(&read(format!("deploy/{name}-keypair.json")));
         let idl = || serde_json::from_slice::<Value>(&read(format!("idl/{name}.json"))).unwrap_or_default();
         keypair.is_ok_and(|keypair| keypair.ends_with(program.as_ref())) || idl()["address"] == program.to_string()
@@ -349,7 +347,7 @@ impl Search<'_> {
 impl MatchingBuild {
     /// Whether it holds this path. A log may only repeat what a transaction passed to the program.
     pub(crate) fn names(&self, path: &str) -> bool {
-        let bytes = fs::read(&self.file).unwrap_or_default();
+        let bytes = project_files::read(&self.file);
         String::from_utf8_lossy(&bytes).contains(path)
     }
 
@@ -366,13 +364,13 @@ impl Found {
 
     /// Whether the program's build has line tables that do not describe its code. The notes then have the remedy.
     #[must_use]
-    pub fn has_corrupt_lines(&self) -> bool {
+    pub(crate) fn has_corrupt_lines(&self) -> bool {
         self.symbols.as_ref().is_some_and(|symbols| symbols.has_corrupt_lines())
     }
 
     /// The notes without the advice to send a transaction again.
     #[must_use]
-    pub fn notes_for_build(&self) -> Vec<String> {
+    pub(crate) fn notes_for_build(&self) -> Vec<String> {
         self.build_notes.clone()
     }
 
@@ -396,12 +394,6 @@ fn quality(symbols: &Symbols) -> u8 {
     } else {
         u8::from(!symbols.is_stripped())
     }
-}
-
-/// A path as one word of a shell.
-fn quoted(path: &str) -> String {
-    let is_plain = path.chars().all(|c| c.is_alphanumeric() || "/._-".contains(c));
-    if is_plain { path.to_owned() } else { format!("'{}'", path.replace('\'', r"'\''")) }
 }
 
 fn modified(file: &Path) -> Option<SystemTime> {

@@ -123,7 +123,7 @@ pub(crate) struct Call {
 
 impl Call {
     /// The calls of a request, which may be a batch. Empty if it is malformed.
-    pub fn parse_all(body: &[u8]) -> Vec<Self> {
+    pub(crate) fn parse_all(body: &[u8]) -> Vec<Self> {
         match serde_json::from_slice(body) {
             Ok(Value::Array(calls)) => calls.into_iter().filter_map(Self::of).collect(),
             Ok(call) => Self::of(call).into_iter().collect(),
@@ -132,7 +132,7 @@ impl Call {
     }
 
     /// Stands for a whole batch.
-    pub fn batch() -> Self {
+    pub(crate) fn batch() -> Self {
         Self { id: Value::Null, method: BATCH.to_owned(), params: Vec::new() }
     }
 
@@ -147,17 +147,17 @@ impl Call {
         Some(Self { id: call.remove("id").unwrap_or_default(), method, params })
     }
 
-    pub fn param(&self, index: usize) -> &Value {
+    pub(crate) fn param(&self, index: usize) -> &Value {
         self.params.get(index).unwrap_or(&Value::Null)
     }
 
     /// An option from the configuration object, which is the last parameter.
-    pub fn option(&self, name: &str) -> &Value {
+    pub(crate) fn option(&self, name: &str) -> &Value {
         self.params.last().map_or(&Value::Null, |config| &config[name])
     }
 
     /// The addresses or signatures in the first parameter.
-    pub fn subjects(&self) -> Vec<&str> {
+    pub(crate) fn subjects(&self) -> Vec<&str> {
         let first = self.param(0);
         match first.as_array().or(first["mentions"].as_array()) {
             Some(list) => list.iter().filter_map(Value::as_str).collect(),
@@ -166,28 +166,28 @@ impl Call {
     }
 
     /// The commitment of the state that it reads.
-    pub fn commitment(&self) -> Commitment {
+    pub(crate) fn commitment(&self) -> Commitment {
         let default = if self.method == "getSignatureStatuses" { Commitment::Processed } else { Commitment::Finalized };
         let name = if self.method == SEND { "preflightCommitment" } else { "commitment" };
         Commitment::parse(self.option(name)).unwrap_or(default)
     }
 
     /// The transaction that it sends, if it is well formed.
-    pub fn transaction(&self) -> Option<Transaction> {
+    pub(crate) fn transaction(&self) -> Option<Transaction> {
         Transaction::of(&self.decode()?)
     }
 
     /// The same in full, and sanitized.
-    pub fn decode(&self) -> Option<VersionedTransaction> {
+    pub(crate) fn decode(&self) -> Option<VersionedTransaction> {
         if self.method == SEND { decode(self.param(0), self.option("encoding")) } else { None }
     }
 
-    pub fn is_send(&self) -> bool {
+    pub(crate) fn is_send(&self) -> bool {
         matches!(self.method.as_str(), SEND | SEND_BUNDLE)
     }
 
     /// Turns a `sendTransaction` into a bundle of one, as `bundleOnly=true` does.
-    pub fn wrap_in_bundle(&mut self) {
+    pub(crate) fn wrap_in_bundle(&mut self) {
         if let Some(transaction) = self.params.first_mut().filter(|_| self.method == SEND) {
             *transaction = Value::Array(vec![transaction.take()]);
             SEND_BUNDLE.clone_into(&mut self.method);
@@ -195,7 +195,7 @@ impl Call {
     }
 
     /// What it sends, singly or as a bundle. Empty if any part is malformed.
-    pub fn decode_all(&self) -> Vec<VersionedTransaction> {
+    pub(crate) fn decode_all(&self) -> Vec<VersionedTransaction> {
         match self.param(0).as_array() {
             Some(texts) if self.method == SEND_BUNDLE && texts.len() <= TRANSACTIONS_MAX => {
                 Option::from_iter(texts.iter().map(|text| decode(text, self.option("encoding")))).unwrap_or_default()
@@ -204,19 +204,19 @@ impl Call {
         }
     }
 
-    pub fn signatures(&self) -> Vec<String> {
+    pub(crate) fn signatures(&self) -> Vec<String> {
         self.decode_all().iter().filter_map(Transaction::of).map(|transaction| transaction.signature).collect()
     }
 
     /// The id of the bundle that it sends.
-    pub fn bundle_id(&self) -> Option<String> {
+    pub(crate) fn bundle_id(&self) -> Option<String> {
         let transactions = if self.method == SEND_BUNDLE { self.decode_all() } else { Vec::new() };
         let signatures = Vec::from_iter(transactions.iter().map(|transaction| transaction.signatures[0]));
         (!signatures.is_empty()).then(|| id_of(&signatures))
     }
 
     /// The accounts whose price a fee query asks for, in any provider's format.
-    pub fn priced_accounts(&self) -> Vec<String> {
+    pub(crate) fn priced_accounts(&self) -> Vec<String> {
         let query = self.param(0);
         if let Some(draft) = decode(&query["transaction"], &query["options"]["transactionEncoding"]) {
             return Transaction::of(&draft).map(|draft| draft.writes).unwrap_or_default();

@@ -4,7 +4,8 @@ use std::{
     sync::{Arc, Weak},
     time::{Duration, Instant},
 };
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use tokio::sync::watch;
 
 /// How often the chain is polled.
@@ -45,7 +46,7 @@ pub(crate) struct Clock {
 
 impl Clock {
     /// Follows a node until the clock is dropped.
-    pub fn follow(node: Client) -> std::io::Result<Arc<Self>> {
+    pub(crate) fn follow(node: Client) -> std::io::Result<Arc<Self>> {
         let clock = Arc::new(Self { started: Instant::now(), tip: watch::Sender::new(Tip::default()) });
         clock.poll(&node);
         let weak = Arc::downgrade(&clock);
@@ -65,44 +66,44 @@ impl Clock {
         }
     }
 
-    pub fn stamp(&self) -> Stamp {
+    pub(crate) fn stamp(&self) -> Stamp {
         Stamp { micros: self.started.elapsed().as_micros() as u64, slot: self.tip.borrow().slot }
     }
 
-    pub fn height(&self) -> u64 {
+    pub(crate) fn height(&self) -> u64 {
         self.tip.borrow().height
     }
 
     /// The block height after this many more blocks.
-    pub fn deadline(&self, blocks: u32) -> u64 {
+    pub(crate) fn deadline(&self, blocks: u32) -> u64 {
         self.height() + u64::from(blocks)
     }
 
     /// Ends every wait, now and from now on.
-    pub fn release(&self) {
+    pub(crate) fn release(&self) {
         self.tip.send_modify(|tip| tip.is_released = true);
     }
 
-    pub fn is_released(&self) -> bool {
+    pub(crate) fn is_released(&self) -> bool {
         self.tip.borrow().is_released
     }
 
-    pub async fn released(&self) {
+    pub(crate) async fn released(&self) {
         self.reach(u64::MAX).await;
     }
 
-    pub fn has_reached(&self, height: u64) -> bool {
+    pub(crate) fn has_reached(&self, height: u64) -> bool {
         let tip = self.tip.borrow();
         tip.is_released || tip.height >= height
     }
 
-    pub async fn reach(&self, height: u64) {
+    pub(crate) async fn reach(&self, height: u64) {
         // The sender outlives this call.
         let _ = self.tip.subscribe().wait_for(|tip| tip.is_released || tip.height >= height).await;
     }
 
     /// Blocks the thread until a condition holds, for at most this many blocks. Returns whether it held.
-    pub fn wait_until(&self, blocks: u32, mut holds: impl FnMut() -> bool) -> bool {
+    pub(crate) fn wait_until(&self, blocks: u32, mut holds: impl FnMut() -> bool) -> bool {
         let deadline = self.deadline(blocks);
         while !holds() {
             if self.has_reached(deadline) {

@@ -68,7 +68,7 @@ pub(crate) struct Dealer {
 
 impl Dealer {
     /// The fault that a request meets.
-    pub fn deal(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
+    pub(crate) fn deal(&mut self, plan: &Plan, trigger: &Trigger, target: &Target) -> Option<Fault> {
         let fault = self.deal_at(plan, trigger, target);
         if plan.scope != Scope::Everything || !self.is_first_stream(&trigger.method) {
             return fault;

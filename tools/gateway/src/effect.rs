@@ -14,7 +14,6 @@ const TOKEN_PROGRAMS: [Pubkey; 2] = [
 
 /// One instruction that changes state.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Effect {
     /// What kind of instruction it is, such as "SOL transfer". This is the same in every run.
     pub name: &'static str,
@@ -37,7 +36,6 @@ impl Effect {
 
 /// What is in a transaction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Contents {
     pub effects: Vec<Effect>,
     pub has_durable_nonce: bool,

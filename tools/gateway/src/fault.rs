@@ -5,7 +5,7 @@ use std::{fmt, ops::RangeInclusive, str::FromStr};
 
 pub(crate) const SEND: &str = "sendTransaction";
 /// Also stands for a `sendTransaction` with `bundleOnly=true`.
-pub const SEND_BUNDLE: &str = "sendBundle";
+pub(crate) const SEND_BUNDLE: &str = "sendBundle";
 pub(crate) const FEES: &str = "getRecentPrioritizationFees";
 pub(crate) const QUICKNODE_FEES: &str = "qn_estimatePriorityFees";
 pub(crate) const HISTORY: &str = "getSignaturesForAddress";
@@ -13,7 +13,7 @@ pub(crate) const SIGNATURE_SUBSCRIBE: &str = "signatureSubscribe";
 /// Stands for the method of a whole JSON-RPC batch.
 pub const BATCH: &str = "batch";
 /// Stands for the method of a gRPC connection.
-pub const GRPC: &str = "grpc";
+pub(crate) const GRPC: &str = "grpc";
 
 /// The methods from which an app learns the price of compute units.
 pub(crate) const FEE_QUERIES: [&str; 3] = [FEES, "getPriorityFeeEstimate", QUICKNODE_FEES];
@@ -38,7 +38,6 @@ const FOLLOWS_TRANSACTIONS: [&str; 6] =
 /// What can go wrong with a request. Seeds enable the kinds in turn, so their order decides which ones meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Kind {
     /// HTTP 429. The request has no effect.
     RateLimit,
@@ -255,7 +254,6 @@ impl fmt::Display for Trigger {
 
 /// A fault at one request, written as `drop@sendTransaction:3`, `stale-24@getBalance:2.1` or `drop@batch:0.1/2`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Fault {
     pub kind: Kind,
     /// In blocks, or in slots for `stale` and `skip`. 0 for kinds without a length.

@@ -4,7 +4,6 @@ use crate::{
     dealer::Target,
     fault::{GRPC, Kind},
     journal::{Event, Traffic},
-    lock,
     shared::Shared,
 };
 use std::{
@@ -14,6 +13,7 @@ use std::{
         atomic::{AtomicU64, Ordering},
     },
 };
+use sundog_types::lock;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::Semaphore,

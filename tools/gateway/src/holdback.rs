@@ -22,20 +22,20 @@ struct Held {
 pub(crate) struct Holdback(watch::Sender<Option<Held>>);
 
 impl Holdback {
-    pub fn begin(&self, signature: String, clock: &Clock) {
+    pub(crate) fn begin(&self, signature: String, clock: &Clock) {
         let until_height = clock.deadline(SUBSCRIPTION_BLOCKS);
         self.0.send_replace(Some(Held { signature, until_height, is_subscribed: false }));
     }
 
     /// The signature that a call sends, if that transaction is held.
-    pub fn held_in(&self, call: &Call, clock: &Clock) -> Option<String> {
+    pub(crate) fn held_in(&self, call: &Call, clock: &Clock) -> Option<String> {
         let held = self.0.borrow();
         let held = held.as_ref().filter(|held| !clock.has_reached(held.until_height))?;
         call.transaction().map(|sent| sent.signature).filter(|signature| *signature == held.signature)
     }
 
     /// Notes that the app has subscribed, and that its WebSocket is broken.
-    pub fn note_breakage(&self, clock: &Clock) {
+    pub(crate) fn note_breakage(&self, clock: &Clock) {
         self.0.send_modify(|held| {
             if let Some(held) = held.as_mut().filter(|held| !clock.has_reached(held.until_height)) {
                 (held.is_subscribed, held.until_height) = (true, clock.deadline(CHECK_BLOCKS));
@@ -44,13 +44,13 @@ impl Holdback {
     }
 
     /// Notes that a call has its response. If that was the status check, the transaction goes on.
-    pub fn note_response(&self, call: &Call) {
+    pub(crate) fn note_response(&self, call: &Call) {
         let is_checked = |held: &mut Held| held.is_subscribed && call.subjects().contains(&held.signature.as_str());
         self.0.send_if_modified(|held| held.take_if(is_checked).is_some());
     }
 
     /// Returns when a transaction is no longer held.
-    pub async fn released(&self, signature: &str, clock: &Clock) {
+    pub(crate) async fn released(&self, signature: &str, clock: &Clock) {
         let mut changes = self.0.subscribe();
         loop {
             let height = match &*changes.borrow_and_update() {

@@ -3,15 +3,15 @@
 //! The runner's preload asks when its process is idle. The gateway moves the chain forward, and tells the preload how far
 //! to move the app's clock.
 
-use crate::{fault::SEND, lock, origin::Origin, pool::Pool};
+use crate::{fault::SEND, origin::Origin, pool::Pool};
 use serde_json::Value;
 use serde_json::json;
 use std::{
     sync::{Mutex, OnceLock},
     time::{Duration, Instant},
 };
-use sundog_net::client::Commitment;
-use sundog_types::Pubkey;
+use sundog_rpc::Commitment;
+use sundog_types::{Pubkey, lock};
 
 /// Followed by the milliseconds until the app's next timer. The response has the milliseconds that were skipped.
 pub(crate) const PATH: &str = "/sundog/skip/";
@@ -62,12 +62,12 @@ impl Drop for InFlight<'_> {
 }
 
 impl Idle {
-    pub fn begin_request(&self) -> InFlight<'_> {
+    pub(crate) fn begin_request(&self) -> InFlight<'_> {
         lock(&self.state).in_flight += 1;
         InFlight(self)
     }
 
-    pub fn note_call(&self, method: &str, origin: Option<&Origin>, has_fault: bool) {
+    pub(crate) fn note_call(&self, method: &str, origin: Option<&Origin>, has_fault: bool) {
         let Some(test) = origin.and_then(|origin| origin.test.as_ref()) else { return };
         let wait = &mut lock(&self.state).wait;
         match wait {

@@ -24,7 +24,6 @@
 
 mod call;
 mod clock;
-mod compat;
 mod control;
 mod dealer;
 pub mod effect;
@@ -60,11 +59,3 @@ pub use {
     profile::Profile,
     server::Output,
 };
-
-#[doc(hidden)]
-pub use compat::*;
-
-/// Locks a mutex. Its data stays usable after a panic elsewhere, because every update is a single step.
-fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
-}

@@ -15,7 +15,6 @@ const BYTES_MAX: usize = 8 * 1024;
 /// Whose request it is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Role {
     /// The code under test.
     #[default]
@@ -28,7 +27,6 @@ pub enum Role {
 
 /// Where a request came from.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Deserialize)]
-#[non_exhaustive]
 pub struct Origin {
     /// The test's file, suites and name, joined by ` > `.
     pub test: Option<String>,

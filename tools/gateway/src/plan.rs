@@ -177,7 +177,7 @@ impl Plan {
     }
 
     /// The fault that is planned for a position.
-    pub fn fault_at(&self, trigger: &Trigger) -> Option<Fault> {
+    pub(crate) fn fault_at(&self, trigger: &Trigger) -> Option<Fault> {
         if let Source::Exactly(faults) = &self.source {
             return faults.iter().find(|fault| fault.trigger == *trigger).cloned();
         }

@@ -46,7 +46,7 @@ pub(crate) struct Pool {
 }
 
 impl Pool {
-    pub fn new(nodes: Vec<Node>) -> anyhow::Result<Self> {
+    pub(crate) fn new(nodes: Vec<Node>) -> anyhow::Result<Self> {
         let primary = (0..nodes.len()).rev().max_by_key(|node| nodes[*node].stake).context("there is no node")?;
         let mut authorities = Vec::new();
         for node in &nodes {
@@ -62,43 +62,43 @@ impl Pool {
     }
 
     /// A blocking client of a node, which sees what an app sees.
-    pub fn client(&self, node: usize) -> &Client {
+    pub(crate) fn client(&self, node: usize) -> &Client {
         &self.clients[node]
     }
 
     /// A blocking client of the primary node that sees ledger slots and strict commitments, whatever cheats do.
-    pub fn ledger(&self) -> &Client {
+    pub(crate) fn ledger(&self) -> &Client {
         &self.ledger_clients[self.primary]
     }
 
-    pub fn lagging_by(&self, slots: u32) -> Option<usize> {
+    pub(crate) fn lagging_by(&self, slots: u32) -> Option<usize> {
         self.nodes.iter().position(|node| node.lag == slots)
     }
 
     /// A node's slot in the ledger, which cheats do not move. 0 if it does not respond.
-    pub fn ledger_slot(&self, node: usize, commitment: Commitment) -> u64 {
+    pub(crate) fn ledger_slot(&self, node: usize, commitment: Commitment) -> u64 {
         self.ledger_clients[node].ledger_slot(commitment.into()).unwrap_or_default().get()
     }
 
     /// What a node knows about each of these signatures. `None` if it does not respond.
-    pub fn statuses(&self, node: usize, signatures: &[String]) -> Option<Vec<Option<SignatureStatus>>> {
+    pub(crate) fn statuses(&self, node: usize, signatures: &[String]) -> Option<Vec<Option<SignatureStatus>>> {
         self.client(node).signature_statuses(signatures, true).ok()
     }
 
     /// Simulates an app's encoded transaction on the primary node, and returns its error if it fails.
-    pub fn simulate(&self, transaction: &Value, config: &Value) -> Result<Option<Value>, RequestError> {
+    pub(crate) fn simulate(&self, transaction: &Value, config: &Value) -> Result<Option<Value>, RequestError> {
         let params = json!([transaction, config]);
         let simulated: WithContext<Simulation> = self.client(self.primary).request("simulateTransaction", &params)?;
         Ok(simulated.value.err)
     }
 
     /// How far a transaction has come on a node.
-    pub fn commitment_of(&self, node: usize, signature: &str) -> Option<Commitment> {
+    pub(crate) fn commitment_of(&self, node: usize, signature: &str) -> Option<Commitment> {
         Some(self.statuses(node, &[signature.to_owned()])?.pop()??.commitment().into())
     }
 
     /// Sends an app's request to a node, with its headers: the node refuses cheats from foreign web pages by `Origin`.
-    pub async fn forward(&self, node: usize, head: &Parts, body: Body) -> Option<Response<Body>> {
+    pub(crate) async fn forward(&self, node: usize, head: &Parts, body: Body) -> Option<Response<Body>> {
         let mut request = Request::new(body);
         *request.method_mut() = head.method.clone();
         let uri = Uri::builder().scheme("http").authority(self.authorities[node].clone());

@@ -5,6 +5,8 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use serde::Deserialize;
 use std::{collections::BTreeMap, path::Path};
 use sundog_storage::files;
+use sundog_storage::text::Text;
+use sundog_types::quote::quote;
 
 /// The highest rate. Below 100, an app that keeps trying always gets through.
 const PERCENT_MAX: u32 = 90;
@@ -95,10 +97,10 @@ impl Profile {
     }
 
     pub(crate) fn parse(text: &str) -> anyhow::Result<Self> {
-        let file: ProfileFile = toml::from_str(text)?;
+        let file: ProfileFile = Text::decode(text.as_bytes()).toml().map_err(|why| anyhow!(why))?;
         let base = file.base.as_deref().unwrap_or("calm");
         let Some(mut profile) = Self::named(base) else {
-            bail!("there is no base `{base}`; use calm, {}", STRESSED.join(", "));
+            bail!("there is no base `{}`; use calm, {}", quote(base), STRESSED.join(", "));
         };
         for (kind, change) in file.faults {
             let (name, rate) = (kind.name(), profile.rates.get_mut(&kind).expect("a profile has every kind"));

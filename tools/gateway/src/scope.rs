@@ -14,7 +14,6 @@ const TESTS_MAX: usize = 64;
 
 /// The requests that can meet a fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Scope {
     #[default]
     Everything,
@@ -64,12 +63,12 @@ pub(crate) struct Positions {
 }
 
 impl Positions {
-    pub fn new(scope: Scope) -> Self {
+    pub(crate) fn new(scope: Scope) -> Self {
         Self { scope, run: Numbering::default(), tests: VecDeque::new() }
     }
 
     /// Counts a request. `signature` is that of the transaction which it sends.
-    pub fn next(&mut self, method: &str, signature: Option<&str>, origin: Option<&Origin>) -> Position {
+    pub(crate) fn next(&mut self, method: &str, signature: Option<&str>, origin: Option<&Origin>) -> Position {
         let in_run = self.run.next(method, signature);
         let in_test = self.of_test(origin).and_then(|numbering| numbering.next(method, signature));
         let in_scope = if self.scope.counts_by_test() { in_test.clone() } else { in_run };
@@ -77,12 +76,12 @@ impl Positions {
     }
 
     /// Counts a request that cannot have an origin, and so belongs to the run under every scope.
-    pub fn next_in_run(&mut self, method: &str) -> Option<Trigger> {
+    pub(crate) fn next_in_run(&mut self, method: &str) -> Option<Trigger> {
         self.run.next(method, None)
     }
 
     /// The position of the next new transaction from this origin, if that is in the scope.
-    pub fn next_send(&mut self, origin: Option<&Origin>) -> Option<Trigger> {
+    pub(crate) fn next_send(&mut self, origin: Option<&Origin>) -> Option<Trigger> {
         if !self.scope.covers(origin) {
             return None;
         }
@@ -123,12 +122,12 @@ impl Default for Numbering {
 }
 
 impl Numbering {
-    pub const fn transactions(&self) -> u32 {
+    pub(crate) const fn transactions(&self) -> u32 {
         self.transactions
     }
 
     /// Counts a request. `signature` identifies the transaction or bundle which it sends. Malformed requests have no position.
-    pub fn next(&mut self, method: &str, signature: Option<&str>) -> Option<Trigger> {
+    pub(crate) fn next(&mut self, method: &str, signature: Option<&str>) -> Option<Trigger> {
         if !is_method_name(method) || matches!(method, SEND | SEND_BUNDLE) && signature.is_none() {
             return None;
         }

@@ -1,12 +1,15 @@
 //! Keeps faults away from a test's set-up: cheats, airdrops, their confirmations, and test code's transactions.
 
-use crate::{Commitment, call::Call, clock::Clock, lock, pool::Pool};
+use crate::{Commitment, call::Call, clock::Clock, pool::Pool};
 use std::collections::VecDeque;
 use std::sync::{
     Mutex,
     atomic::{AtomicU64, Ordering},
 };
-use sundog_types::bounded::{BoundedMap, Evict};
+use sundog_types::{
+    bounded::{BoundedMap, Evict},
+    lock,
+};
 
 /// Airdrops that are remembered. The confirmation of a forgotten one can meet faults.
 const AIRDROPS_MAX: usize = 16_384;
@@ -51,7 +54,7 @@ pub(crate) fn rewrites_history(request: &[u8]) -> bool {
 
 impl Setup {
     /// Notes that test code changed the chain, with these transactions if they are known.
-    pub fn defer(&self, signatures: Vec<String>) {
+    pub(crate) fn defer(&self, signatures: Vec<String>) {
         let mut unspread = lock(&self.unspread);
         let unspread = unspread.get_or_insert_default();
         for signature in signatures {
@@ -61,7 +64,7 @@ impl Setup {
     }
 
     /// Blocks until the lagging nodes have those changes. A long set-up thus waits once, before the product starts.
-    pub fn catch_up(&self, pool: &Pool, clock: &Clock) {
+    pub(crate) fn catch_up(&self, pool: &Pool, clock: &Clock) {
         let _spreading = lock(&self.spreading);
         let Some(mut signatures) = lock(&self.unspread).take() else { return };
         clock.wait_until(LANDING_WAIT_BLOCKS, || {
@@ -72,21 +75,21 @@ impl Setup {
     }
 
     /// Keeps faults away from the calls that confirm these airdrops.
-    pub fn exempt(&self, airdrops: &[String]) {
+    pub(crate) fn exempt(&self, airdrops: &[String]) {
         for signature in airdrops {
             lock(&self.airdrops).insert(signature.clone(), ());
         }
     }
 
     /// Whether a call asks only about airdrops.
-    pub fn confirms_airdrop(&self, call: &Call) -> bool {
+    pub(crate) fn confirms_airdrop(&self, call: &Call) -> bool {
         let (airdrops, subjects) = (lock(&self.airdrops), call.subjects());
         !subjects.is_empty() && subjects.iter().all(|subject| airdrops.contains_key(*subject))
     }
 
     /// Blocks until the lagging nodes have the effect of a cheat or of these airdrops. If the app's next requests waited
     /// instead, the wait would hide the lag from them.
-    pub fn spread(&self, pool: &Pool, clock: &Clock, airdrops: Vec<String>) {
+    pub(crate) fn spread(&self, pool: &Pool, clock: &Clock, airdrops: Vec<String>) {
         self.exempt(&airdrops);
         let lagging: Vec<usize> = (0..pool.nodes.len()).filter(|node| pool.nodes[*node].lag > 0).collect();
         if lagging.is_empty() {
@@ -104,7 +107,7 @@ impl Setup {
     }
 
     /// Blocks until a lagging node has finalized as much of the set-up as the primary node has.
-    pub fn await_finalized(&self, pool: &Pool, clock: &Clock, node: usize) {
+    pub(crate) fn await_finalized(&self, pool: &Pool, clock: &Clock, node: usize) {
         let slot = self.slot.load(Ordering::Relaxed).min(pool.ledger_slot(pool.primary, Commitment::Finalized));
         clock.wait_until(WAIT_BLOCKS, || pool.ledger_slot(node, Commitment::Finalized) >= slot);
     }

@@ -10,7 +10,6 @@ use crate::{
     idle::Idle,
     journal::{Exchange, Journal},
     landing::{Leaders, Market, Stranger},
-    lock,
     plan::Plan,
     pool::Pool,
     scope::Positions,
@@ -21,6 +20,7 @@ use std::sync::{
     Arc, Mutex,
     atomic::{AtomicBool, Ordering},
 };
+use sundog_types::lock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Requests and transactions that faults may delay at once. Further ones meet no fault.
@@ -50,7 +50,7 @@ pub(crate) struct Shared {
 
 impl Shared {
     /// Counts a call, notes its position in the exchange, and returns the fault that it meets.
-    pub fn fault_for(&self, call: &Call, target: &Target, exchange: &mut Exchange) -> Option<Fault> {
+    pub(crate) fn fault_for(&self, call: &Call, target: &Target, exchange: &mut Exchange) -> Option<Fault> {
         if self.setup.confirms_airdrop(call) {
             return None;
         }
@@ -72,12 +72,12 @@ impl Shared {
     }
 
     /// A permit to delay one request, unless too many are delayed. The record stays open until it is dropped.
-    pub fn hold(&self) -> Option<OwnedSemaphorePermit> {
+    pub(crate) fn hold(&self) -> Option<OwnedSemaphorePermit> {
         Arc::clone(&self.held).try_acquire_owned().ok()
     }
 
     /// Runs work that waits for the cluster on a thread of its own.
-    pub async fn blocking<T: Send + 'static>(
+    pub(crate) async fn blocking<T: Send + 'static>(
         self: &Arc<Self>,
         work: impl FnOnce(&Arc<Self>) -> T + Send + 'static,
     ) -> Option<T> {
@@ -91,11 +91,11 @@ impl Shared {
 pub(crate) struct RootBank(AtomicBool);
 
 impl RootBank {
-    pub fn enforce(&self) {
+    pub(crate) fn enforce(&self) {
         self.0.store(true, Ordering::Relaxed);
     }
 
-    pub fn is_enforced(&self) -> bool {
+    pub(crate) fn is_enforced(&self) -> bool {
         self.0.load(Ordering::Relaxed)
     }
 }

@@ -33,7 +33,7 @@ impl Default for Tables {
 
 impl Tables {
     /// Adds a transaction's looked-up accounts to its writes. Those of a closed table are left out. This blocks.
-    pub fn resolve(&mut self, pool: &Pool, transaction: &mut Transaction) {
+    pub(crate) fn resolve(&mut self, pool: &Pool, transaction: &mut Transaction) {
         for (table, indexes) in std::mem::take(&mut transaction.lookups) {
             let has_all = |known: &Vec<String>| indexes.iter().all(|index| usize::from(*index) < known.len());
             let addresses = self.0.remove(&table).filter(has_all).or_else(|| fetch(pool, &table)).unwrap_or_default();

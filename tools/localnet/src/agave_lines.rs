@@ -1,28 +1,29 @@
 //! The lines that Agave's test validator and Surfpool print to a file or a pipe. Start scripts wait for them, and parse them.
 
-use crate::genesis::LAMPORTS_PER_SOL;
 use serde_json::json;
+use solana_rpc_client_types::response::RpcContactInfo;
 use std::{fmt::Display, time::Duration};
-use sundog_net::client::{Client, Commitment, Health, NO_SNAPSHOT, RequestError, RpcContactInfo};
-use sundog_types::{Pubkey, RpcSlot};
+use sundog_net::client::{Client, Health, RequestError};
+use sundog_rpc::{Commitment, error::NO_SNAPSHOT};
+use sundog_types::{Pubkey, RpcSlot, Sol};
 
 /// How often the status line is repeated.
-pub const STATUS_EVERY: Duration = Duration::from_secs(1);
+pub(crate) const STATUS_EVERY: Duration = Duration::from_secs(1);
 
 /// The lines that come before the validator starts.
-pub fn opening(ledger: impl Display) -> [String; 3] {
+pub(crate) fn opening(ledger: impl Display) -> [String; 3] {
     [format!("Ledger location: {ledger}"), format!("Log: {ledger}/validator.log"), "Initializing...".to_owned()]
 }
 
 /// The line that Surfpool prints once it has started, even if it is offline.
-pub fn surfpool_ready(client: &Client) -> Result<String, RequestError> {
+pub(crate) fn surfpool_ready(client: &Client) -> Result<String, RequestError> {
     let now = client.epoch_info(Commitment::Processed)?;
     let (epoch, index, slot) = (now.epoch, now.slot_index, now.absolute_slot);
     Ok(format!("Datasource connection successful. Epoch {epoch} / Slot index {index} / Slot {slot}."))
 }
 
 /// What a running node says about itself.
-pub struct Overview {
+pub(crate) struct Overview {
     identity: Pubkey,
     vote_account: Option<String>,
     genesis_hash: String,
@@ -30,7 +31,7 @@ pub struct Overview {
 }
 
 impl Overview {
-    pub fn ask(client: &Client) -> Result<Self, RequestError> {
+    pub(crate) fn ask(client: &Client) -> Result<Self, RequestError> {
         let identity = client.identity()?;
         let name = identity.to_string();
         let votes = client.vote_accounts(Commitment::Processed, true)?;
@@ -43,7 +44,7 @@ impl Overview {
     }
 
     /// The lines that say that the validator is ready. Apps connect to these URLs.
-    pub fn lines(&self, rpc: &str, websocket: &str) -> Vec<String> {
+    pub(crate) fn lines(&self, rpc: &str, websocket: &str) -> Vec<String> {
         let mut lines = vec![format!("Identity: {}", self.identity)];
         lines.extend(self.vote_account.iter().map(|address| format!("Vote Account: {address}")));
         lines.push(format!("Genesis Hash: {}", self.genesis_hash));
@@ -58,7 +59,7 @@ impl Overview {
     }
 
     /// The node's current status.
-    pub fn status(&self, client: &Client, uptime: Duration) -> Result<Status, RequestError> {
+    pub(crate) fn status(&self, client: &Client, uptime: Duration) -> Result<Status, RequestError> {
         let snapshot = match client.request::<Snapshot>("getHighestSnapshotSlot", &json!([])) {
             Err(error) if error.code() == Some(NO_SNAPSHOT) => None,
             result => Some(result?.full),
@@ -84,7 +85,7 @@ struct Snapshot {
 }
 
 /// The status line.
-pub struct Status {
+pub(crate) struct Status {
     uptime: Duration,
     is_healthy: bool,
     pub processed: RpcSlot,
@@ -108,7 +109,7 @@ impl Display for Status {
         let snapshot = self.snapshot.map_or_else(|| "-".to_owned(), |slot| slot.to_string());
         write!(f, "| Processed Slot: {processed} | Confirmed Slot: {confirmed} | Finalized Slot: {finalized} ")?;
         write!(f, "| Full Snapshot Slot: {snapshot} | Incremental Snapshot Slot: - | Transactions: {transactions} ")?;
-        write!(f, "| ◎{}.{:09}", lamports / LAMPORTS_PER_SOL, lamports % LAMPORTS_PER_SOL)
+        write!(f, "| ◎{:#}", Sol::from_lamports(*lamports))
     }
 }
 

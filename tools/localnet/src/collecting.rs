@@ -13,8 +13,8 @@ use std::{
     time::Duration,
 };
 use sundog_debug::coverage::Collector;
-use sundog_platform::lock;
 use sundog_terminal::invocation::meant;
+use sundog_types::lock;
 
 /// The variable that asks for register traces, as it does in LiteSVM and Mollusk.
 pub const TRACE_VARIABLE: &str = "SBF_TRACE_DIR";

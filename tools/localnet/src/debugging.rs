@@ -1,6 +1,5 @@
 //! Traces a transaction with the symbols of the workspace that the command runs in.
 
-pub use crate::compat::report;
 use crate::{
     Layout,
     genesis::workspace::{
@@ -18,17 +17,12 @@ use sundog_types::{RpcSlot, Signature};
 /// In a localnet's directory, the projects that its programs were loaded from.
 pub(crate) const PROJECTS_FILE: &str = "projects.json";
 
-/// Traces a transaction, in the block of `slot` if that is given.
+/// Traces a transaction, in the block of `slot` if that is given. It also uses the symbols of the projects that `localnet`
+/// has loaded programs from.
 ///
 /// The calling thread keeps a lower priority afterwards, since the nodes usually share its machine.
 #[must_use]
-pub fn trace(nodes: &dyn Source, signature: &Signature, slot: Option<RpcSlot>) -> Report {
-    trace_on(None, nodes, signature, slot)
-}
-
-/// The same, also with the symbols of the projects that a localnet has loaded programs from.
-#[must_use]
-pub fn trace_on(localnet: Option<&Layout>, nodes: &dyn Source, signature: &Signature, slot: Option<RpcSlot>) -> Report {
+pub fn trace(localnet: Option<&Layout>, nodes: &dyn Source, signature: &Signature, slot: Option<RpcSlot>) -> Report {
     priority::give_way();
     let builds = builds_from(&workspace::root(), localnet.map(remembered).unwrap_or_default());
     sundog_debug::trace(nodes, &builds, signature, slot)

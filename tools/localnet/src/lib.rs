@@ -9,7 +9,7 @@
 //! console also runs alone, for a cluster whose processes an engine owns.
 //!
 //! ```text
-//!   supervisor -- starts --> sundog validator (one process per node; ends when its stdin closes)
+//!   supervisor -- starts --> sundog validator (one process per node; killed if the supervisor dies)
 //!        ^  control.json: a loopback port and a token
 //!        +---- status | kill | stop | restart | pause | partition | heal | …   (from another terminal)
 //! ```
@@ -24,7 +24,6 @@
 mod agave_lines;
 mod clock_shift;
 pub mod collecting;
-pub mod compat;
 pub mod console;
 pub mod debugging;
 pub mod directory;
@@ -62,7 +61,4 @@ pub use flags::{
     test_validator::{is_called_as, is_called_as_test_validator},
 };
 pub use start::start;
-pub use supervisor::{
-    interrupt::Interrupt,
-    ledgers::{Ledgers, Survey},
-};
+pub use supervisor::{interrupt::Interrupt, launcher::STARTING_VARIABLE, ledgers::Ledgers};

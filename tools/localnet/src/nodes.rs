@@ -1,13 +1,13 @@
 //! Sends a query to all nodes at once, and keeps track of those that do not respond.
 
-use crate::{Cluster, ClusterNode, Layout, clock_shift, directory::hosts::ConsoleInfo};
+use crate::{Cluster, ClusterNode, Layout, clock_shift};
 use anyhow::Context as _;
 use serde_json::Value;
 use std::{cell::RefCell, collections::BTreeMap, thread};
 use sundog_net::client::{CallError, Client, RequestError};
 use sundog_net::page::Remote;
 use sundog_queries::{Answer, Gathered, NodeId, Reply, Silence, Source, Unanswered};
-use sundog_watch::{Member, trace::Names};
+use sundog_telemetry::{Member, trace::Names};
 
 /// The most silent nodes that are named: twice as many as a localnet has. Further ones are left out.
 const SILENT_MAX: usize = 64;
@@ -81,6 +81,11 @@ impl Nodes {
                 nodes.miss(Silence { name: node.name.clone(), why: why.to_owned() });
             }
         }
+
+        // The times in all replies are converted to the console's clock.
+        for (number, host) in cluster.console.iter().flat_map(|console| &console.hosts).enumerate() {
+            nodes.clock_offsets_ms.insert(Layout::node_name(number), host.clock_offset_ms);
+        }
         Ok(nodes)
     }
 
@@ -89,15 +94,7 @@ impl Nodes {
     /// # Errors
     /// If none runs there.
     pub fn read(layout: &Layout) -> anyhow::Result<Self> {
-        Ok(Self::of(&Cluster::read(&layout.cluster())?)?.on_hosts(ConsoleInfo::read(layout).as_ref()))
-    }
-
-    /// Converts the times in all replies to the console's clock.
-    pub(crate) fn on_hosts(mut self, console: Option<&ConsoleInfo>) -> Self {
-        for (number, host) in console.iter().flat_map(|console| &console.hosts).enumerate() {
-            self.clock_offsets_ms.insert(Layout::node_name(number), host.clock_offset_ms);
-        }
-        self
+        Self::of(&Cluster::read(&layout.cluster())?)
     }
 
     /// The members' names.

@@ -61,7 +61,7 @@ impl ProcessGroup {
     }
 
     /// Does what a service manager does to stop a service.
-    pub fn terminate(&mut self) {
+    pub(crate) fn terminate(&mut self) {
         self.signal("TERM");
     }
 

@@ -8,10 +8,10 @@ use std::{
 };
 use sundog_net::page::Remote;
 use sundog_platform::clock::unix_ms;
-use sundog_queries::{Gathered, Silence, Source as _};
+use sundog_queries::{Gathered, NodeId, Silence, Source as _};
 use sundog_storage::files;
+use sundog_telemetry::{Journal, Note, NoteKind, Recording};
 use sundog_terminal::{invocation::meant, progress::Spinner, tell};
-use sundog_watch::{Journal, NodeId, Note, NoteKind, Recording};
 
 /// Notes of a recording: hours of three nodes. Of a longer one the end is kept.
 const NOTES_MAX: usize = 1 << 20;
@@ -65,8 +65,7 @@ pub fn gather(
         answers
     };
     let numbering = remote.numbering().clone();
-    let mut recording =
-        Recording::numbered(journal.into_batch(), numbering, named, |question| ask(&question.to_string()));
+    let mut recording = Recording::new(journal.into_batch(), numbering, named, |question| ask(&question.to_string()));
     recording.add_mechanisms(|path| ask(&format!("explore/{path}")));
 
     for silence in missing.silent() {
@@ -104,6 +103,11 @@ impl<'a> Details<'a> {
         self.asked += 1;
         true
     }
+}
+
+/// Checks a file whose name a command chose for [`write_replay`]. Only an earlier recording may be replaced.
+pub fn check_replay_file(file: &Path) -> anyhow::Result<()> {
+    Ok(files::check_replaceable(&[meant(file)], "<title>Sundog</title>")?)
 }
 
 /// Writes a recording as a page, and says so.

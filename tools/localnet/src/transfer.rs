@@ -1,13 +1,14 @@
 //! Transfers from the faucet: airdrops, and the one that `sundog trace` sends so that there is something to watch.
 
-use crate::{Cluster, ClusterNode, Layout, directory::gateway::GatewayInfo};
+use crate::{Cluster, ClusterNode, Layout};
 use anyhow::{Context as _, ensure};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{cmp::Reverse, path::Path, time::Duration};
 use sundog_faults::Fault;
-use sundog_net::client::{Client, Commitment, Preflight, RequestError};
+use sundog_net::client::{Client, Preflight, RequestError};
 use sundog_platform::clock::unix_ms;
+use sundog_rpc::Commitment;
 use sundog_storage::files;
 use sundog_types::{Pubkey, Signature, Slot, payments, transaction::encode_transaction};
 
@@ -25,7 +26,7 @@ const TRANSFER_UNITS: u32 = 10_000;
 /// # Errors
 /// If no Sundog node is running, or the node refuses the transfer.
 pub fn send(layout: &Layout, cluster: &Cluster, node: Option<&ClusterNode>) -> anyhow::Result<(Signature, String)> {
-    let node = node.or_else(|| entry_node(layout, cluster));
+    let node = node.or_else(|| entry_node(cluster));
     let node = node.context("no Sundog node is running; `sundog status` shows how to start one")?;
     ensure!(node.client.is_none(), "{} runs Agave, which records no trace; choose another node", node.name);
 
@@ -85,13 +86,12 @@ struct Candidate {
     leads_soon: bool,
 }
 
-fn entry_node<'a>(layout: &Layout, cluster: &'a Cluster) -> Option<&'a ClusterNode> {
+fn entry_node(cluster: &Cluster) -> Option<&ClusterNode> {
     let awake = || (0..cluster.nodes.len()).filter_map(|number| Some((number, cluster.awake(number)?)));
     let side_stake = |number| {
         let side = awake().filter(|(other, _)| cluster.network.group_of(*other) == cluster.network.group_of(number));
         side.map(|(_, node)| u128::from(node.stake)).sum::<u128>()
     };
-    let lags = GatewayInfo::read(layout).unwrap_or_default().lags;
 
     let mut candidates = Vec::new();
     for (number, node) in awake().filter(|(_, node)| node.client.is_none()) {
@@ -101,7 +101,7 @@ fn entry_node<'a>(layout: &Layout, cluster: &'a Cluster) -> Option<&'a ClusterNo
             side: cluster.network.group_of(number),
             side_stake: side_stake(number),
             slot: Client::with_timeout(&node.rpc, SLOT_TIMEOUT).ledger_slot(Commitment::Processed).ok().map(Slot::get),
-            is_lagged: lags.contains_key(&number) || faults.any(|set| matches!(set.fault, Fault::Lag { .. })),
+            is_lagged: cluster.lags_on_purpose(number) || faults.any(|set| matches!(set.fault, Fault::Lag { .. })),
             is_staked: node.stake > 0,
             leads_soon: false,
         });

@@ -9,7 +9,6 @@ const OFFLINE_DRAWS_MAX: usize = 64;
 
 /// A place that hosts validators.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct Region {
     pub name: String,
     /// Latitude and longitude, in degrees.
@@ -27,7 +26,6 @@ pub type Geography = Vec<Region>;
 
 /// A staked validator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Validator {
     /// In lamports.
     pub stake: u64,

@@ -38,10 +38,8 @@ mod tower;
 mod turbine;
 mod world;
 
-pub use {
-    cluster::{Cluster, Geography, Region, Validator},
-    outcome::{Latency, Outcome, Rates, RegionShare},
-    plan::{Erasure, Plan, Protocol},
-    run::run,
-    sample::Sample,
-};
+pub use cluster::{Cluster, Geography, Region, Validator};
+pub use outcome::{Latency, Outcome, RegionShare};
+pub use plan::{Erasure, Plan, Protocol};
+pub use run::run;
+pub use sample::Sample;

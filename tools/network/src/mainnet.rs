@@ -1,43 +1,31 @@
 //! A synthetic mainnet, built from aggregates. It describes no individual validator.
 
 use crate::{Geography, Region, Validator};
+use sundog_faults::Region as Hub;
 
 /// The source of [`validators`], and of the hubs' shares.
 pub const STAKES_CREDIT: &str =
     "synthetic mainnet, from aggregates of epoch 860 (validators.app, via github.com/qkniep/alpenglow)";
 /// The source of the round trips in [`geography`].
-pub const LATENCY_CREDIT: &str = "median round trips between nine Azure regions, June 2026 (Microsoft, CC BY 4.0)";
+pub const LATENCY_CREDIT: &str = Hub::CREDIT;
 /// The assumed round trip within a region.
-pub const LOCAL_ROUND_TRIP_MS: f64 = 2.0;
+pub const LOCAL_ROUND_TRIP_MS: f64 = Hub::LOCAL_ROUND_TRIP_MS as f64;
 
 /// Ranks among the epoch's 954 validators, and their stakes in SOL.
 const RANKS: [f64; 12] = [1.0, 5.0, 10.0, 20.0, 50.0, 100.0, 200.0, 400.0, 600.0, 800.0, 900.0, 954.0];
 const STAKES_SOL: [f64; 12] = [14e6, 9e6, 6.2e6, 3.8e6, 2e6, 800e3, 300e3, 180e3, 77e3, 23e3, 2.6e3, 0.01];
 
-/// Name, coordinates, validators, and percent of the stake.
-const HUBS: [(&str, [f64; 2], f64, f64); 9] = [
-    ("Frankfurt", [50.1, 8.7], 230.0, 28.4),
-    ("Amsterdam", [52.4, 4.9], 242.0, 18.2),
-    ("London", [51.5, -0.1], 85.0, 12.9),
-    ("Warsaw", [52.2, 21.0], 89.0, 14.1),
-    ("Virginia", [39.0, -77.5], 155.0, 13.6),
-    ("California", [37.4, -121.9], 60.0, 2.9),
-    ("Tokyo", [35.7, 139.7], 24.0, 4.1),
-    ("Singapore", [1.3, 103.8], 36.0, 5.0),
-    ("São Paulo", [-23.6, -46.6], 30.0, 0.8),
-];
-
-/// From each hub to the hubs before it.
-const ROUND_TRIPS_MS: [&[u16]; 9] = [
-    &[],
-    &[17],
-    &[17, 12],
-    &[23, 23, 30],
-    &[95, 85, 80, 102],
-    &[157, 153, 147, 169, 74],
-    &[235, 232, 228, 247, 171, 108],
-    &[169, 171, 169, 185, 237, 172, 74],
-    &[198, 187, 182, 204, 120, 172, 265, 338],
+/// Each region with its coordinates, validators, and percent of the stake.
+const HUBS: [(Hub, [f64; 2], f64, f64); 9] = [
+    (Hub::Frankfurt, [50.1, 8.7], 230.0, 28.4),
+    (Hub::Amsterdam, [52.4, 4.9], 242.0, 18.2),
+    (Hub::London, [51.5, -0.1], 85.0, 12.9),
+    (Hub::Warsaw, [52.2, 21.0], 89.0, 14.1),
+    (Hub::Virginia, [39.0, -77.5], 155.0, 13.6),
+    (Hub::California, [37.4, -121.9], 60.0, 2.9),
+    (Hub::Tokyo, [35.7, 139.7], 24.0, 4.1),
+    (Hub::Singapore, [1.3, 103.8], 36.0, 5.0),
+    (Hub::SaoPaulo, [-23.6, -46.6], 30.0, 0.8),
 ];
 
 /// Samples mainnet's stake curve at evenly spaced ranks, interpolating geometrically.
@@ -60,14 +48,10 @@ pub fn validators(count: usize) -> Vec<Validator> {
 #[must_use]
 pub fn geography() -> Geography {
     let mut regions = Vec::new();
-    for (from, (name, coordinates, node_weight, stake_weight)) in HUBS.into_iter().enumerate() {
-        let round_trip = |to: usize| match ROUND_TRIPS_MS[from.max(to)].get(from.min(to)) {
-            Some(ms) => f64::from(*ms),
-            None => LOCAL_ROUND_TRIP_MS,
-        };
-        let round_trips_ms = (0..HUBS.len()).map(round_trip).collect();
+    for (hub, coordinates, node_weight, stake_weight) in HUBS {
+        let round_trips_ms = HUBS.iter().map(|(other, ..)| hub.round_trip_ms(*other).into()).collect();
         let coordinates = Some(coordinates);
-        regions.push(Region { name: name.to_owned(), coordinates, node_weight, stake_weight, round_trips_ms });
+        regions.push(Region { name: hub.name().to_owned(), coordinates, node_weight, stake_weight, round_trips_ms });
     }
     regions
 }
@@ -92,13 +76,10 @@ mod tests {
         let holders = |share: f64| (0..).find(|top| cluster.stakes[..*top].iter().sum::<u64>() as f64 >= total * share);
         assert_eq!([1.0 / 3.0, 0.5, 0.6, 2.0 / 3.0, 0.8].map(holders), [20, 44, 67, 91, 190].map(Some));
 
-        for (region, (name, _, nodes, percent)) in HUBS.into_iter().enumerate() {
+        for (region, (hub, _, nodes, percent)) in HUBS.into_iter().enumerate() {
             let members = || (0..954).filter(|node| cluster.regions[*node] == region);
             let share = members().map(|node| cluster.stakes[node] as f64).sum::<f64>() / total * 100.0;
-            assert!(
-                (share - percent).abs() < 0.1 && (members().count() as f64 - nodes).abs() <= 6.0,
-                "{name}: {share}"
-            );
+            assert!((share - percent).abs() < 0.1 && (members().count() as f64 - nodes).abs() <= 6.0, "{hub}: {share}");
         }
     }
 }

@@ -13,7 +13,6 @@ use sundog_types::{Slot, compact::CompactSort};
 
 /// What a run measured.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Outcome {
     pub nodes: usize,
     pub offline_nodes: usize,
@@ -48,7 +47,6 @@ pub struct Outcome {
 
 /// The time from a block's end until a share of the online stake reached a stage. `None` means never.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Latency {
     pub stake_percent: u8,
     /// The median over blocks.
@@ -63,7 +61,6 @@ pub struct Latency {
 
 /// A region's part of the cluster, online or not.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RegionShare {
     pub name: String,
     pub nodes: usize,
@@ -72,7 +69,6 @@ pub struct RegionShare {
 
 /// Bytes per second of the online nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Rates {
     pub median: u64,
     pub max: u64,

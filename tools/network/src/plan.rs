@@ -11,7 +11,6 @@ const DEFAULT_SLOT_MS: u32 = 400;
 /// What the validators run on top of Turbine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Protocol {
     Tower,
     Alpenglow,
@@ -31,7 +30,6 @@ impl fmt::Display for Protocol {
 
 /// The settings of one run.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Plan {
     pub protocol: Protocol,
     pub seed: u64,

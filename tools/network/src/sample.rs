@@ -13,7 +13,6 @@ const MEDIAN_ERROR_RATIO: f64 = 1.25;
 
 /// The blocks that a stage's times were measured on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Sample {
     pub blocks: usize,
     /// A validator counts once for each window in which it produced any of the blocks.

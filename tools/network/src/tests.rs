@@ -79,11 +79,13 @@ fn the_slots_of_offline_leaders_are_skipped() {
 }
 
 #[test]
-fn every_node_but_the_leader_receives_each_shred_once() {
+fn every_follower_receives_each_shred_once_and_the_next_leader_a_copy() {
     for relay_recovered in [true, false] {
         let outcome = run(Plan { fanout: 2, relay_recovered, ..small(Protocol::TurbineOnly) }, &even(0.0));
         let per_slot = 9 * 8 * (1_228 + 28);
-        assert_eq!(outcome.received_bytes_per_second.mean_turbine.div_ceil(2), per_slot * 1_000 / 400 / 10 / 2);
+        let (once, received) = (per_slot * 1_000 / 400 / 10, outcome.received_bytes_per_second.mean_turbine);
+        // One of the nine may get each shred a second time.
+        assert!(received > once && received <= once * 10 / 9, "{received}");
     }
 }
 

@@ -13,7 +13,7 @@ use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
 use sundog_types::{
     Epoch, Slot,
-    schedule::LeaderSchedule,
+    schedule::{LEADER_WINDOW_SLOTS, LeaderSchedule},
     stakes::{EpochStakes, VoteStake},
 };
 
@@ -91,7 +91,8 @@ impl<'a> World<'a> {
     pub(crate) fn begin_block(&mut self, leader: usize, slot: Slot, parent: Slot, ends: Ms) {
         let ends = ends.max(self.now() + 1);
         self.blocks.add(slot, parent, leader, ends);
-        self.turbine.produce(slot, leader, self.now(), ends);
+        let next_leader = self.leader(slot.saturating_add(LEADER_WINDOW_SLOTS));
+        self.turbine.produce(slot, leader, next_leader, self.now()..ends);
     }
 
     pub(crate) fn confirm(&mut self, node: usize, slot: Slot) {

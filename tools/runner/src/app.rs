@@ -38,19 +38,8 @@ pub(crate) struct Ending {
     pub output: String,
 }
 
-/// Runs a command until it exits, its time is up, or `stop` returns true.
+/// Runs a command until it exits, its time is up, or `stop` returns true. `echo` gets its output as it comes.
 pub(crate) fn run(
-    words: &[String],
-    environment: &[(&str, String)],
-    limit: Duration,
-    interrupt: &Interrupt,
-    stop: &mut dyn FnMut() -> bool,
-) -> anyhow::Result<Ending> {
-    run_with_echo(&Launch { words, environment, limit }, interrupt, stop, None)
-}
-
-/// Like [`run`], and copies the command's output to `echo` as it comes.
-pub(crate) fn run_with_echo(
     &Launch { words, environment, limit }: &Launch<'_>,
     interrupt: &Interrupt,
     stop: &mut dyn FnMut() -> bool,
@@ -146,7 +135,8 @@ mod tests {
 
     fn shell(script: &str, limit: Duration) -> Ending {
         let words = ["sh", "-c", script].map(str::to_owned);
-        run(&words, &[("GIVEN", "value".to_owned())], limit, &Interrupt::default(), &mut || false).expect("it runs")
+        let launch = Launch { words: &words, environment: &[("GIVEN", "value".to_owned())], limit };
+        run(&launch, &Interrupt::default(), &mut || false, None).expect("it runs")
     }
 
     #[test]
@@ -160,7 +150,8 @@ mod tests {
     #[test]
     fn the_caller_can_stop_an_app_before_its_time_is_up() {
         let words = ["sleep", "600"].map(str::to_owned);
-        let ending = run(&words, &[], Duration::from_secs(600), &Interrupt::default(), &mut || true).expect("it runs");
+        let launch = Launch { words: &words, environment: &[], limit: Duration::from_secs(600) };
+        let ending = run(&launch, &Interrupt::default(), &mut || true, None).expect("it runs");
         assert_eq!(ending.failure.as_deref(), Some(STOPPED));
     }
 

@@ -35,7 +35,8 @@ pub struct TestArgs {
     /// The time for the whole search. Default for a suite: ten calm runs, and at least 120.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub(crate) budget: Option<u64>,
-    /// How many runs of a suite take place at once. Default: one more than the cores, and at most 6.
+    /// How many copies of a suite run at once. They share its files and databases, so raise this only if that is safe.
+    /// Default: 1.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..=32), conflicts_with_all = ["seeds", "inject"])]
     pub(crate) jobs: Option<u8>,
     /// Exit with 2 if a suite's search tries less than this share of its faults.
@@ -215,7 +216,7 @@ mod tests {
         parse::<StartArgs>(&args.localnet.words).expect("the localnet takes them");
         assert_eq!(
             args.command_line("--seeds 3..4"),
-            "sundog test --seeds 3..4 --deny-warnings --stakes=5,3 --fast --account - a.json --fork=\"$RPC_URL\" -- sh -c 'a;b'"
+            "sundog test --seeds 3..4 --deny-warnings --stakes='5,3' --fast --account - a.json --fork=\"$RPC_URL\" -- sh -c 'a;b'"
         );
     }
 

@@ -6,7 +6,7 @@ use sundog_gateway::{
     fault::{BLOCK_ENGINE, Fault, Kind},
     journal::{Event, Record},
 };
-use sundog_net::client::SLOT_SKIPPED;
+use sundog_rpc::error::SLOT_SKIPPED;
 
 /// The most faults that are explained.
 const EXPLAINED_MAX: usize = 3;
@@ -154,7 +154,6 @@ pub(crate) fn fix(event: &Event, kind: Kind) -> &'static str {
         Kind::UnrootedTable => {
             "wait until the table's last extension is finalized, or resend until the blockhash expires"
         }
-        _ => "retry",
     }
 }
 

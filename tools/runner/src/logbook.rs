@@ -6,7 +6,8 @@ use crate::{
     trial::Trial,
 };
 use std::io::{IsTerminal as _, Write as _};
-use sundog_terminal::{invocation::meant, say, text::counted};
+use sundog_queries::text::counted;
+use sundog_terminal::{invocation::meant, say};
 
 /// How many lines of a failed app's output, and how many warnings of a run, are printed.
 const OUTPUT_LINES: usize = 20;
@@ -19,7 +20,7 @@ pub(crate) struct Logbook<'a> {
 }
 
 impl<'a> Logbook<'a> {
-    pub fn open(args: &'a TestArgs) -> anyhow::Result<Self> {
+    pub(crate) fn open(args: &'a TestArgs) -> anyhow::Result<Self> {
         let report = Report::new(args.command_line(&args.selection()), args.shard);
         let accepted = Accepted::load(&args.acceptance)?;
         let logbook = Self { args, accepted, report: Report { min_coverage: args.min_coverage, ..report } };
@@ -28,16 +29,16 @@ impl<'a> Logbook<'a> {
         Ok(logbook)
     }
 
-    pub fn save(&self) -> anyhow::Result<()> {
+    pub(crate) fn save(&self) -> anyhow::Result<()> {
         self.args.report.as_deref().map_or(Ok(()), |directory| self.report.write(&meant(directory)))
     }
 
-    pub fn keep(&mut self, run: Run) -> anyhow::Result<()> {
+    pub(crate) fn keep(&mut self, run: Run) -> anyhow::Result<()> {
         self.report.add(run);
         self.save()
     }
 
-    pub fn close(mut self) -> anyhow::Result<()> {
+    pub(crate) fn close(mut self) -> anyhow::Result<()> {
         self.report.is_finished = true;
         self.save()?;
         if let Some(directory) = &self.args.report {

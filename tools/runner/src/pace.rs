@@ -4,7 +4,8 @@
 use std::time::{Duration, Instant};
 use sundog_gateway::fault::{Fault, Kind};
 use sundog_localnet::{Cluster, Interrupt};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_terminal::tell;
 
 /// Three validators keep up with these slots on two cores.
@@ -26,16 +27,16 @@ pub(crate) struct Pace {
 }
 
 impl Pace {
-    pub fn new(is_given: bool) -> Self {
+    pub(crate) fn new(is_given: bool) -> Self {
         Self { slot_ms: (!is_given).then_some(SHORTEST_SLOT_MS), is_settled: is_given }
     }
 
-    pub const fn slot_ms(&self) -> Option<u64> {
+    pub(crate) const fn slot_ms(&self) -> Option<u64> {
         self.slot_ms
     }
 
     /// Whether a new cluster keeps up. If not, the next one gets longer slots. Only the first runs are measured.
-    pub fn accepts(&mut self, cluster: &Cluster, interrupt: &Interrupt) -> bool {
+    pub(crate) fn accepts(&mut self, cluster: &Cluster, interrupt: &Interrupt) -> bool {
         match self.slot_ms.filter(|_| !self.is_settled) {
             Some(slot_ms) => self.note(count_blocks(cluster, slot_ms, interrupt)),
             None => true,
@@ -48,12 +49,12 @@ impl Pace {
         is_accepted
     }
 
-    pub fn can_slow_down(&self) -> bool {
+    pub(crate) fn can_slow_down(&self) -> bool {
         self.slot_ms.is_some_and(|slot_ms| slot_ms < LONGEST_SLOT_MS)
     }
 
     /// Doubles the slot time, if it can grow.
-    pub fn slow_down(&mut self) -> bool {
+    pub(crate) fn slow_down(&mut self) -> bool {
         let Some(slot_ms) = self.slot_ms.filter(|_| self.can_slow_down()) else { return false };
         tell(format_args!("this machine does not keep up with {slot_ms} ms slots; trying {} ms", 2 * slot_ms));
         self.slot_ms = Some(2 * slot_ms);
@@ -71,7 +72,7 @@ pub(crate) struct Progress {
 
 impl Progress {
     /// Whether the cluster made fewer than half of the blocks that its faults allowed.
-    pub fn is_starved(self, slot_ms: u64, faults: &[Fault]) -> bool {
+    pub(crate) fn is_starved(self, slot_ms: u64, faults: &[Fault]) -> bool {
         let mut expected = self.time.as_millis() as u64 / slot_ms;
         for fault in faults.iter().filter(|fault| matches!(fault.kind, Kind::Skip | Kind::Fork)) {
             expected = expected.saturating_sub(fault.length.into());
@@ -88,7 +89,7 @@ pub(crate) struct StallWatch {
 }
 
 impl StallWatch {
-    pub fn new(slot_ms: u64, faults: impl IntoIterator<Item = Kind>) -> Self {
+    pub(crate) fn new(slot_ms: u64, faults: impl IntoIterator<Item = Kind>) -> Self {
         let stalls = faults.into_iter().any(|kind| matches!(kind, Kind::Skip | Kind::Fork));
         let period = if stalls { FAULTED_STALL_TIME } else { STALL_TIME };
         Self { slot_ms, period, last: Progress { blocks: 0, time: Duration::ZERO } }
@@ -96,7 +97,7 @@ impl StallWatch {
 
     /// Whether a period has just ended with under a quarter of its blocks. A cluster that makes more may still let the
     /// tests pass, so it is judged only if they fail.
-    pub fn has_stalled(&mut self, meter: &Meter) -> bool {
+    pub(crate) fn has_stalled(&mut self, meter: &Meter) -> bool {
         meter.started.elapsed() >= self.last.time + self.period && self.end_period(meter.read())
     }
 
@@ -115,13 +116,13 @@ pub(crate) struct Meter {
 }
 
 impl Meter {
-    pub fn start(cluster: &Cluster) -> Self {
+    pub(crate) fn start(cluster: &Cluster) -> Self {
         let client = Client::new(&cluster.nodes[0].rpc);
         Self { first_height: height(&client), started: Instant::now(), client }
     }
 
     /// A node that does not respond has made no progress.
-    pub fn read(&self) -> Progress {
+    pub(crate) fn read(&self) -> Progress {
         let time = self.started.elapsed();
         let heights = height(&self.client).zip(self.first_height);
         Progress { blocks: heights.map_or(0, |(last, first)| last.saturating_sub(first)), time }

@@ -170,8 +170,7 @@ mod tests {
     fn trial(faults: &[Fault], fails: bool) -> Trial {
         let mut record = Record::default();
         for fault in faults {
-            let mut event = Event::default();
-            event.fault = Some(fault.clone());
+            let event = Event { fault: Some(fault.clone()), ..Event::default() };
             record.events.push(event);
         }
         Trial { failure: fails.then(String::new), record, ..Trial::default() }

@@ -5,7 +5,7 @@ use sundog_gateway::{
     journal::{Event, Record},
 };
 
-pub fn sent(signature: &str, is_acknowledged: bool) -> Fact {
+pub(crate) fn sent(signature: &str, is_acknowledged: bool) -> Fact {
     let transaction = Transaction {
         signature: signature.to_owned(),
         intent: 1,
@@ -15,22 +15,21 @@ pub fn sent(signature: &str, is_acknowledged: bool) -> Fact {
     Fact::Sent { transaction, is_acknowledged }
 }
 
-pub fn asked(signature: &str) -> Fact {
+pub(crate) fn asked(signature: &str) -> Fact {
     Fact::Asked { signature: signature.to_owned() }
 }
 
-pub fn told(signature: &str, slot: u64, commitment: Commitment) -> Fact {
+pub(crate) fn told(signature: &str, slot: u64, commitment: Commitment) -> Fact {
     Fact::Told { signature: signature.to_owned(), slot, commitment }
 }
 
-pub fn read(slot: u64, commitment: Commitment) -> Fact {
+pub(crate) fn read(slot: u64, commitment: Commitment) -> Fact {
     Fact::Read { address: "shop".to_owned(), slot, commitment }
 }
 
 /// A record with one fact in each slot from 1 on.
-pub fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
-    let mut record = Record::default();
-    record.is_complete = true;
+pub(crate) fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
+    let mut record = Record { is_complete: true, ..Record::default() };
     for (slot, fact) in (1..).zip(facts) {
         record.ended = Stamp { micros: slot, slot };
         let mut event = Event::default();
@@ -44,7 +43,7 @@ pub fn record(facts: &[Fact], landed: &[(&str, u64)]) -> Record {
 }
 
 /// Makes one bundle of these sends. The last one tips.
-pub fn bundle_with_tip(sends: &mut [Event]) {
+pub(crate) fn bundle_with_tip(sends: &mut [Event]) {
     let (began, last) = (sends[0].began, sends.len() - 1);
     for (index, send) in sends.iter_mut().enumerate() {
         (send.began, send.bundle_index, send.contents.has_tip) = (began, Some(index as u8), index == last);

@@ -28,7 +28,7 @@ pub(crate) struct Scratch {
 }
 
 impl Scratch {
-    pub fn new() -> anyhow::Result<Self> {
+    pub(crate) fn new() -> anyhow::Result<Self> {
         let directory = tempfile::Builder::new().prefix("sundog-").permissions(Permissions::from_mode(0o700)).tempdir();
         let directory = directory.context("cannot create a temporary directory; check TMPDIR")?;
         let mut marker = OsString::from(format!("{MARKER}="));
@@ -40,7 +40,7 @@ impl Scratch {
         Ok(Self { guard: shell.spawn().context("cannot start /bin/sh")?, directory })
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         self.directory.path()
     }
 }
@@ -58,12 +58,12 @@ pub(crate) struct Cleanup {
 }
 
 impl Cleanup {
-    pub fn new(scratch: &Path) -> Self {
+    pub(crate) fn new(scratch: &Path) -> Self {
         Self { script: scratch.join("cleanup") }
     }
 
     /// A directory stays if something else has put a file into it.
-    pub fn create_directory(&self, path: &Path) -> std::io::Result<()> {
+    pub(crate) fn create_directory(&self, path: &Path) -> std::io::Result<()> {
         let missing = path.ancestors().take_while(|ancestor| !ancestor.exists());
         let missing = Vec::from_iter(missing.map(|ancestor| quoted(&ancestor.to_string_lossy())));
         // Directories go last, and the newest first.
@@ -71,7 +71,7 @@ impl Cleanup {
         fs::create_dir_all(path)
     }
 
-    pub fn create_link(&self, target: &Path, path: &Path) -> std::io::Result<()> {
+    pub(crate) fn create_link(&self, target: &Path, path: &Path) -> std::io::Result<()> {
         self.add(&format!("[ -L {0} ] && rm -- {0}", quoted(&path.to_string_lossy())))?;
         std::os::unix::fs::symlink(target, path)
     }

@@ -14,7 +14,8 @@ use crate::{
 };
 use std::time::{Duration, Instant};
 use sundog_gateway::{Profile, fault::Fault, plan::Plan, scope::Scope};
-use sundog_terminal::{say, text::counted};
+use sundog_queries::text::counted;
+use sundog_terminal::say;
 
 /// A failure with more faults is repeated by its seed, to keep the command short.
 const REPEATED_FAULTS_MAX: usize = 16;
@@ -30,7 +31,7 @@ pub(crate) struct Seeds<'a, 'b> {
 }
 
 impl Seeds<'_, '_> {
-    pub fn run(mut self, profile: &Profile, aimed: &[Fault]) -> anyhow::Result<()> {
+    pub(crate) fn run(mut self, profile: &Profile, aimed: &[Fault]) -> anyhow::Result<()> {
         let (started, seeds) = (Instant::now(), self.args.seeds_or_default());
         let is_late = || self.args.budget.is_some_and(|budget| started.elapsed().as_secs() >= budget);
         for seed in self.args.shard.map_or(seeds.clone(), |shard| shard.of(&seeds)) {
@@ -81,7 +82,8 @@ impl Seeds<'_, '_> {
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
         show_progress(name);
         let scope = if self.suite.is_some() { Scope::Product } else { Scope::Everything };
-        let mut trial = self.trials.run(&Setup::of(self.args, plan.within(scope).with_fee_history(self.reads_fees)))?;
+        let mut trial =
+            self.trials.run(&Setup::of(self.args, plan.within(scope).with_fee_history(self.reads_fees)), &[])?;
         anyhow::ensure!(
             trial.failure.is_some() || !trial.record.events.is_empty(),
             "{} made no request although the calm run did, so it tried nothing; turn off any cache of test results",

@@ -21,7 +21,8 @@ use sundog_gateway::{
     plan::Plan,
 };
 use sundog_localnet::Interrupt;
-use sundog_terminal::{invocation::meant, say, tell, text::counted};
+use sundog_queries::text::counted;
+use sundog_terminal::{invocation::meant, say, tell};
 
 const FAILED_UNDER_CONDITIONS: u8 = 1;
 /// The calm run failed, a run could not take place, or a lead was not settled.
@@ -80,7 +81,7 @@ impl<'a> Session<'a> {
     /// Runs the app once, and prints one line about it.
     fn trial(&mut self, name: &str, plan: Plan) -> anyhow::Result<Trial> {
         show_progress(name);
-        let mut trial = self.trials.run(&Setup::of(self.args, plan))?;
+        let mut trial = self.trials.run(&Setup::of(self.args, plan), &[])?;
         aimed::judge_failed_send(&mut trial).iter().for_each(say);
         if self.args.deny_warnings && trial.failure.is_none() {
             trial.ensure_complete()?;

@@ -11,7 +11,7 @@ use sundog_gateway::{journal::Record, origin::Role};
 pub(crate) struct Transports(BTreeSet<String>);
 
 impl Transports {
-    pub fn of(calm: &Record) -> Self {
+    pub(crate) fn of(calm: &Record) -> Self {
         let mut first_methods = BTreeMap::new();
         let mut lines = BTreeSet::new();
         for event in &calm.events {
@@ -28,7 +28,7 @@ impl Transports {
     }
 
     /// Gives their requests to the function that the test called.
-    pub fn lift_sites(&self, record: &mut Record) {
+    pub(crate) fn lift_sites(&self, record: &mut Record) {
         for origin in record.events.iter_mut().filter_map(|event| event.origin.as_mut()) {
             let is_transport = origin.site.as_ref().is_some_and(|line| self.0.contains(line));
             if is_transport && origin.entry.is_some() {

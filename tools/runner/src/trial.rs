@@ -77,11 +77,11 @@ pub(crate) struct Trial {
 
 impl Trial {
     /// Whether everything that a verdict rests on was recorded.
-    pub const fn is_complete(&self) -> bool {
+    pub(crate) const fn is_complete(&self) -> bool {
         self.record.is_complete && !self.results.has_overflowed
     }
 
-    pub fn has_passed(&self, test: &str) -> bool {
+    pub(crate) fn has_passed(&self, test: &str) -> bool {
         self.results.test(test).is_some_and(|test| test.status == Status::Passed)
     }
 
@@ -96,7 +96,7 @@ impl Trial {
     }
 
     /// The run as one of the `tests` that met faults in it saw it, with an equal share of its time.
-    pub fn part(&self, test: &str, tests: usize) -> Self {
+    pub(crate) fn part(&self, test: &str, tests: usize) -> Self {
         let mut part = self.clone();
         if tests > 1 {
             let is_own =
@@ -109,7 +109,7 @@ impl Trial {
         part
     }
 
-    pub fn ensure_complete(&self) -> anyhow::Result<()> {
+    pub(crate) fn ensure_complete(&self) -> anyhow::Result<()> {
         anyhow::ensure!(
             self.is_complete(),
             "the run could not be checked: it had too many transactions or tests to record, or a node did not respond; \
@@ -127,12 +127,12 @@ pub(crate) struct Selection {
 }
 
 impl Selection {
-    pub fn of(args: &TestArgs) -> Self {
+    pub(crate) fn of(args: &TestArgs) -> Self {
         let is_limited = !args.test.is_empty() && !args.whole_suite;
         Self { names: is_limited.then(|| args.test.clone()), files: None }
     }
 
-    pub fn of_tests<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Self {
+    pub(crate) fn of_tests<'a>(tests: impl IntoIterator<Item = &'a Test>) -> Self {
         let (mut names, mut files) = (Vec::new(), Vec::new());
         for test in tests {
             names.push(test.id.clone());
@@ -163,7 +163,7 @@ enum Stop {
 
 impl Setup {
     /// The tests that the user selected.
-    pub fn of(args: &TestArgs, plan: Plan) -> Self {
+    pub(crate) fn of(args: &TestArgs, plan: Plan) -> Self {
         Self { plan, selection: Selection::of(args), watched: Vec::new(), speed: Speed::RealTime, deadline: None }
     }
 
@@ -212,7 +212,7 @@ pub(crate) struct Trials<'a> {
 }
 
 impl<'a> Trials<'a> {
-    pub fn new(args: &'a TestArgs, interrupt: &'a Interrupt) -> anyhow::Result<Self> {
+    pub(crate) fn new(args: &'a TestArgs, interrupt: &'a Interrupt) -> anyhow::Result<Self> {
         let scratch = Scratch::new()?;
         let clusters = Clusters::new(&args.localnet, args.rpc_port, interrupt, scratch.path())?;
         let attachment = Attachment::unpack(scratch.path())?;
@@ -231,16 +231,16 @@ impl<'a> Trials<'a> {
         })
     }
 
-    pub fn is_interrupted(&self) -> bool {
+    pub(crate) fn is_interrupted(&self) -> bool {
         self.interrupt.is_asked()
     }
 
-    pub const fn can_have_siblings(&self) -> bool {
+    pub(crate) const fn can_have_siblings(&self) -> bool {
         !self.clusters.has_own_validators()
     }
 
     /// A further job, which knows what this one has learned.
-    pub fn sibling(&self) -> anyhow::Result<Self> {
+    pub(crate) fn sibling(&self) -> anyhow::Result<Self> {
         let scratch = Scratch::new()?;
         Ok(Self {
             clusters: self.clusters.sibling(&self.args.localnet, scratch.path())?,
@@ -253,7 +253,7 @@ impl<'a> Trials<'a> {
     }
 
     /// How long it can take until a fault of this many blocks is over and a blockhash's expiry is finalized.
-    pub fn time_to_expire(&self, blocks: u32) -> Duration {
+    pub(crate) fn time_to_expire(&self, blocks: u32) -> Duration {
         self.blockhash_held + self.clusters.slot_time() * (blocks + 2 * BLOCKHASH_BLOCKS)
     }
 
@@ -266,16 +266,16 @@ impl<'a> Trials<'a> {
         }
     }
 
-    /// Makes a run on clusters that are like mainnet in these ways.
-    pub fn run_with(&mut self, setup: &Setup, differences: &[Difference]) -> anyhow::Result<Trial> {
+    /// Makes a run on clusters that have these of mainnet's differences.
+    pub(crate) fn run(&mut self, setup: &Setup, differences: &[Difference]) -> anyhow::Result<Trial> {
         self.clusters.differences = differences.to_vec();
-        let trial = self.run(setup);
+        let trial = self.run_until_unspoiled(setup);
         self.clusters.differences.clear();
         trial
     }
 
-    /// Makes a run. If a blockhash's shortened life may have spoiled it, this and later runs get mainnet's lifetime.
-    pub fn run(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
+    /// If a blockhash's shortened life may have spoiled a run, it is repeated, and later runs get mainnet's lifetime too.
+    fn run_until_unspoiled(&mut self, setup: &Setup) -> anyhow::Result<Trial> {
         let trial = self.run_once(setup)?;
         let is_instant = setup.speed == Speed::Instant;
         let slot_time = if is_instant { Duration::from_millis(SHORTEST_SLOT_MS) } else { self.clusters.slot_time() };
@@ -316,12 +316,14 @@ impl<'a> Trials<'a> {
             if self.is_one_test {
                 results.start_only_test();
             }
-            let ending = app::run(&self.args.command, &environment, timeout, self.interrupt, &mut || {
+            let launch = app::Launch { words: &self.args.command, environment: &environment, limit: timeout };
+            let mut should_stop = || {
                 // The last read reports a lasting error.
                 let _ = results.read(&events);
                 stop = setup.reason_to_stop(&results, launched, self.start_limit.unwrap_or(timeout));
                 stop.is_some() || is_void()
-            })?;
+            };
+            let ending = app::run(&launch, self.interrupt, &mut should_stop, None)?;
 
             app_duration = launched.elapsed();
             stop = stop.or((app_duration >= timeout).then_some(Stop::Hung));

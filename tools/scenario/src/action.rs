@@ -4,12 +4,9 @@ use crate::{Cheating, CommandStep};
 use std::{fmt, str::FromStr};
 use sundog_faults::{Order, Refusal, in_words, notation, refuse};
 
-// Released signatures fix the name of the definition.
-pub use self::Deed as Action;
-
 /// The `do` of a step.
 #[derive(Clone, Debug, PartialEq, clap::Subcommand)]
-pub enum Deed {
+pub enum Action {
     /// A `sundog localnet` command.
     #[command(flatten)]
     Order(Order),
@@ -29,6 +26,9 @@ pub enum Deed {
     /// A cheatcode, sent as the transaction named `cheat`.
     #[command(flatten)]
     Cheat(Cheating),
+    /// Runs, starts or stops the user's command. It has a grammar of its own.
+    #[command(skip)]
+    Command(CommandStep),
 }
 
 /// How a transfer is signed.
@@ -57,7 +57,7 @@ impl FromStr for Action {
 
     fn from_str(line: &str) -> Result<Self, Refusal> {
         if CommandStep::is_meant_by(line) {
-            return Ok(Self::Cheat(Cheating::Command(line.parse()?)));
+            return Ok(Self::Command(line.parse()?));
         }
         // Addresses are case-sensitive.
         let exact = line.trim().trim_start_matches("sundog localnet");
@@ -78,6 +78,7 @@ impl fmt::Display for Action {
         match self {
             Self::Order(order) => order.fmt(f),
             Self::Cheat(cheating) => cheating.fmt(f),
+            Self::Command(step) => step.fmt(f),
             Self::Sign(Signing { name, node, price, nonce, failing, hot }) => {
                 write!(
                     f,

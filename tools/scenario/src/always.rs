@@ -11,7 +11,7 @@ use std::time::Duration;
 const FIRST_ROOT_SLOT: u64 = 40;
 
 /// A rule under `always`.
-pub struct Always<'a> {
+pub(crate) struct Always<'a> {
     pub rule: &'a Rule,
     /// Whether any check has found it true.
     pub has_held: bool,
@@ -23,13 +23,13 @@ pub struct Always<'a> {
 
 impl<'a> Always<'a> {
     /// Starts following a rule. `slot` is the slot duration.
-    pub fn new(rule: &'a Rule, since: Since, slot: Duration) -> Self {
+    pub(crate) fn new(rule: &'a Rule, since: Since, slot: Duration) -> Self {
         let window = if let When::Within(span) = rule.when { Some(span.slots(slot)) } else { None };
         Self { rule, has_held: false, since, window }
     }
 
     /// Whether the rule has not held yet, and still has time to.
-    pub fn is_pending(&self, slot: u64) -> bool {
+    pub(crate) fn is_pending(&self, slot: u64) -> bool {
         !self.has_held && slot <= self.deadline()
     }
 
@@ -45,7 +45,7 @@ impl<'a> Always<'a> {
     }
 
     /// Checks the rule in this slot.
-    pub fn check(&mut self, facts: &mut Facts<'_>, slot: u64) -> Result<(), Broken> {
+    pub(crate) fn check(&mut self, facts: &mut Facts<'_>, slot: u64) -> Result<(), Broken> {
         if facts.missing_evidence(self.rule).is_some() {
             return Ok(());
         }

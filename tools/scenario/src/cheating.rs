@@ -1,6 +1,5 @@
 //! Cheatcodes in words, as scenario steps and `sundog localnet` take them.
 
-use crate::CommandStep;
 use clap::{ArgGroup, Args, Subcommand};
 use std::fmt::{self, Display};
 use sundog_cheats::{AccountChange, Cheat, Destination, Payload, TokenChange, token};
@@ -12,11 +11,10 @@ use sundog_runtime::{
 use sundog_types::Pubkey;
 
 /// What rules call the last cheat's transaction.
-pub const NAME: &str = "cheat";
+pub(crate) const NAME: &str = "cheat";
 
 /// A cheatcode.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-#[non_exhaustive]
 pub enum Cheating {
     /// Cheatcode: change, create or remove an account. Fields that are left out stay.
     SetAccount {
@@ -101,14 +99,10 @@ pub enum Cheating {
     },
     /// Cheatcode: make a feature gate pending, so that the next epoch activates it.
     ActivateFeature(Activation),
-    /// No cheatcode, but a step that runs the user's command. [`Action`](crate::Action) is released, and cannot gain a variant.
-    #[command(skip)]
-    Command(CommandStep),
 }
 
 /// The arguments of `activate-feature`.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
-#[non_exhaustive]
 pub struct Activation {
     /// The gate's name or address. `sundog features` lists them.
     pub gate: String,
@@ -190,7 +184,6 @@ impl Cheating {
             Self::ActivateFeature(activation) => {
                 Cheat::ActivateFeature { gate: activation.address()?, travel: activation.travel }
             }
-            Self::Command(step) => refuse!("`{step}` is not a cheatcode"),
         })
     }
 
@@ -249,7 +242,6 @@ impl Display for Cheating {
                 let switch = |is_set, name: &str| if is_set { format!(" --{name}") } else { String::new() };
                 vec![format!("activate-feature {gate}"), switch(wait, "wait"), switch(travel, "travel")]
             }
-            Self::Command(step) => vec![step.to_string()],
         };
         f.write_str(&parts.concat())
     }

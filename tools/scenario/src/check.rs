@@ -1,7 +1,7 @@
 //! What can be found wrong in a scenario without playing it.
 
 use crate::{
-    Action, Cheating, CommandStep, Consensus, Rule, Scenario, Step,
+    Action, CommandStep, Consensus, Rule, Scenario, Step,
     action::Signing,
     rule::{Fact, When},
 };
@@ -36,6 +36,7 @@ struct SoFar<'a> {
     /// The names under which the user's command has been started.
     runs: BTreeSet<&'a str>,
     has_load: bool,
+    has_regions: bool,
 }
 
 impl Scenario {
@@ -57,7 +58,8 @@ impl Scenario {
         let is_empty = self.steps.is_empty() && self.slots.is_none() && self.rules.end.is_empty();
         demand("step", !is_empty, "the scenario is empty; add a [[step]], or set the number of `slots` to run")?;
         let twins = self.consensus.iter().flat_map(|alone| alone.twin).count();
-        let mut so_far = SoFar { nodes: nodes + twins, has_load: self.load.is_some(), ..SoFar::default() };
+        let has_regions = !self.cluster.regions.is_empty();
+        let mut so_far = SoFar { nodes: nodes + twins, has_load: self.load.is_some(), has_regions, ..SoFar::default() };
         let mut slot = 0;
         for (number, step) in self.steps.iter().enumerate() {
             let (path, next) = (format!("step.{number}"), step.at.map_or(slot, |at| at.0));
@@ -66,7 +68,7 @@ impl Scenario {
             so_far.step(&path, step)?;
             slot = next;
         }
-        for node in self.node_settings().keys() {
+        for node in self.cluster.settings.keys() {
             at(&format!("cluster.settings.node-{node}"), so_far.exists(*node))?;
         }
         if let (Some(real), Some(simulated)) = (self.needs_processes(), self.simulated()) {
@@ -77,7 +79,7 @@ impl Scenario {
             within("load.rate", load.rate, 1..=1_000)?;
             at("load.nodes", load.nodes.iter().try_for_each(|node| so_far.exists(*node)))?;
         }
-        for (number, rule) in self.rules.always_rules().enumerate() {
+        for (number, rule) in self.rules.always.iter().enumerate() {
             at(&format!("rules.always.{number}"), so_far.rule(rule, "always"))?;
         }
         for (number, rule) in self.rules.end.iter().enumerate() {
@@ -89,6 +91,11 @@ impl Scenario {
     fn check_alone(&self, alone: &Consensus) -> Result<(), Wrong> {
         let (stakes, liars) = (&self.cluster.stakes, || alone.twin.iter().chain(&alone.free_voter));
         within("cluster.nodes", stakes.len() as u64, 2..=200)?;
+        demand(
+            "cluster.regions",
+            self.cluster.regions.is_empty(),
+            "regions need full validators; remove them, or [consensus]",
+        )?;
         let mut named = liars().chain(&alone.leaders).chain(&alone.equivocate);
         named.try_for_each(|node| within("consensus", *node as u64, 0..=stakes.len() as u64 - 1))?;
         demand(
@@ -110,7 +117,7 @@ impl Scenario {
         let is_judged = |rule: &Rule| matches!(rule.fact, Fact::Invariant | Fact::Recovers);
         let is_bare = self.load.is_none()
             && self.slots.is_some()
-            && self.rules.always_rules().chain(&self.rules.end).all(is_judged);
+            && self.rules.always.iter().chain(&self.rules.end).all(is_judged);
         demand(
             "consensus",
             is_bare,
@@ -150,7 +157,7 @@ impl<'a> SoFar<'a> {
 
     fn step(&mut self, path: &str, step: &'a Step) -> Result<(), Wrong> {
         at(&format!("{path}.when"), step.when.iter().try_for_each(|rule| self.rule(rule, "when")))?;
-        at(&format!("{path}.do"), step.deed.iter().try_for_each(|action| self.action(action)))?;
+        at(&format!("{path}.do"), step.action.iter().try_for_each(|action| self.action(action)))?;
         let starts_command = step.command().is_some_and(|command| !matches!(command, CommandStep::Stop { .. }));
         let lasts = step.span.is_none() || step.verb().is_some_and(FaultCommand::lasts) || starts_command;
         demand(
@@ -165,8 +172,8 @@ impl<'a> SoFar<'a> {
         let verb = match action {
             Action::Order(order) if order.span.is_some() => refuse!("the duration is set twice; remove --for or `for`"),
             Action::Order(order) => &order.verb,
-            Action::Cheat(Cheating::Command(CommandStep::Stop { name })) => return self.has_run(name),
-            Action::Cheat(Cheating::Command(step)) => {
+            Action::Command(CommandStep::Stop { name }) => return self.has_run(name),
+            Action::Command(step) => {
                 self.runs.insert(step.name());
                 return Ok(());
             }
@@ -184,7 +191,10 @@ impl<'a> SoFar<'a> {
             refuse!("node-{node} must be down first; add a `stop {node}` step before this one");
         }
         match verb {
-            FaultCommand::Add => self.nodes += 1,
+            FaultCommand::Add(Some(_)) if !self.has_regions => {
+                refuse!("the cluster has no regions; list some under `cluster.regions`")
+            }
+            FaultCommand::Add(_) => self.nodes += 1,
             FaultCommand::Act(node, Act::Kill | Act::Stop | Act::PowerCut { .. }) => self.down.extend([node]),
             _ => {}
         }

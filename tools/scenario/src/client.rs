@@ -30,7 +30,7 @@ struct Named {
 }
 
 /// The app of a scenario.
-pub struct Client {
+pub(crate) struct Client {
     payer: Keypair,
     pub transfers: Transfers,
     /// Whether the load pays both [payees](Self::payees), so that scans can be checked.
@@ -46,7 +46,7 @@ pub struct Client {
 
 impl Client {
     /// One that pays with this key.
-    pub fn new(payer: Keypair) -> Self {
+    pub(crate) fn new(payer: Keypair) -> Self {
         Self {
             payer,
             transfers: Transfers::default(),
@@ -63,12 +63,12 @@ impl Client {
     }
 
     /// The accounts that the load pays.
-    pub fn payees(&self) -> [Pubkey; 2] {
+    pub(crate) fn payees(&self) -> [Pubkey; 2] {
         ["load", "load-twin"].map(|seed| self.address(seed))
     }
 
     /// Sends so many transfers of the load to a node.
-    pub fn load(&mut self, stage: &mut dyn Stage, node: usize, count: usize) {
+    pub(crate) fn load(&mut self, stage: &mut dyn Stage, node: usize, count: usize) {
         let Some((blockhash, last_valid)) = stage.blockhash(node) else { return };
         let payees = &self.payees()[..=usize::from(self.pays_both)];
         for _ in 0..count.min(WAITING_MAX - self.waiting.len()) {
@@ -85,7 +85,7 @@ impl Client {
     }
 
     /// Asks a node what has become of the load and of the nonce.
-    pub fn follow(&mut self, stage: &mut dyn Stage, node: usize) {
+    pub(crate) fn follow(&mut self, stage: &mut dyn Stage, node: usize) {
         if self.nonce.is_some() {
             self.read_nonce(stage, self.nonce_node);
         }
@@ -104,7 +104,7 @@ impl Client {
     }
 
     /// Asks a node for the nonce. Returns whether there is one.
-    pub fn read_nonce(&mut self, stage: &mut dyn Stage, node: usize) -> bool {
+    pub(crate) fn read_nonce(&mut self, stage: &mut dyn Stage, node: usize) -> bool {
         self.nonce_node = node;
         let account = stage.account(node, &self.address("nonce"));
         if let Some(new) = account.and_then(|(_, data)| data.get(NONCE)?.try_into().ok()).map(Hash::new_from_array) {
@@ -114,7 +114,7 @@ impl Client {
     }
 
     /// Sends what makes the nonce account.
-    pub fn open_nonce(&self, stage: &mut dyn Stage, node: usize) -> Result<(), Refusal> {
+    pub(crate) fn open_nonce(&self, stage: &mut dyn Stage, node: usize) -> Result<(), Refusal> {
         let (payer, (blockhash, _)) = (self.payer.pubkey(), blockhash(stage, node)?);
         let open = instruction::create_nonce_account_with_seed(
             &payer,
@@ -128,7 +128,7 @@ impl Client {
     }
 
     /// Signs a transfer. One that is signed anew pays the same payee.
-    pub fn sign(&mut self, stage: &mut dyn Stage, how: &Signing) -> Result<(), Refusal> {
+    pub(crate) fn sign(&mut self, stage: &mut dyn Stage, how: &Signing) -> Result<(), Refusal> {
         let (payer, nonce) = (self.payer.pubkey(), self.nonce.filter(|_| how.nonce));
         let (blockhash, last_valid) =
             nonce.map_or_else(|| blockhash(stage, how.node), |(nonce, _)| Ok((nonce, u64::MAX)))?;
@@ -148,7 +148,13 @@ impl Client {
     }
 
     /// Sends a transfer, and returns the answer in words. A refusal is for the rules to judge.
-    pub fn send(&mut self, stage: &mut dyn Stage, name: &str, node: usize, how: Sending) -> Result<String, Refusal> {
+    pub(crate) fn send(
+        &mut self,
+        stage: &mut dyn Stage,
+        name: &str,
+        node: usize,
+        how: Sending,
+    ) -> Result<String, Refusal> {
         if !self.named.contains_key(name) {
             self.sign(stage, &Signing { name: name.to_owned(), node, ..Signing::default() })?;
         }
@@ -162,7 +168,7 @@ impl Client {
     }
 
     /// Signs and sends a cheat. `nonce` distinguishes it from an equal one.
-    pub fn cheat(
+    pub(crate) fn cheat(
         &mut self,
         stage: &mut dyn Stage,
         node: usize,
@@ -185,7 +191,7 @@ impl Client {
     }
 
     /// Whether a transfer has met a fate on a node, and what was found.
-    pub fn has_met(&self, stage: &mut dyn Stage, name: &str, node: usize, fate: Fate) -> (bool, String) {
+    pub(crate) fn has_met(&self, stage: &mut dyn Stage, name: &str, node: usize, fate: Fate) -> (bool, String) {
         let Some(named) = self.named.get(name) else { return (false, "it is not signed".to_owned()) };
         if let Fate::Paid(times) = fate {
             let paid = stage.account(node, &named.payee).map_or(0, |(lamports, _)| lamports / LAMPORTS);

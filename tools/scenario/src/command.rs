@@ -13,7 +13,6 @@ const QUOTES: [char; 2] = ['\'', '"'];
 
 /// What a step does with the user's command. Rules refer to a run by its name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CommandStep {
     /// Runs it with these further arguments, and waits until it exits.
     Run { name: String, arguments: Vec<String> },
@@ -25,7 +24,6 @@ pub enum CommandStep {
 
 /// What a run of the command has done.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum CommandEvent {
     /// A line of its standard output or error.
     Printed(String),

@@ -1,9 +1,9 @@
 //! Whether a rule's fact is true at this moment.
 
 use crate::{
-    Broken, Level, Life, Rule, Stage, Transfers, balance,
+    Broken, Level, Life, Rule, Stage, Transfers,
+    balance::Balance,
     client::Client,
-    compat::wording,
     picture::{Picture, Seen},
     rule::{Fact, Fate, Finding, RunFact},
     runs::Runs,
@@ -11,11 +11,11 @@ use crate::{
 };
 use std::collections::BTreeSet;
 use sundog_faults::{Fault, Network, notation::word};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, Sol};
 
 /// The moment at which a rule began to be checked.
 #[derive(Clone)]
-pub struct Since {
+pub(crate) struct Since {
     pub slot: u64,
     pub nodes: Vec<Seen>,
     /// The first event that counts.
@@ -23,7 +23,7 @@ pub struct Since {
 }
 
 /// All that facts are read from.
-pub struct Facts<'a> {
+pub(crate) struct Facts<'a> {
     pub stage: &'a mut dyn Stage,
     pub picture: Picture,
     pub client: Client,
@@ -45,12 +45,12 @@ fn duplicate_finding(verb: &str, slot: Option<u64>) -> Finding {
 
 impl Facts<'_> {
     /// The nodes that run.
-    pub fn running(&self) -> Vec<usize> {
+    pub(crate) fn running(&self) -> Vec<usize> {
         (0..self.picture.nodes.len()).filter(|node| self.stage.life(*node) == Life::Runs).collect()
     }
 
     /// The first of the running nodes that have the newest confirmed block.
-    pub fn best(&self) -> usize {
+    pub(crate) fn best(&self) -> usize {
         self.running()
             .into_iter()
             .rev()
@@ -59,13 +59,13 @@ impl Facts<'_> {
     }
 
     /// The slot that the furthest running node is in, unless that node lags.
-    pub fn clock(&self) -> u64 {
+    pub(crate) fn clock(&self) -> u64 {
         let nodes = self.running().into_iter().filter(|node| !self.lagging.contains(node));
         nodes.map(|node| self.picture.nodes[node].state.clock).max().unwrap_or_default()
     }
 
     /// Notes which nodes lag. A healed node counts again once its clock is no longer ahead.
-    pub fn track_lags(&mut self, network: &Network) {
+    pub(crate) fn track_lags(&mut self, network: &Network) {
         let clock = self.clock();
         self.lagging.retain(|node| clock > 0 && self.picture.nodes[*node].state.clock > clock);
 
@@ -78,12 +78,12 @@ impl Facts<'_> {
     }
 
     /// Why a rule cannot be checked now, if it would hold only for lack of data.
-    pub fn missing_evidence(&mut self, rule: &Rule) -> Option<&'static str> {
+    pub(crate) fn missing_evidence(&mut self, rule: &Rule) -> Option<&'static str> {
         let asked = self.asked(rule);
         match rule.fact {
             Fact::Transfer(_, Fate::Refused) => None,
             Fact::Run(ref name, ref fact) => self.runs.missing_evidence(name, fact, rule.is_denied),
-            Fact::Balance(balance::Balance { address, .. }) | Fact::Feature { gate: address, .. } => {
+            Fact::Balance(Balance { address, .. }) | Fact::Feature { gate: address, .. } => {
                 let node = rule.node.unwrap_or_else(|| self.best());
                 self.stage.balance(node, &address).is_none().then_some("the node to query does not respond")
             }
@@ -101,7 +101,7 @@ impl Facts<'_> {
     }
 
     /// Whether a rule holds now. It is an error if it never can.
-    pub fn holds(&mut self, rule: &Rule, since: &Since) -> Result<Finding, Broken> {
+    pub(crate) fn holds(&mut self, rule: &Rule, since: &Since) -> Result<Finding, Broken> {
         let asked = self.asked(rule);
         let beyond = |level, slot: u64| {
             let slots = asked.iter().map(|node| (self.picture.nodes[*node].at(level), node));
@@ -176,7 +176,7 @@ impl Facts<'_> {
     }
 
     /// Whether a gate is active in a node's confirmed block. `None` unless it is active or pending.
-    pub fn is_gate_active(&mut self, node: usize, gate: &Pubkey) -> Option<bool> {
+    pub(crate) fn is_gate_active(&mut self, node: usize, gate: &Pubkey) -> Option<bool> {
         let (_, data) = self.stage.account(node, gate)?;
         Some(*data.first()? == 1)
     }
@@ -195,7 +195,7 @@ impl Facts<'_> {
             }
             Fact::Balance(balance) => match self.stage.balance(node, &balance.address) {
                 Some(lamports) => {
-                    (balance.allows(lamports), format!("it is {} on node-{node}", balance::in_sol(lamports)))
+                    (balance.allows(lamports), format!("it is {} SOL on node-{node}", Sol::from_lamports(lamports)))
                 }
                 None => return Ok((false, format!("node-{node} does not respond"))),
             },
@@ -224,7 +224,7 @@ impl Facts<'_> {
                 (behind >= *slots, format!("is {behind} slots behind"))
             }
             Fact::Votes => {
-                let why = seen.state.why.as_ref().map(|why| format!(", and {why}")).unwrap_or_default();
+                let why = seen.state.why().map(|why| format!(", and {why}")).unwrap_or_default();
                 (
                     seen.vote.block.0 > since.nodes[node].vote.block.0,
                     format!("last voted for slot {}{why}", seen.vote.block.0),
@@ -249,8 +249,10 @@ impl Facts<'_> {
                 (is_reported, format!("{} {code}", if is_reported { "reports" } else { "does not report" }))
             }
             Fact::Says(words) => {
-                let said = events.map(|event| &event.text).chain(&seen.state.trouble).chain(&seen.state.why);
-                let found = said.map(|said| (wording::matches(said, words), said)).max_by_key(|(is_true, _)| *is_true);
+                let why = seen.state.why();
+                let said = events.map(|event| &event.text).chain(&seen.state.trouble).chain(&why);
+                let found =
+                    said.map(|said| (said.to_lowercase().contains(words), said)).max_by_key(|(is_true, _)| *is_true);
                 found.map_or((false, "says nothing".to_owned()), |(is_true, said)| (is_true, format!("says: {said}")))
             }
             _ => match self.stage.life(node) {

@@ -13,7 +13,7 @@ impl Scenario {
         let is_stall = |rule: &Rule| {
             rule.is_denied && matches!(rule.fact, Fact::Stirs(_) | Fact::Advances(_) | Fact::NewBlock(_) | Fact::Votes)
         };
-        self.settings().allow_halt || expected.chain(&self.rules.end).any(is_stall)
+        self.rules.allow_halt || expected.chain(&self.rules.end).any(is_stall)
     }
 }
 
@@ -49,7 +49,7 @@ mod tests {
     fn allow_halt_is_off_by_default_and_survives_a_round_trip() {
         for (line, allowed) in [("", false), ("allow-halt = false", false), ("allow-halt = true", true)] {
             let scenario: Scenario = format!("slots = 9\n[rules]\n{line}").parse().unwrap();
-            assert_eq!(scenario.rules.allows_halt(), allowed);
+            assert_eq!(scenario.rules.allow_halt, allowed);
             assert_eq!(scenario.to_string().contains("halt"), allowed);
             assert_eq!(scenario.to_string().parse(), Ok(scenario));
         }

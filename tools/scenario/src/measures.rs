@@ -2,7 +2,8 @@
 
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
-use sundog_telemetry::{BlockKey, NodeId, Note, NoteKind};
+use sundog_queries::NodeId;
+use sundog_telemetry::{BlockKey, Note, NoteKind};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// The most blocks above the finalized one that are followed. When full, the lowest is left out of the figures.
@@ -10,9 +11,18 @@ const OPEN_MAX: usize = 16_384;
 /// The most decided blocks that are counted, the first ones. A scenario has fewer slots.
 const DECIDED_MAX: usize = 1 << 20;
 
+/// Which blocks the [`Measures`] of a run cover.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Period {
+    /// Those that are finalized or rolled back when the scenario ends. Under Tower BFT that leaves out at least the last 32.
+    Scenario,
+    /// All blocks of the scenario: the run goes on until each is finalized or rolled back. The figures cover at least
+    /// `min_ms`, so that they can be compared with those of a longer run.
+    Decided { min_ms: u64 },
+}
+
 /// What a run cost. Times are in milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Measures {
     /// From the moment that a block was complete until a node finalized it.
     pub finality_median_ms: Option<u64>,

@@ -2,7 +2,8 @@
 
 use crate::{Broken, Level, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS};
 use std::collections::BTreeMap;
-use sundog_telemetry::{Batch, BlockKey, NodeId, NoteKind, State, Vote, event::Event};
+use sundog_queries::NodeId;
+use sundog_telemetry::{Batch, BlockKey, NoteKind, State, Vote, event::Event};
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// The most blocks, leaders and events that are kept. The oldest go, and nothing is concluded from them any more.
@@ -10,7 +11,7 @@ const KEPT_MAX: usize = 16_384;
 
 /// What is known of a node.
 #[derive(Clone, Default)]
-pub struct Seen {
+pub(crate) struct Seen {
     pub state: State,
     pub vote: Vote,
     /// The slot of its newest block.
@@ -19,7 +20,7 @@ pub struct Seen {
 
 impl Seen {
     /// The slot that it has at a level.
-    pub const fn at(&self, level: Level) -> u64 {
+    pub(crate) const fn at(&self, level: Level) -> u64 {
         match level {
             Level::Processed => self.state.tip,
             Level::Confirmed => self.state.confirmed,
@@ -29,7 +30,7 @@ impl Seen {
 }
 
 /// The cluster as its notes show it.
-pub struct Picture {
+pub(crate) struct Picture {
     pub nodes: Vec<Seen>,
     pub leaders: BoundedMap<u64, usize>,
     /// Each event with its node, by the number of the event.
@@ -42,7 +43,7 @@ pub struct Picture {
 
 impl Picture {
     /// Of so many nodes that have said nothing.
-    pub fn new(nodes: usize) -> Self {
+    pub(crate) fn new(nodes: usize) -> Self {
         Self {
             nodes: vec![Seen::default(); nodes],
             leaders: BoundedMap::new(KEPT_MAX, Evict::Lowest),
@@ -54,7 +55,7 @@ impl Picture {
     }
 
     /// Takes new notes, and judges the votes among them.
-    pub fn take(&mut self, batch: Batch) -> Result<(), Broken> {
+    pub(crate) fn take(&mut self, batch: Batch) -> Result<(), Broken> {
         let places: BTreeMap<NodeId, usize> =
             batch.about.members.iter().map(|member| member.id).zip(0..self.nodes.len()).collect();
         for note in batch.notes {
@@ -78,7 +79,7 @@ impl Picture {
                 }
                 NoteKind::Vote(vote) if vote.voter == note.node => self.vote(node, vote)?,
                 NoteKind::State(state) => self.nodes[node].state = state,
-                NoteKind::Event(words) => self.hear(node, &words),
+                NoteKind::Event(event) => self.hear(node, event),
                 _ => {}
             }
         }
@@ -86,14 +87,14 @@ impl Picture {
     }
 
     /// Forgets all votes and roots.
-    pub fn restart(&mut self) {
+    pub(crate) fn restart(&mut self) {
         self.nodes.iter_mut().for_each(|node| node.vote = Vote::default());
         self.root = None;
     }
 
     /// Notes what a node has said.
-    pub fn hear(&mut self, node: usize, words: &str) {
-        self.words.insert(self.events, (node, words.into()));
+    pub(crate) fn hear(&mut self, node: usize, event: Event) {
+        self.words.insert(self.events, (node, event));
         self.events += 1;
     }
 
@@ -103,18 +104,18 @@ impl Picture {
     }
 
     /// A block and its known ancestors, newest first.
-    pub fn ancestry(&self, block: BlockKey) -> impl Iterator<Item = BlockKey> {
+    pub(crate) fn ancestry(&self, block: BlockKey) -> impl Iterator<Item = BlockKey> {
         let parent = |block: &BlockKey| self.parents.get(block).copied().filter(|parent| parent.0 < block.0);
         std::iter::successors(Some(block), parent)
     }
 
     /// The blocks that nodes have replayed in a slot.
-    pub fn versions(&self, slot: u64) -> impl Iterator<Item = BlockKey> {
+    pub(crate) fn versions(&self, slot: u64) -> impl Iterator<Item = BlockKey> {
         self.parents.range(BlockKey(slot, 0)..=BlockKey(slot, u32::MAX)).map(|(block, _)| *block)
     }
 
     /// Whether `new` is known not to descend from `old`.
-    pub fn conflicts(&self, old: BlockKey, new: BlockKey) -> bool {
+    pub(crate) fn conflicts(&self, old: BlockKey, new: BlockKey) -> bool {
         self.below(new, old.0).is_some_and(|block| block != old && block != BlockKey(old.0, 0))
     }
 
@@ -186,7 +187,7 @@ mod tests {
     #[test]
     fn when_it_is_full_the_oldest_words_go() {
         let mut picture = Picture::new(1);
-        (0..KEPT_MAX + 2).for_each(|_| picture.hear(0, ""));
+        (0..KEPT_MAX + 2).for_each(|_| picture.hear(0, Event::plain("")));
         assert_eq!((picture.words.len(), picture.words.keys().next()), (KEPT_MAX, Some(&2)));
     }
 }

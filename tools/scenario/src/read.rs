@@ -2,6 +2,7 @@
 
 use crate::{Action, Scenario};
 use std::{ops::Range, str::FromStr};
+use sundog_types::quote::quote;
 use toml::{
     Spanned,
     de::{DeTable, DeValue},
@@ -38,7 +39,7 @@ impl FromStr for Scenario {
             let line = text.bytes().take(at).filter(|byte| *byte == b'\n').count();
             let written = text.lines().nth(line).and_then(|line| line.split('=').next()).unwrap_or_default();
             let key = path.rsplit('.').find(|part| part.starts_with(char::is_alphabetic)).unwrap_or(written);
-            FileError { line: line + 1, key: key.trim().chars().take(40).flat_map(char::escape_debug).collect(), why }
+            FileError { line: line + 1, key: quote(key).chars().take(40).collect(), why }
         };
         let start = |wrong: &toml::de::Error| wrong.span().unwrap_or_default().start;
         let table = DeTable::parse(text).map_err(|wrong| {
@@ -83,7 +84,7 @@ impl Scenario {
             self.cluster.stakes = (0..nodes).map(|node: usize| STAKES[node.min(STAKES.len() - 1)]).collect();
         }
         for step in &mut self.steps {
-            if let Some(Action::Order(order)) = &mut step.deed {
+            if let Some(Action::Order(order)) = &mut step.action {
                 step.span = step.span.or_else(|| order.span.take());
             }
         }

@@ -1,8 +1,10 @@
 //! What came of a run.
 
+use crate::Measures;
+use quick_junit::{NonSuccessKind, TestCase, TestCaseStatus, TestSuite};
 use serde::Serialize;
-use std::fmt;
-use sundog_telemetry::{junit, text::escape_xml};
+use std::{fmt, time::Duration};
+use sundog_types::quote::printable;
 
 /// A broken rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -74,6 +76,9 @@ pub struct Report {
     pub transfers: Transfers,
     /// What was done and seen, by slot.
     pub log: Vec<(u64, String)>,
+    /// `--compare` prints these in a format of its own.
+    #[serde(skip)]
+    pub measures: Measures,
 }
 
 impl Report {
@@ -107,34 +112,32 @@ impl Report {
 /// Reports as JUnit XML: a suite for each scenario, a case for each rule.
 #[must_use]
 pub fn junit(reports: &[Report]) -> String {
-    junit::document(&String::from_iter(reports.iter().map(junit_suite)))
+    let mut document = quick_junit::Report::unnamed();
+    document.add_test_suites(reports.iter().map(junit_suite));
+    document.to_string().expect("writing to memory does not fail")
 }
 
-fn junit_suite(report: &Report) -> String {
-    let name = escaped(&format!("{} on {}", report.name, report.on));
-    let mut content = String::new();
+fn junit_suite(report: &Report) -> TestSuite {
+    let name = printable(&format!("{} on {}", report.name, report.on));
+    let mut suite = TestSuite::new(&name);
     for (number, check) in (1..).zip(&report.rules) {
-        let outcome = match (check.verdict, &report.broken) {
-            (Verdict::Held, _) => String::new(),
+        let status = match (check.verdict, &report.broken) {
+            (Verdict::Held, _) => TestCaseStatus::success(),
             (Verdict::Broken, Some(broken)) => {
-                format!(r#"<failure message="slot {}: {}"/>"#, report.slot, escaped(&broken.why))
+                let mut failure = TestCaseStatus::non_success(NonSuccessKind::Failure);
+                failure.set_message(format!("slot {}: {}", report.slot, printable(&broken.why)));
+                failure
             }
-            _ => "<skipped/>".to_owned(),
+            _ => TestCaseStatus::skipped(),
         };
-        content += &junit::case(&name, &format!("{number}. {}", escaped(&check.rule)), None, &outcome);
+        let mut case = TestCase::new(format!("{number}. {}", printable(&check.rule)), status);
+        case.set_classname(&name);
+        suite.add_test_case(case);
     }
 
-    let log = Vec::from_iter(report.log.iter().map(|(slot, line)| format!("slot {slot}: {}", escaped(line))));
-    content += &format!("<system-out>{}</system-out>\n", log.join("\n"));
-
-    let failures = report.count(Verdict::Broken);
-    let skipped = report.count(Verdict::Unchecked);
-    let counts = [("tests", report.rules.len()), ("failures", failures), ("errors", 0), ("skipped", skipped)];
-    junit::suite(&name, &counts, report.seconds, &content)
-}
-
-fn escaped(text: &str) -> String {
-    escape_xml(&text.replace(|c: char| c.is_control() || matches!(c, '\u{fffe}' | '\u{ffff}'), " "))
+    let log = Vec::from_iter(report.log.iter().map(|(slot, line)| format!("slot {slot}: {}", printable(line))));
+    suite.set_time(Duration::from_secs_f64(report.seconds)).set_system_out(log.join("\n"));
+    suite
 }
 
 #[cfg(test)]
@@ -145,7 +148,8 @@ mod tests {
     fn text_stays_text_in_junit() {
         let mut report = Report { name: "<a>".into(), on: "sim", ..Report::default() };
         report.fail(Broken::new("rpc p99 < 2 ms", "\"&\u{1b}"));
-        let case = r#"<testcase classname="&lt;a&gt; on sim" name="1. rpc p99 &lt; 2 ms"><failure message="slot 0: &quot;&amp; "/>"#;
-        assert!(junit(&[report]).contains(case));
+        let xml = junit(&[report]);
+        assert!(xml.contains(r#"<testcase name="1. rpc p99 &lt; 2 ms" classname="&lt;a&gt; on sim">"#), "{xml}");
+        assert!(xml.contains(r#"<failure message="slot 0: &quot;&amp; "/>"#), "{xml}");
     }
 }

@@ -1,6 +1,6 @@
 //! Rules, read from short sentences: a fact, where it holds, and when.
 
-use crate::{Level, NodeSettings, Settings, balance::Balance, cheating};
+use crate::{Level, balance::Balance, cheating};
 use std::{fmt, str::FromStr};
 use sundog_faults::{Refusal, Span, in_words, notation, refuse};
 use sundog_telemetry::event::Code;
@@ -24,7 +24,7 @@ const EXAMPLES: &str = "finalized within 20 slots; a new block is confirmed on n
     NAME is running, exits with 0, fails, prints 'words'; account scans are consistent; rpc p99 < 200 ms; no two roots; the cluster recovers";
 
 /// Whether something is true, and what was found.
-pub type Finding = (bool, String);
+pub(crate) type Finding = (bool, String);
 
 /// Something that must hold, or that a step waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,10 +48,6 @@ pub(crate) enum When {
 pub(crate) enum Fact {
     /// One of the three that are checked anyway.
     Invariant,
-    /// Not a fact: see [`crate::compat`].
-    Settings(Settings),
-    /// Likewise.
-    NodeSettings(NodeSettings),
     Recovers,
     /// All nodes are beyond the slot that the furthest had at this level.
     Advances(Level),
@@ -225,11 +221,6 @@ impl Rule {
             _ => self.text.clone(),
         }
     }
-
-    /// A rule that needs no check of its own.
-    pub(crate) fn unchecked(text: &str, fact: Fact) -> Self {
-        Self { text: text.to_owned(), fact, node: None, is_denied: false, when: When::Unsaid }
-    }
 }
 
 impl FromStr for Rule {
@@ -261,7 +252,7 @@ impl FromStr for Rule {
             _ => When::Unsaid,
         };
         if [NO_TWO_ROOTS, NO_BROKEN_LOCKOUT, NO_NODE_FAILS].contains(&&*words.join(" ")) {
-            return Ok(Self { when, ..Self::unchecked(&words.join(" "), Fact::Invariant) });
+            return Ok(Self { text: words.join(" "), fact: Fact::Invariant, node: None, is_denied: false, when });
         }
         let is_denied = words.iter().filter(|word| ["not", "no", "nothing"].contains(word)).count() % 2 == 1;
         words.retain(|word| !["does", "not"].contains(word));

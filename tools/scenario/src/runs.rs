@@ -7,7 +7,7 @@ use crate::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A run that exits by itself with a failure breaks this, unless one of the file's rules expects that.
-pub const NO_COMMAND_FAILS: &str = "no command fails";
+pub(crate) const NO_COMMAND_FAILS: &str = "no command fails";
 /// The most lines of output in a report. Rules still see those that follow.
 const LOGGED_LINES_MAX: usize = 10_000;
 
@@ -26,7 +26,7 @@ struct Run {
 
 /// All runs of a scenario. It has at most one entry for each step.
 #[derive(Default)]
-pub struct Runs {
+pub(crate) struct Runs {
     runs: BTreeMap<String, Run>,
     /// The rules about runs, each with its run's name and whether it is negated.
     rules: Vec<(String, RunFact, bool)>,
@@ -35,7 +35,7 @@ pub struct Runs {
 
 /// What to do about an event.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub struct Reaction {
+pub(crate) struct Reaction {
     pub log: Option<String>,
     /// Why [`NO_COMMAND_FAILS`] is broken.
     pub failure: Option<String>,
@@ -43,7 +43,7 @@ pub struct Reaction {
 
 impl Runs {
     /// No runs yet. It will watch for what these rules ask about.
-    pub fn new<'a>(rules: impl Iterator<Item = &'a Rule>) -> Self {
+    pub(crate) fn new<'a>(rules: impl Iterator<Item = &'a Rule>) -> Self {
         let about_run = |rule: &Rule| match &rule.fact {
             Fact::Run(name, fact) => Some((name.clone(), fact.clone(), rule.is_denied)),
             _ => None,
@@ -52,34 +52,34 @@ impl Runs {
     }
 
     /// Begins a run, which replaces an earlier one of that name.
-    pub fn note_start(&mut self, name: &str, stop_at: Option<u64>) {
+    pub(crate) fn note_start(&mut self, name: &str, stop_at: Option<u64>) {
         self.runs.insert(name.to_owned(), Run { stop_at, ..Run::default() });
     }
 
     /// Notes that a run is being stopped. Returns whether it had to be told.
-    pub fn note_stop(&mut self, name: &str) -> bool {
+    pub(crate) fn note_stop(&mut self, name: &str) -> bool {
         let Some(run) = self.runs.get_mut(name).filter(|run| run.exit.is_none()) else { return false };
         !std::mem::replace(&mut run.is_stopped, true)
     }
 
     /// Whether it has started and not exited.
-    pub fn is_running(&self, name: &str) -> bool {
+    pub(crate) fn is_running(&self, name: &str) -> bool {
         self.runs.get(name).is_some_and(|run| run.exit.is_none())
     }
 
     /// The names of the runs that have not exited.
-    pub fn running(&self) -> Vec<String> {
+    pub(crate) fn running(&self) -> Vec<String> {
         self.runs.keys().filter(|name| self.is_running(name)).cloned().collect()
     }
 
     /// The runs that are to be stopped at some slot, each with that slot.
-    pub fn timed(&self) -> Vec<(String, u64)> {
+    pub(crate) fn timed(&self) -> Vec<(String, u64)> {
         let timed = |name: String| Some((name.clone(), self.runs[&name].stop_at?));
         self.running().into_iter().filter_map(timed).collect()
     }
 
     /// Records a line or an exit.
-    pub fn take(&mut self, name: &str, event: CommandEvent) -> Reaction {
+    pub(crate) fn take(&mut self, name: &str, event: CommandEvent) -> Reaction {
         match event {
             CommandEvent::Printed(line) => Reaction { log: self.take_line(name, line), failure: None },
             CommandEvent::Exited(status) => self.take_exit(name, status),
@@ -121,7 +121,7 @@ impl Runs {
     }
 
     /// Why a rule about a run says nothing now.
-    pub fn missing_evidence(&self, name: &str, fact: &RunFact, is_denied: bool) -> Option<&'static str> {
+    pub(crate) fn missing_evidence(&self, name: &str, fact: &RunFact, is_denied: bool) -> Option<&'static str> {
         match self.runs.get(name) {
             None => Some("the command has not been started"),
             Some(run) if run.is_stopped && *fact == RunFact::Running && !is_denied => Some("the command was stopped"),
@@ -130,7 +130,7 @@ impl Runs {
     }
 
     /// Whether a fact about a run is true now.
-    pub fn find(&self, name: &str, fact: &RunFact) -> Finding {
+    pub(crate) fn find(&self, name: &str, fact: &RunFact) -> Finding {
         self.runs
             .get(name)
             .map_or((false, format!("{name} has not started")), |run| (run.meets(fact), run.finding(name)))

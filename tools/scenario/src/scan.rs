@@ -5,14 +5,14 @@ use solana_system_interface::program;
 use sundog_types::Pubkey;
 
 /// The balances of the two payees in a scan of a node's finalized accounts. `None` until it shows a payment.
-pub fn balances(stage: &mut dyn Stage, node: usize, payees: &[Pubkey; 2]) -> Option<[u64; 2]> {
+pub(crate) fn balances(stage: &mut dyn Stage, node: usize, payees: &[Pubkey; 2]) -> Option<[u64; 2]> {
     let accounts = stage.scan(node, &program::ID)?;
     let balance = |payee| accounts.iter().filter(|(address, _)| *address == payee).map(|(_, lamports)| lamports).sum();
     Some(payees.map(balance)).filter(|balances| *balances != [0, 0])
 }
 
 /// Scans each node, and reports the first scan that is wrong.
-pub fn check(stage: &mut dyn Stage, nodes: &[usize], payees: &[Pubkey; 2]) -> Finding {
+pub(crate) fn check(stage: &mut dyn Stage, nodes: &[usize], payees: &[Pubkey; 2]) -> Finding {
     let wrong = nodes.iter().find_map(|node| {
         let scanned = balances(stage, *node, payees)?;
         let confirmed = stage.account(*node, &payees[0]).map(|(lamports, _)| lamports);

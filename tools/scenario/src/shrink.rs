@@ -54,7 +54,7 @@ impl Scenario {
     fn forget(&mut self, gone: usize, heir: usize) {
         let number = |node: usize| (node != gone).then(|| node - usize::from(node > gone));
         self.steps.retain_mut(|step| {
-            let Some(Action::Order(order)) = &mut step.deed else { return true };
+            let Some(Action::Order(order)) = &mut step.action else { return true };
             order.verb.clone().renumbered(number).map(|verb| order.verb = verb).is_some()
         });
         if let Some(alone) = &mut self.consensus {
@@ -91,6 +91,11 @@ fn fewer_nodes(best: &Scenario, _: u64) -> Vec<Scenario> {
         best.with(|new| {
             new.cluster.stakes[heir] += new.cluster.stakes[gone];
             new.cluster.stakes.remove(gone);
+            // The other nodes stay where they are.
+            new.cluster.regions = best.regions();
+            if gone < new.cluster.regions.len() {
+                new.cluster.regions.remove(gone);
+            }
             new.cluster.nodes = None;
             new.forget(gone, heir);
         })

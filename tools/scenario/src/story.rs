@@ -20,7 +20,7 @@ impl Step {
     /// Its command, followed by what the command does unless that is obvious.
     #[must_use]
     pub fn narration(&self) -> Option<String> {
-        let action = self.deed.as_ref()?;
+        let action = self.action.as_ref()?;
         let command = match self.verb() {
             Some(verb) => Order { verb: verb.clone(), span: self.span }.to_string(),
             None => action.to_string(),
@@ -33,7 +33,10 @@ impl Step {
                 _ => "these groups cannot reach each other".to_owned(),
             },
             Action::Order(Order { verb: FaultCommand::Heal, .. }) => "the injected faults end".to_owned(),
-            Action::Order(Order { verb: FaultCommand::Add, .. }) => "an unstaked node joins".to_owned(),
+            Action::Order(Order { verb: FaultCommand::Add(None), .. }) => "an unstaked node joins".to_owned(),
+            Action::Order(Order { verb: FaultCommand::Add(Some(region)), .. }) => {
+                format!("an unstaked node joins in {}", region.name())
+            }
             Action::Sign(how) if how.nonce => format!("the app signs transfer \"{}\" with a durable nonce", how.name),
             Action::Sign(how) => {
                 format!("the app signs transfer \"{}\" with a blockhash from node-{}", how.name, how.node)

@@ -7,7 +7,7 @@ use sundog_scenario::{At, RECOVERS, Scenario, Step};
 use sundog_types::compact::CompactSort;
 
 /// Periods one after the other in which the network is whole, partitioned in two or three, or cut one way.
-pub fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, longest: u64) -> Vec<Step> {
+pub(crate) fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, longest: u64) -> Vec<Step> {
     let (mut steps, mut slot) = (Vec::new(), slots.start + rng.gen_range(0..16));
     while slot < slots.end {
         let commands = match rng.gen_range(0..100) {
@@ -39,11 +39,11 @@ pub fn outages(rng: &mut ChaCha8Rng, hosts: usize, slots: std::ops::Range<u64>, 
 }
 
 /// A scenario of these steps, after whose last slot the cluster must recover.
-pub fn ending_at(end: u64, mut steps: Vec<Step>) -> Scenario {
+pub(crate) fn ending_at(end: u64, mut steps: Vec<Step>) -> Scenario {
     steps.retain(|step| step.at < Some(At(end as u32)));
     steps.compact_sort_by_key(|step| step.at);
     let mut scenario = Scenario { slots: Some(end as u32), steps, ..Scenario::default() };
     scenario.rules.end.extend(RECOVERS.parse());
-    scenario.rules.set_allow_halt(true);
+    scenario.rules.allow_halt = true;
     scenario
 }

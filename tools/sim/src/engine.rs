@@ -246,10 +246,6 @@ impl<E> Engine<E> {
         (self.passed_us() + micros(after)).next_multiple_of(self.grain_us.max(1))
     }
 
-    pub(crate) fn next_due(&self) -> Option<Now> {
-        self.buckets.keys().next().map(|at_us| self.start.after(Duration::from_micros(*at_us)))
-    }
-
     fn passed_us(&self) -> u64 {
         self.now.mono_us - self.start.mono_us
     }

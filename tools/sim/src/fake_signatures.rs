@@ -8,8 +8,7 @@ use solana_keypair::Keypair;
 use sundog_types::{
     Pubkey, Signature,
     alpenglow::Scheme,
-    kernel::ed25519::Check,
-    sign::{Identity, Sign, SignRole, Verifier, Verify},
+    sign::{Check, Identity, Sign, SignRole, Verifier, Verify},
 };
 
 fn fake_signature(identity: &Pubkey, message: &[u8]) -> Signature {
@@ -19,11 +18,8 @@ fn fake_signature(identity: &Pubkey, message: &[u8]) -> Signature {
     Signature::from(bytes)
 }
 
-// Released signatures fix the name of the definition.
-pub use self::StampingSigner as FakeSigner;
-
 /// Signs blocks and gossip values with real signatures, but pings, pongs, prunes and repair requests with fake ones.
-pub struct StampingSigner(Identity);
+pub struct FakeSigner(Identity);
 
 impl FakeSigner {
     pub(crate) fn new(keypair: &Keypair) -> Self {

@@ -1,14 +1,15 @@
 //! What the simulations share to write a run's journal: the notes that the dashboard plays back.
 
 use crate::cuts::Cuts;
-use sundog_watch::{About, Batch, Journal, Link, Member, Network, NodeId, Note, NoteKind};
+use sundog_queries::NodeId;
+use sundog_telemetry::{About, Batch, Journal, Link, Member, Network, Note, NoteKind};
 
 /// About what 200 nodes produce in 1,500 slots, which a browser can still open. When full, the oldest notes are dropped.
 const NOTES_MAX: usize = 1 << 20;
 
 /// An empty journal for a run that `began` at this Unix time, in milliseconds.
 pub(super) fn start(seed: u64, began: u64, members: Vec<Member>) -> Journal {
-    Journal::new(About { title: format!("simulation of seed {seed}"), began, members, acts: false }, NOTES_MAX)
+    Journal::new(About { title: format!("simulation of seed {seed}"), began, members, ..About::default() }, NOTES_MAX)
 }
 
 /// All notes of a run, ending with the `broken` rule if there is one.

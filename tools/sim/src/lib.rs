@@ -20,7 +20,6 @@
 //! Real time, sockets and disks, and any protocol's rules but those that it checks.
 
 pub mod chaos;
-mod compat;
 mod coverage;
 mod cuts;
 mod draw;
@@ -43,10 +42,8 @@ pub mod votor;
 mod work;
 mod world;
 
-pub use compat::fault::Fault;
 pub use coverage::Coverage;
 pub use engine::Play;
-pub use fake_signatures::FakeSigner;
 pub use network::{Network, Port};
 pub use participants::SHRED_VERSION;
 pub use recovery::Recovery;
@@ -54,14 +51,7 @@ pub use world::{
     World,
     config::{OnViolation, Setup, WorldConfig},
     host::{Host, sync_fault::SyncFault},
-    marks::Marks,
-    outcome::{NodeOutcome, Outcome},
+    outcome::Outcome,
     stage::SimStage,
-    wire::{Sent, Wire},
+    wire::Sent,
 };
-
-/// The faults that [`World::act`] injects. They are the same as on a localnet.
-pub use sundog_faults as faults;
-
-#[doc(hidden)]
-pub use compat::names::StampingSigner;

@@ -1,11 +1,8 @@
 //! Measurements for the manual: tables, and where they go in the documentation.
 
-// Released signatures fix the name of the definition.
-pub use self::Place as TableMarkers;
-
 /// The two lines that mark where a table is in a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct TableMarkers {
     /// The line before the table.
     pub begin: &'static str,
     /// The line after it.
@@ -49,7 +46,7 @@ pub(super) fn percent(share: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_watch::trace::grouped;
+    use sundog_queries::text::grouped;
 
     #[test]
     fn a_table_replaces_the_text_between_its_markers() {

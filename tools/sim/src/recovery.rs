@@ -39,7 +39,7 @@ impl Recovery {
 
     /// Slots after which nothing explains the lack of a new root.
     #[must_use]
-    pub const fn explained(&self) -> u64 {
+    pub(crate) const fn explained(&self) -> u64 {
         self.promised_since + SLOTS_MORE
     }
 

@@ -48,7 +48,7 @@ impl Trial {
     /// Plays a scenario. A node that panics has broken a rule like any other. A halt that the protocol permits has not.
     #[must_use]
     pub fn of(mut scenario: Scenario) -> Self {
-        scenario.rules.set_allow_halt(true);
+        scenario.rules.allow_halt = true;
         panic::catch_unwind(|| Self::play(scenario.clone())).unwrap_or_else(|panic| {
             let violation = format!("a panic: {}", panic_message(&*panic));
             let broken = (Broken::new(NO_NODE_FAILS, &violation), scenario.slots.unwrap_or_default().into());

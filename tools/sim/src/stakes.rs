@@ -1,6 +1,6 @@
 //! Stakes in lamports like those of a large public cluster, in descending order.
 
-const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// What the holder with this rank (from 0) has, in SOL: `12,000,000 / (1 + rank / 8)^1.3`.
 fn sol(rank: f64) -> f64 {

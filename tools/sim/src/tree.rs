@@ -8,13 +8,13 @@ use std::{
 use sundog_types::{Hash, Slot};
 
 /// A block: its slot and its bank hash.
-pub type BlockKey = (Slot, Hash);
+pub(crate) type BlockKey = (Slot, Hash);
 /// The number of a block, in the order in which they were added. That of the first is 0.
-pub type BlockId = usize;
+pub(crate) type BlockId = usize;
 
 /// A block of a tree, and what its owner notes about it.
 #[derive(Clone, Debug)]
-pub struct Block<T> {
+pub(crate) struct Block<T> {
     pub slot: Slot,
     pub hash: Hash,
     /// The first block is its own parent.
@@ -25,21 +25,21 @@ pub struct Block<T> {
 
 /// A tree of blocks.
 #[derive(Clone, Debug)]
-pub struct Tree<T> {
+pub(crate) struct Tree<T> {
     blocks: Vec<Block<T>>,
     numbers: BTreeMap<BlockKey, BlockId>,
 }
 
 impl<T> Tree<T> {
     /// A tree of one block.
-    pub fn new(first: BlockKey, notes: T) -> Self {
+    pub(crate) fn new(first: BlockKey, notes: T) -> Self {
         let mut tree = Self { blocks: Vec::new(), numbers: BTreeMap::new() };
         tree.add(first, 0, notes);
         tree
     }
 
     /// Adds a block.
-    pub fn add(&mut self, (slot, hash): BlockKey, parent: BlockId, notes: T) -> BlockId {
+    pub(crate) fn add(&mut self, (slot, hash): BlockKey, parent: BlockId, notes: T) -> BlockId {
         let block = self.blocks.len();
         if let Some(parent) = self.blocks.get_mut(parent) {
             parent.children.push(block);
@@ -50,53 +50,53 @@ impl<T> Tree<T> {
     }
 
     /// The numbers of all blocks.
-    pub fn all(&self) -> std::ops::Range<BlockId> {
+    pub(crate) fn all(&self) -> std::ops::Range<BlockId> {
         0..self.blocks.len()
     }
 
     /// The number of a block.
-    pub fn find(&self, key: BlockKey) -> Option<BlockId> {
+    pub(crate) fn find(&self, key: BlockKey) -> Option<BlockId> {
         self.numbers.get(&key).copied()
     }
 
     /// The slot and the hash of a block.
-    pub fn key(&self, block: BlockId) -> BlockKey {
+    pub(crate) fn key(&self, block: BlockId) -> BlockKey {
         (self[block].slot, self[block].hash)
     }
 
     /// Every version of a slot's block.
-    pub fn versions(&self, slot: Slot) -> impl Iterator<Item = BlockId> + '_ {
+    pub(crate) fn versions(&self, slot: Slot) -> impl Iterator<Item = BlockId> + '_ {
         let all = (slot, Hash::default())..=(slot, Hash::new_from_array([u8::MAX; 32]));
         self.numbers.range(all).map(|(_, block)| *block)
     }
 
     /// The blocks that are built on a block.
-    pub fn children(&self, parent: BlockId) -> impl Iterator<Item = BlockId> + '_ {
+    pub(crate) fn children(&self, parent: BlockId) -> impl Iterator<Item = BlockId> + '_ {
         self[parent].children.iter().copied()
     }
 
     /// A block and its ancestors, newest first.
-    pub fn line(&self, block: BlockId) -> impl Iterator<Item = BlockId> + '_ {
+    pub(crate) fn line(&self, block: BlockId) -> impl Iterator<Item = BlockId> + '_ {
         iter::successors(Some(block), |block| Some(self[*block].parent).filter(|_| *block != 0))
     }
 
     /// The newest block with a slot of at most `slot`, among the block and its ancestors.
-    pub fn not_above(&self, block: BlockId, slot: Slot) -> BlockId {
+    pub(crate) fn not_above(&self, block: BlockId, slot: Slot) -> BlockId {
         self.line(block).find(|block| self[*block].slot <= slot).unwrap_or(0)
     }
 
     /// Whether `block` is `ancestor` or descends from it.
-    pub fn descends(&self, block: BlockId, ancestor: BlockId) -> bool {
+    pub(crate) fn descends(&self, block: BlockId, ancestor: BlockId) -> bool {
         self.not_above(block, self[ancestor].slot) == ancestor
     }
 
     /// Whether one of two blocks descends from the other.
-    pub fn one_line(&self, a: BlockId, b: BlockId) -> bool {
+    pub(crate) fn one_line(&self, a: BlockId, b: BlockId) -> bool {
         self.descends(a, b) || self.descends(b, a)
     }
 
     /// The newest common ancestor of two blocks.
-    pub fn fork_point(&self, mut a: BlockId, mut b: BlockId) -> BlockId {
+    pub(crate) fn fork_point(&self, mut a: BlockId, mut b: BlockId) -> BlockId {
         while a != b {
             let newer = if self[a].slot >= self[b].slot { &mut a } else { &mut b };
             *newer = self[*newer].parent;

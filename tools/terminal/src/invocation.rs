@@ -93,12 +93,7 @@ fn meant_by(path: &Path, home: Option<&Path>, caller: Option<&Path>) -> PathBuf 
 
 /// Quotes a word for a shell if it needs it.
 pub fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_alphanumeric() || "_-+=:,./~@%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
-    }
+    shlex::Quoter::new().allow_nul(true).quote(word).expect("only a NUL can be refused").into_owned()
 }
 
 /// Parses a command's arguments, without its name.
@@ -141,7 +136,7 @@ mod tests {
             "node 2 is killed; `sundog localnet restart 2 --dir other` brings it back, `sundog tower` shows why";
         check(&called("other"), expected);
         assert_eq!(called("my net").reworded("`sundog localnet`"), "`sundog localnet --dir 'my net'`");
-        assert_eq!(called("it's").reworded("`sundog localnet down`"), r"`sundog localnet down --dir 'it'\''s'`");
+        assert_eq!(called("it's").reworded("`sundog localnet stop`"), r#"`sundog localnet stop --dir "it's"`"#);
         assert_eq!(called("a").reworded("`sundog localnet --dir b`"), "`sundog localnet --dir b`");
         // A text that was already rewritten stays as it is.
         let plain = Invocation::new("sundog".into(), false, None);

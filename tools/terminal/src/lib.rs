@@ -17,8 +17,7 @@ pub mod progress;
 pub mod screen;
 pub mod style;
 pub mod table;
-
-pub use sundog_watch::{junit, text};
+pub mod text;
 
 use std::{
     fmt::Display,

@@ -1,6 +1,7 @@
 //! Live views: each page is drawn over the one before.
 
 use std::io::{self, IsTerminal as _, Write};
+use textwrap::{Options, WordSplitter};
 
 /// A name at the left of a line may take one part in this many of it; otherwise the rest is not folded beside the name.
 const HANG_SHARE: usize = 3;
@@ -92,18 +93,11 @@ impl Screen {
 
 /// Splits a line between words into pieces of this width. Text beside a name at the left stays beside it.
 pub fn folded(line: &str, width: usize) -> Vec<String> {
-    let mut rest: Vec<char> = line.trim_end().chars().collect();
-    let beside = beside(&rest).filter(|column| *column <= width / HANG_SHARE).unwrap_or_default();
-    let mut pieces = Vec::new();
-    while rest.len() > width {
-        // A word that is too long for any line is split.
-        let cut = (beside + 1..=width).rev().find(|at| rest[*at] == ' ' && rest[at - 1] != ' ').unwrap_or(width);
-        let next = rest[cut..].iter().position(|letter| *letter != ' ').map_or(rest.len(), |gap| cut + gap);
-        pieces.push(rest[..cut].iter().collect());
-        rest = std::iter::repeat_n(' ', beside).chain(rest[next..].iter().copied()).collect();
-    }
-    pieces.push(rest.into_iter().collect());
-    pieces
+    let line = line.trim_end();
+    let beside = beside(&Vec::from_iter(line.chars())).filter(|column| *column <= width / HANG_SHARE);
+    let indent = " ".repeat(beside.unwrap_or_default());
+    let options = Options::new(width).word_splitter(WordSplitter::NoHyphenation).subsequent_indent(&indent);
+    textwrap::wrap(line, options).into_iter().map(String::from).collect()
 }
 
 /// The column where the text after a name and at least two spaces begins.

@@ -4,7 +4,7 @@
 //! which it cannot. Agave treats both alike: `dump_then_repair_correct_slots` retries, and eventually panics. We tell
 //! them apart by the block ID in each vote, and stop voting while a mismatch lasts.
 
-use super::{LivenessRules, gossip_votes::LatestGossipVotes, progress_map::ProgressMap};
+use super::{gossip_votes::LatestGossipVotes, progress_map::ProgressMap};
 use crate::commitment::{Commitment, Level, is_superminority};
 use crate::{Divergence, Effect};
 use std::collections::BTreeSet;
@@ -30,7 +30,6 @@ pub(super) struct Evidence<'a> {
     pub(super) commitment: &'a Commitment,
     pub(super) gossip_votes: &'a LatestGossipVotes,
     pub(super) vote_account: Option<Pubkey>,
-    pub(super) liveness: LivenessRules,
 }
 
 impl MismatchDetector {
@@ -128,8 +127,7 @@ impl Evidence<'_> {
     /// Whether a vote for another bank hash in `slot` is outdated: the voter has since voted for one of our banks, or it
     /// is our own vote from before a restart.
     fn has_retracted(&self, voter: &Pubkey, slot: Slot) -> bool {
-        let is_outdated = self.gossip_votes.has_voted_after(voter, slot) || Some(*voter) == self.vote_account;
-        is_outdated && self.liveness.accepts_retractions
+        self.gossip_votes.has_voted_after(voter, slot) || Some(*voter) == self.vote_account
     }
 }
 
@@ -157,8 +155,7 @@ mod tests {
             progress.insert(T0, &block(number, number - 1), None);
             commitment.add_vote(account(validator), (slot(number), OTHER_HASH), block_id).unwrap();
 
-            let evidence =
-                Evidence { progress, commitment, gossip_votes, vote_account: None, liveness: LivenessRules::ALL };
+            let evidence = Evidence { progress, commitment, gossip_votes, vote_account: None };
             detector.watch_if_disputed(slot(number), &evidence);
             detector.check_bank_hashes(&evidence, &mut Vec::new());
             detector.slot()

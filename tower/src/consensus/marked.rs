@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 /// The most slots that are remembered as dead, as duplicate, or as optimistically confirmed. When full, the oldest is
 /// evicted. Only unrooted slots matter, and a Byzantine leader has few of those.
-pub const MAX_MARKED_SLOTS: usize = 1_024;
+pub(crate) const MAX_MARKED_SLOTS: usize = 1_024;
 
 /// Inserts a slot or a block within [`MAX_MARKED_SLOTS`]. Returns whether it is new.
 pub(super) fn mark<T: Ord>(marked: &mut BTreeSet<T>, item: T) -> bool {

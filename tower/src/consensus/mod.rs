@@ -37,9 +37,7 @@ mod tests;
 mod vote_refresh;
 mod voting;
 
-pub(crate) use config::LivenessRules;
 pub use config::{Checks, ConsensusConfig};
-pub use marked::MAX_MARKED_SLOTS;
 
 use crate::commitment::Commitment;
 use crate::{Decision, Effect, ForkChoice, Input, Lockouts, Metrics, RootFork, SavedTower, Tower};
@@ -70,7 +68,8 @@ pub struct Consensus {
     decision: LastDecision,
     commitment_cache: BlockCommitmentCache,
     optimistic_verifier: OptimisticConfirmationVerifier,
-    pub(crate) liveness: LivenessRules,
+    /// See [`Self::keep_lockouts_short`].
+    keeps_lockouts_short: bool,
     metrics: Metrics,
 }
 
@@ -101,7 +100,7 @@ impl Consensus {
             decision: LastDecision::new(root),
             commitment_cache: BlockCommitmentCache::new(root_slot),
             optimistic_verifier: OptimisticConfirmationVerifier::default(),
-            liveness: LivenessRules::ALL,
+            keeps_lockouts_short: false,
             metrics: Metrics::default(),
         }
     }
@@ -109,7 +108,7 @@ impl Consensus {
     /// Whether later votes must also pass the vote threshold at depth five. A fork that the cluster has not adopted then
     /// locks us out for at most 32 slots instead of 256 (protocol/epochs.md#the-reserve).
     pub const fn keep_lockouts_short(&mut self, is_on: bool) {
-        self.liveness.keeps_lockouts_short = is_on;
+        self.keeps_lockouts_short = is_on;
     }
 
     /// The machine's counters.
@@ -214,7 +213,7 @@ impl Consensus {
         stored_id: Hash,
     ) -> Option<(Hash, Option<Hash>)> {
         let (hash, named_id) = self.chosen_version(slot)?;
-        if named_id.is_some() || !self.liveness.infers_leaders_block_id || !self.is_stranded_below(slot) {
+        if named_id.is_some() || !self.is_stranded_below(slot) {
             return Some((hash, named_id));
         }
 

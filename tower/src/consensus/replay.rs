@@ -75,18 +75,15 @@ impl Consensus {
 
         // Faster validators voted for this block while we were still replaying it.
         for (voter, _) in self.commitment.voters(slot, hash) {
-            if self.liveness.records_votes_after_replay {
-                self.gossip_votes.record(*voter, (slot, hash));
-            }
+            self.gossip_votes.record(*voter, (slot, hash));
             self.progress.update_propagation(slot, voter, &self.commitment);
         }
         if let Some(leader) = our_account.filter(|_| block.mine) {
             self.progress.update_propagation(slot, &leader, &self.commitment);
         }
 
-        if self.liveness.restores_votes {
-            self.progress.restore_votes((slot, hash), &self.commitment);
-        }
+        // A block that we dumped or evicted regains the weight of its votes.
+        self.progress.restore_votes((slot, hash), &self.commitment);
 
         // The votes that landed in the bank are for its ancestors.
         for (voter, voted) in self.progress.add_landed_votes(block, &self.commitment) {
@@ -115,7 +112,8 @@ impl Consensus {
 
     fn on_gossip_vote(&mut self, now: Now, voter: Pubkey, block @ (slot, _): BlockKey, out: &mut Effects<Effect>) {
         self.metrics.votes_heard += 1;
-        if self.progress.key_of(slot) == Some(block) || !self.liveness.records_votes_after_replay {
+        // A vote replaces its voter's earlier one in switch proofs only once we have replayed its block.
+        if self.progress.key_of(slot) == Some(block) {
             self.gossip_votes.record(voter, block);
         }
 
@@ -238,7 +236,7 @@ impl Consensus {
             is_saving: self.voting.is_saving(),
             mismatch: self.mismatch.slot(),
             checks: self.config.checks,
-            liveness: self.liveness,
+            keeps_lockouts_short: self.keeps_lockouts_short,
         });
         self.decision.update(now, &selection, &mut self.metrics, out);
         let Verdict::Vote(slot) = selection.decision.vote else { return };
@@ -298,6 +296,6 @@ impl Consensus {
     fn mismatch_with_evidence(&mut self) -> (&mut MismatchDetector, Evidence<'_>) {
         let Self { mismatch, progress, commitment, gossip_votes, voting, .. } = self;
         let vote_account = voting.vote_account();
-        (mismatch, Evidence { progress, commitment, gossip_votes, vote_account, liveness: self.liveness })
+        (mismatch, Evidence { progress, commitment, gossip_votes, vote_account })
     }
 }

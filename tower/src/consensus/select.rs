@@ -2,10 +2,7 @@
 //!
 //! Every function here is pure. [`select_vote_and_reset_forks`] is the entry point, and the rules follow in its order.
 
-use super::{
-    LivenessRules,
-    progress_map::{LastVote, ProgressMap},
-};
+use super::progress_map::{LastVote, ProgressMap};
 use super::{config::Checks, duplicate_slots::PurgedVote, fork_stats::ForkStats};
 use super::{gossip_votes::LatestGossipVotes, vote_refresh::SLOT_HASHES_MAX};
 use crate::switch::{self, Switch};
@@ -27,7 +24,8 @@ pub(super) struct View<'a> {
     /// The first slot of a bank hash mismatch with the cluster.
     pub(super) mismatch: Option<Slot>,
     pub(super) checks: Checks,
-    pub(super) liveness: LivenessRules,
+    /// Whether the vote threshold applies earlier, because the node runs short of leader slots.
+    pub(super) keeps_lockouts_short: bool,
 }
 
 /// The outcome of the rules: Agave's `SelectVoteAndResetForkResult`.
@@ -73,7 +71,7 @@ fn check_switch(view: &View<'_>, last_vote: LastVote, heaviest: Slot) -> Switch 
         root: forks.root(),
         last_vote: last_vote.slot,
         known: last_vote.block.is_some(),
-        purged: purged.filter(|ancestors| !(is_pruned(ancestors) && view.liveness.forgets_pruned_ancestors)),
+        purged: purged.filter(|ancestors| !is_pruned(ancestors)),
         candidate: heaviest,
         duplicate: voted_fork.and_then(|fork| fork.latest_invalid_ancestor),
         tips: forks.leaves().map(|(tip, stats)| (tip, stats.lockout_intervals.as_slice())).collect(),
@@ -138,7 +136,7 @@ fn select_reset_fork(view: &View<'_>, vote: Option<LastVote>, heaviest: BlockKey
 
 /// The block of our last vote. After a bank hash mismatch and a restart, it has another bank hash than the vote.
 fn voted_block(view: &View<'_>, last_vote: LastVote) -> Option<BlockKey> {
-    if last_vote.block.is_some() || !view.liveness.replaces_mismatched_votes {
+    if last_vote.block.is_some() {
         return last_vote.block;
     }
 
@@ -166,7 +164,7 @@ fn needs_super_refresh(view: &View<'_>, last_vote: LastVote, tip: Slot, reset: R
     }
 
     // The vote is too old, so a vote for the tip extends none of our lockouts.
-    let is_stuck_on_duplicate = reset == Reset::Deepest && view.liveness.super_refreshes_on_duplicates;
+    let is_stuck_on_duplicate = reset == Reset::Deepest;
     (reset == Reset::OwnFork || is_stuck_on_duplicate)
         && view.progress.blocks_between(last_vote.slot, tip) > SLOT_HASHES_MAX
         && view.progress.my_latest_landed_vote(tip).is_some_and(|landed| landed < last_vote.slot)
@@ -214,7 +212,7 @@ fn check_vote(view: &View<'_>, slot: Slot, stats: &ForkStats, switch: Switch) ->
     // Vote threshold: do not deepen our lockouts on a fork that the cluster has not adopted.
     if checks.threshold {
         tower.supported(slot, |voted| stats.voted_stake(voted), stats.total_stake)?;
-        if view.liveness.keeps_lockouts_short {
+        if view.keeps_lockouts_short {
             tower.supported_early(slot, |voted| stats.voted_stake(voted), stats.total_stake)?;
         }
     }
@@ -259,7 +257,7 @@ mod tests {
             is_saving: false,
             mismatch: None,
             checks: Checks::default(),
-            liveness: LivenessRules::ALL,
+            keeps_lockouts_short: false,
         };
         select_vote_and_reset_forks(&view).decision
     }

@@ -16,9 +16,6 @@ use indexmap::{IndexMap, map::Entry};
 use sundog_types::{Hash, Pubkey, Slot};
 use tree::{Id, Tree};
 
-#[doc(hidden)]
-pub use self::BlockStatus as Standing;
-
 /// Invariant checks add up the stake of at most this many voters, so that large simulations stay fast.
 const CHECKED_VOTERS_MAX: usize = 32;
 

@@ -26,7 +26,7 @@ struct Bank {
     accounts: BTreeMap<Pubkey, Account>,
 }
 
-pub struct Node {
+pub(crate) struct Node {
     pub machine: Consensus,
     pub alive: bool,
     /// Which side of a partition it is on.
@@ -42,36 +42,36 @@ pub struct Node {
     stake: u64,
 }
 
-pub struct Cluster {
+pub(crate) struct Cluster {
     pub nodes: Vec<Node>,
     pub slot: u64,
     banks: BTreeMap<Slot, Bank>,
     stakes: Arc<EpochStakes>,
 }
 
-pub fn account(node: usize) -> Pubkey {
+pub(crate) fn account(node: usize) -> Pubkey {
     Pubkey::new_from_array([u8::try_from(node).expect("few") + 1; 32])
 }
 
-pub fn signer(node: usize) -> Arc<dyn Sign> {
+pub(crate) fn signer(node: usize) -> Arc<dyn Sign> {
     let seed = u8::try_from(node).expect("few") + 1;
     Arc::new(Identity::new(Keypair::new_from_array([seed; 32])))
 }
 
-pub fn hash_of(slot: u64) -> Hash {
+pub(crate) fn hash_of(slot: u64) -> Hash {
     let mut bytes = [7; 32];
     bytes[..8].copy_from_slice(&slot.to_be_bytes());
     Hash::new_from_array(bytes)
 }
 
-pub fn at(slot: u64) -> Now {
+pub(crate) fn at(slot: u64) -> Now {
     Now { mono_us: slot * 400_000, unix_ms: 1_760_000_000_000 + slot * 400 }
 }
 
-pub const ROOT: (Slot, Hash) = (Slot::ZERO, Hash::new_from_array([0xaa; 32]));
+pub(crate) const ROOT: (Slot, Hash) = (Slot::ZERO, Hash::new_from_array([0xaa; 32]));
 
 /// Stakes of vote accounts 0, 1, 2, …
-pub fn electorate(stakes: &[u64]) -> Arc<EpochStakes> {
+pub(crate) fn electorate(stakes: &[u64]) -> Arc<EpochStakes> {
     let voters = stakes.iter().enumerate().filter(|(_, stake)| **stake > 0);
     let voters = voters.map(|(node, &stake)| {
         let node = account(node);
@@ -82,7 +82,7 @@ pub fn electorate(stakes: &[u64]) -> Arc<EpochStakes> {
 
 impl Cluster {
     /// One node per stake; a node with stake 0 has no vote account.
-    pub fn new(stakes: &[u64]) -> Self {
+    pub(crate) fn new(stakes: &[u64]) -> Self {
         let node = |(index, &stake): (usize, &u64)| Node {
             machine: Consensus::new(
                 ConsensusConfig::default(),
@@ -112,7 +112,7 @@ impl Cluster {
     }
 
     /// Lets `slots` slots pass.
-    pub fn run(&mut self, slots: u64) {
+    pub(crate) fn run(&mut self, slots: u64) {
         for _ in 0..slots {
             self.slot += 1;
             let slot = self.slot;
@@ -218,7 +218,7 @@ impl Cluster {
         }
     }
 
-    pub fn input(&mut self, node: usize, input: Input) {
+    pub(crate) fn input(&mut self, node: usize, input: Input) {
         let mut out = Vec::new();
         self.nodes[node].machine.handle(at(self.slot), input, &mut out);
         self.nodes[node].machine.check_invariants();
@@ -252,7 +252,7 @@ impl Cluster {
     }
 
     /// Stops a node and starts it again from its root, with its tower file or without.
-    pub fn restart(&mut self, node: usize, with_file: bool) {
+    pub(crate) fn restart(&mut self, node: usize, with_file: bool) {
         let slot = self.nodes[node].machine.root();
         let hash = self.banks.get(&slot).map_or(ROOT.1, |bank| bank.block.hash);
         let signer = signer(node);
@@ -275,13 +275,13 @@ impl Cluster {
         self.input(node, Input::CaughtUp);
     }
 
-    pub fn is_ancestor(&self, old: Slot, new: Slot) -> bool {
+    pub(crate) fn is_ancestor(&self, old: Slot, new: Slot) -> bool {
         let parent = |slot: &Slot| self.banks.get(slot).map(|bank| bank.block.parent);
         old < new && std::iter::successors(parent(&new), parent).any(|slot| slot == old)
     }
 
     /// The oracle: every root and every confirmation of every node lies on one chain, and each only rises.
-    pub fn check_roots(&self) {
+    pub(crate) fn check_roots(&self) {
         let mut all = BTreeSet::new();
         for (index, node) in self.nodes.iter().enumerate() {
             assert!(node.roots.is_sorted_by(|a, b| a < b), "node {index}: {:?}", node.roots);
@@ -295,7 +295,7 @@ impl Cluster {
     }
 
     /// The independent judge of promises: replays all votes that a node ever sent.
-    pub fn check_promises(&self, node: usize) {
+    pub(crate) fn check_promises(&self, node: usize) {
         let mut stack = Lockouts::new(Some(ROOT.0));
         let mut last = 0;
         for vote in &self.nodes[node].votes {
@@ -312,10 +312,10 @@ impl Cluster {
         }
     }
 
-    pub fn root(&self, node: usize) -> u64 {
+    pub(crate) fn root(&self, node: usize) -> u64 {
         self.nodes[node].machine.root().get()
     }
 }
 
 /// Long enough for a vote to be sent again.
-pub const REFRESH: Duration = Duration::from_secs(5);
+pub(crate) const REFRESH: Duration = Duration::from_secs(5);

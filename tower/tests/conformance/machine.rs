@@ -159,12 +159,12 @@ fn whatever_is_cut_and_killed_no_two_roots_conflict() {
 }
 
 /// A machine of stakes 1,000, 600 and 400 that votes as the first.
-pub fn alone(config: ConsensusConfig) -> Consensus {
+pub(crate) fn alone(config: ConsensusConfig) -> Consensus {
     Consensus::new(config, Some(account(0)), ROOT, None, signer(0))
 }
 
 /// A block whose bank knows these towers.
-pub fn block(slot: u64, parent: u64, towers: &[&[(u64, u32)]]) -> Block {
+pub(crate) fn block(slot: u64, parent: u64, towers: &[&[(u64, u32)]]) -> Block {
     let stakes = electorate(&[1_000, 600, 400]);
     let voters = stakes.by_vote_account.iter().enumerate().map(|(index, (&vote_account, voter))| {
         let lockouts = towers.get(index).map_or(Vec::new(), |tower| tower.to_vec());
@@ -185,19 +185,19 @@ pub fn block(slot: u64, parent: u64, towers: &[&[(u64, u32)]]) -> Block {
 }
 
 /// A vote of `voter` for the block of `slot`, heard in gossip.
-pub fn seen(voter: usize, slot: u64) -> Input {
+pub(crate) fn seen(voter: usize, slot: u64) -> Input {
     let (hash, block_id) = (hash_of(slot), hash_of(slot + 1_000));
     Input::VoteSeen { vote_account: account(voter), slot: Slot::new(slot), hash, block_id }
 }
 
-pub fn frozen(machine: &mut Consensus, block: Block) -> Vec<Effect> {
+pub(crate) fn frozen(machine: &mut Consensus, block: Block) -> Vec<Effect> {
     let mut out = Vec::new();
     machine.handle(at(block.slot.get()), Input::Frozen(block), &mut out);
     machine.check_invariants();
     out
 }
 
-pub fn saved(machine: &mut Consensus, id: u64) -> Vec<Effect> {
+pub(crate) fn saved(machine: &mut Consensus, id: u64) -> Vec<Effect> {
     let mut out = Vec::new();
     machine.handle(at(1), Input::Saved { id }, &mut out);
     out

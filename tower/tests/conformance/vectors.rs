@@ -6,7 +6,7 @@ use sundog_types::{Hash, Pubkey, Slot};
 
 /// One family of vectors, whole.
 #[track_caller]
-pub fn load(file: &str) -> Value {
+pub(crate) fn load(file: &str) -> Value {
     let directory = std::env::var_os("SUNDOG_VECTORS").map_or_else(
         || PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/fixtures/vectors")),
         PathBuf::from,
@@ -18,37 +18,37 @@ pub fn load(file: &str) -> Value {
 
 /// A list.
 #[track_caller]
-pub fn list(value: &Value) -> &[Value] {
+pub(crate) fn list(value: &Value) -> &[Value] {
     value.as_array().expect("a list")
 }
 
 /// A number.
 #[track_caller]
-pub fn number(value: &Value) -> u64 {
+pub(crate) fn number(value: &Value) -> u64 {
     value.as_u64().expect("a number")
 }
 
 /// An index into a list.
 #[track_caller]
-pub fn index(value: &Value) -> usize {
+pub(crate) fn index(value: &Value) -> usize {
     usize::try_from(number(value)).expect("an index")
 }
 
 /// A flag.
 #[track_caller]
-pub fn flag(value: &Value) -> bool {
+pub(crate) fn flag(value: &Value) -> bool {
     value.as_bool().expect("a flag")
 }
 
 /// A slot.
 #[track_caller]
-pub fn slot(value: &Value) -> Slot {
+pub(crate) fn slot(value: &Value) -> Slot {
     Slot::new(number(value))
 }
 
 /// Pairs of a slot and a confirmation count.
 #[track_caller]
-pub fn stack(value: &Value) -> Vec<(u64, u32)> {
+pub(crate) fn stack(value: &Value) -> Vec<(u64, u32)> {
     let pair = |v: &Value| (number(&v[0]), u32::try_from(number(&v[1])).expect("a count"));
     list(value).iter().map(pair).collect()
 }
@@ -62,18 +62,18 @@ fn bytes32(value: &Value) -> [u8; 32] {
 
 /// A hash in base58.
 #[track_caller]
-pub fn hash(value: &Value) -> Hash {
+pub(crate) fn hash(value: &Value) -> Hash {
     Hash::new_from_array(bytes32(value))
 }
 
 /// A key in base58.
 #[track_caller]
-pub fn key(value: &Value) -> Pubkey {
+pub(crate) fn key(value: &Value) -> Pubkey {
     Pubkey::new_from_array(bytes32(value))
 }
 
 /// A key for a number.
-pub fn numbered(number: usize) -> Pubkey {
+pub(crate) fn numbered(number: usize) -> Pubkey {
     let mut bytes = [0; 32];
     bytes[0] = u8::try_from(number).expect("a small number");
     Pubkey::new_from_array(bytes)

@@ -4,7 +4,7 @@ use super::world::{History, Tree};
 
 /// What the rules say to a vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Answer {
+pub(crate) enum Answer {
     Yes { switches: bool },
     NotNewer,
     LockedOut { by: u64 },
@@ -13,7 +13,7 @@ pub enum Answer {
 }
 
 /// What all voters can see.
-pub struct View<'a> {
+pub(crate) struct View<'a> {
     pub tree: &'a Tree,
     /// Blocks up to this one are made.
     pub round: usize,
@@ -26,16 +26,16 @@ pub struct View<'a> {
 }
 
 /// A promise: the slot, and how often it was confirmed.
-pub type Promise = (u64, u32);
+pub(crate) type Promise = (u64, u32);
 
 /// Through which slot it binds.
-pub fn until((slot, confirmations): Promise) -> u64 {
+pub(crate) fn until((slot, confirmations): Promise) -> u64 {
     slot + 2_u64.pow(confirmations)
 }
 
 /// Promises after a vote: what has expired goes, newest first until one has not; each has at least as many
 /// confirmations as votes lie from it to the top.
-pub fn after(promises: &[Promise], slot: u64) -> Vec<Promise> {
+pub(crate) fn after(promises: &[Promise], slot: u64) -> Vec<Promise> {
     let kept = promises.iter().rposition(|&promise| until(promise) >= slot).map_or(0, |at| at + 1);
     let mut all = promises[..kept].to_vec();
     all.push((slot, 1));
@@ -47,7 +47,7 @@ pub fn after(promises: &[Promise], slot: u64) -> Vec<Promise> {
 }
 
 impl View<'_> {
-    pub fn promises(&self, voter: usize, history: &History) -> Vec<Promise> {
+    pub(crate) fn promises(&self, voter: usize, history: &History) -> Vec<Promise> {
         let slots = history.blocks().map(|block| self.tree.slots[block]);
         self.before[voter].iter().copied().chain(slots).fold(Vec::new(), |promises, slot| after(&promises, slot))
     }
@@ -94,7 +94,7 @@ impl View<'_> {
     }
 
     /// Stake that is known, in `block`, to have voted for `slot` or above it.
-    pub fn behind(&self, block: usize, slot: u64) -> u64 {
+    pub(crate) fn behind(&self, block: usize, slot: u64) -> u64 {
         let newest = |voter: usize| {
             let known = self.histories[voter].known_to(self.tree, block);
             self.promises(voter, &known).last().map(|promise| promise.0)
@@ -102,7 +102,7 @@ impl View<'_> {
         (0..self.stakes.len()).filter(|&voter| newest(voter) >= Some(slot)).map(|voter| self.stakes[voter]).sum()
     }
 
-    pub fn answer(&self, voter: usize, to: usize) -> Answer {
+    pub(crate) fn answer(&self, voter: usize, to: usize) -> Answer {
         let (tree, history) = (self.tree, &self.histories[voter]);
         let slot = tree.slots[to];
         if history.last().is_some_and(|last| tree.slots[last] >= slot) {

@@ -1,7 +1,7 @@
 //! Sends the shreds of our own blocks.
 //!
-//! Like Agave's `BroadcastStage`, it sends each shred to the root of that shred's tree, so a leader uploads its block
-//! only once. This part owns the policy for the one exception: in a small cluster, sending to every node saves a hop.
+//! Like Agave's `BroadcastStage`, it sends each shred to the root of that shred's tree, and a copy to the next leader,
+//! which must have the block before it can begin its own. An instant cluster that is small enough skips the tree.
 
 use crate::{FecSet, SendKind, cluster_nodes::ClusterNodesCache, context::Context, shredder::padding};
 use bytes::Bytes;
@@ -23,10 +23,13 @@ impl BroadcastStage {
 
     pub(crate) fn broadcast(&self, cx: &mut Context, shred: &Shred<Signed>, nodes: &mut ClusterNodesCache) {
         if self.is_direct(nodes) {
-            cx.send(shred, SendKind::Broadcast, nodes.all_peers());
-        } else {
-            cx.send(shred, SendKind::Broadcast, nodes.broadcast_peer(cx.now, shred.id()));
+            return cx.send(shred, SendKind::Broadcast, nodes.all_peers());
         }
+
+        let root = nodes.broadcast_peer(cx.now, shred.id());
+        let next_leader = nodes.next_leader(shred.slot()).filter(|next| Some(next.to) != root.map(|root| root.to));
+        cx.send(shred, SendKind::NextLeader, next_leader);
+        cx.send(shred, SendKind::Broadcast, root);
     }
 
     /// Sends a set without its padding, which receivers can rebuild. A small block is mostly padding.

@@ -6,9 +6,9 @@
 //!
 //! Our sockets are IPv4. A node with only IPv6 addresses keeps its position in the tree, but has to rely on repair.
 
-pub mod shuffle;
+pub(crate) mod shuffle;
 pub mod tree;
-pub mod tree_cache;
+pub(crate) mod tree_cache;
 
 use crate::{ArrivalPath, EpochInfo, Route, TurbineConfig, sigverify::shares::Share};
 use std::{
@@ -21,6 +21,7 @@ use sundog_types::{
     Now, Pubkey, Slot,
     bounded::{BoundedMap, Evict},
     peer::Peer,
+    schedule::LEADER_WINDOW_SLOTS,
     shred::{Gates, ShredId},
 };
 use tree::{ClusterNodes, TreeRng, fanout};
@@ -28,7 +29,7 @@ use tree_cache::{Contacts, NodesKey, Stakes, TreeCache, TreeKey};
 
 /// The most cached epochs: the current one, the next, and a few earlier ones for late shreds. When full, the oldest is
 /// evicted.
-pub const EPOCHS_MAX: usize = 8;
+pub(crate) const EPOCHS_MAX: usize = 8;
 /// The most bytes held in a cluster of 5,000 nodes.
 pub(crate) const BYTES_MAX: usize = 64 << 20;
 /// How long a list of nodes stays in use after gossip has changed.
@@ -143,6 +144,13 @@ impl ClusterNodesCache {
         let staked_root = nodes.staked_root(&tree.leader, &shred, tree.rng);
         let to = staked_root.or_else(|| self.trees.with_order(&nodes, &tree, |order| nodes.root(order)))?;
         Some(self.receiver(&nodes, to, 0))
+    }
+
+    /// The leader of the window after a slot's, unless that is us or gossip does not know it.
+    pub(crate) fn next_leader(&self, slot: Slot) -> Option<Receiver> {
+        let to = self.leader(slot.saturating_add(LEADER_WINDOW_SLOTS)).filter(|leader| *leader != self.me)?;
+        let addresses = self.contacts.get(&to)?.only(SocketAddr::is_ipv4, SocketAddr::is_ipv4);
+        Some(Receiver { to, addresses, layer: 0 })
     }
 
     /// Our distance from the root of a shred's tree, and our children in it.

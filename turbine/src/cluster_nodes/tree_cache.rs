@@ -9,17 +9,17 @@ use crate::ports::Route;
 use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard},
 };
-use sundog_types::{Hash, Pubkey, compact::CompactCollect, peer::Peer, shred::ShredId, stakes::EpochStakes};
+use sundog_types::{Hash, Pubkey, compact::CompactCollect, lock, peer::Peer, shred::ShredId, stakes::EpochStakes};
 
 /// The most orders that one validator caches. An order is needed when its shred arrives, and again after the signature
 /// check, a few dozen shreds later. Each takes up to 200 kB with 5,000 nodes. When full, the oldest is evicted.
-pub const ORDERS_MAX: usize = 64;
+pub(crate) const ORDERS_MAX: usize = 64;
 /// The most cached lists of nodes: two for each cached epoch. When full, the oldest is evicted.
-pub const LISTS_MAX: usize = 16;
+pub(crate) const LISTS_MAX: usize = 16;
 /// The most cached tables of contacts, and of stakes. When full, the oldest is evicted.
-pub const SOURCES_MAX: usize = 8;
+pub(crate) const SOURCES_MAX: usize = 8;
 
 /// Drawing the tree of so few nodes costs less than caching it.
 const UNCACHED_NODES_MAX: usize = 5;
@@ -109,7 +109,7 @@ impl TreeCache {
 
     fn lock(&self) -> MutexGuard<'_, Tables> {
         // A panic elsewhere leaves at worst an order that is only partly computed, which is a valid state.
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.tables)
     }
 
     /// An epoch's stakes by node, instead of by vote account.
@@ -183,21 +183,6 @@ fn push_evicting<T>(queue: &mut VecDeque<T>, item: T, capacity: usize) -> Option
     let oldest = if queue.len() >= capacity { queue.pop_front() } else { None };
     queue.push_back(item);
     oldest
-}
-
-mod compat {
-    #[doc(hidden)]
-    impl super::TreeCache {
-        /// How many shuffled orders are cached.
-        pub fn len(&self) -> usize {
-            self.lock().orders.len()
-        }
-
-        /// Whether no order is cached.
-        pub fn is_empty(&self) -> bool {
-            self.len() == 0
-        }
-    }
 }
 
 #[cfg(test)]

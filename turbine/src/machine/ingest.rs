@@ -13,7 +13,7 @@
 
 use super::Turbine;
 use crate::sigverify::{Signer, queue::Unverified};
-use crate::{ArrivalPath, DropReason, FecSet, RecoverError, Refusal, SendKind};
+use crate::{ArrivalPath, DropReason, FecSet, RecoverError, Refusal, SendKind, Sender};
 use crate::{retransmit::should_retransmit_rejected, set_id::SetId};
 use bytes::Bytes;
 use sundog_types::shred::{DropReason as ShredDrop, Shred, Signed, View, hash_roots};
@@ -62,11 +62,17 @@ impl Turbine {
     }
 
     fn verify_retransmitter(&mut self, shred: Shred<Signed>, source: ArrivalPath) {
-        if self.broadcast.is_direct(&self.nodes) {
+        if self.broadcast.is_direct(&self.nodes) || self.is_from_leader(&shred, source) {
             self.insert(shred, source);
         } else if let Some(shred) = self.sigverify.verify_retransmitter(&mut self.cx, shred, source, &mut self.nodes) {
             self.insert(shred, source);
         }
+    }
+
+    /// Whether the shred's leader has sent it, by a connection that proves this. Such a copy has bypassed the tree.
+    fn is_from_leader(&self, shred: &Shred<Signed>, source: ArrivalPath) -> bool {
+        let ArrivalPath::Turbine { from: Sender::Peer(peer), .. } = source else { return false };
+        self.nodes.leader(shred.slot()) == Some(peer)
     }
 
     pub(super) fn insert_above_root(&mut self, shred: Shred<Signed>, source: ArrivalPath) {
@@ -79,6 +85,7 @@ impl Turbine {
 
     /// Inserts a verified shred into the window, and sends it down its tree.
     fn insert(&mut self, mut shred: Shred<Signed>, source: ArrivalPath) {
+        let is_from_leader = self.is_from_leader(&shred, source);
         let Self { cx, nodes, window, retransmit, broadcast, repair, .. } = self;
         let uses_tree = !broadcast.is_direct(nodes);
         if uses_tree && !matches!(source, ArrivalPath::Own | ArrivalPath::Stored) {
@@ -120,6 +127,7 @@ impl Turbine {
             return;
         }
         repair.on_shred_inserted(cx.now, set.slot, window);
+        let layer = if is_from_leader { 0 } else { layer };
         window.record_arrival(cx, &shred, source.in_layer(layer), nodes.leader(set.slot).unwrap_or_default());
         if source != ArrivalPath::Recovered {
             window.try_recover(cx, set);

@@ -6,7 +6,7 @@ mod ingest;
 
 use crate::cluster_nodes::{ClusterNodesCache, tree_cache::TreeCache};
 use crate::serve_repair::{Serve, ServedKind, ShredSource};
-use crate::{ArrivalPath, Effect, Input, Metrics, Refusal, RepairKind, RepairPeer, Status, TurbineConfig, Versions};
+use crate::{ArrivalPath, Effect, Input, Metrics, Refusal, RepairKind, Status, TurbineConfig, Versions};
 use crate::{broadcast::BroadcastStage, context::Context, filter::ShredFilter, repair::RepairService};
 use crate::{retransmit::RetransmitStage, sigverify::ShredSigVerifier, window::WindowService};
 use bytes::Bytes;
@@ -148,11 +148,6 @@ impl Turbine {
     #[must_use]
     pub fn slot_status(&self, slot: Slot) -> Option<Status> {
         self.window.block(slot).map(|block| block.status())
-    }
-
-    /// The peers that repair may ask, and how they have answered.
-    pub fn repair_peers(&self) -> impl Iterator<Item = &RepairPeer> {
-        self.repair.peers()
     }
 
     /// Approximate bytes of memory that the machine holds: shreds and what is remembered of them. Never more than

@@ -28,7 +28,7 @@ use sundog_types::{Hash, Now, Pubkey, Slot, sign::Sign};
 pub const SAMPLE: usize = 21;
 /// Slots that may be asked about at a time: two start in a second, and each ends after five. Full: new ones are
 /// refused.
-pub const QUERIES_MAX: usize = 16;
+pub(crate) const QUERIES_MAX: usize = 16;
 /// How long answers are accepted.
 pub const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
 /// How long after its pong a server is asked again: the pong must arrive first.

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use sundog_types::{Pubkey, Slot};
 
 /// Slots above the root that are remembered: as many as gossip announces. Slots farther ahead are ignored.
-pub const SLOTS_MAX: u64 = 8_192;
+pub(crate) const SLOTS_MAX: u64 = 8_192;
 
 /// Peers remembered for one slot: enough to divide the requests between, few enough to draw from for each request.
 /// Full: the peer with the least stake is left out, be it the newcomer or one already there, so that nodes without
 /// stake cannot crowd out honest peers.
-pub const PEERS_PER_SLOT: usize = 32;
+pub(crate) const PEERS_PER_SLOT: usize = 32;
 
 /// Peers by the slots that they announced, above the root.
 #[derive(Debug, Default)]

@@ -30,7 +30,7 @@ use sundog_types::{
 
 /// Blocks that are fetched at a time, up to 40 MB each. When full, the one that has waited longest for an answer is
 /// dropped, and the node asks for it again if it still needs it.
-pub const BLOCKS_MAX: usize = 8;
+pub(crate) const BLOCKS_MAX: usize = 8;
 /// Requests that may be open for one block. The others wait.
 const OPEN_MAX: usize = 64;
 const SET: u32 = SHREDS_PER_KIND as u32;

@@ -1,25 +1,24 @@
 //! Requests what Turbine did not deliver. Agave: `RepairService` and `AncestorHashesService`.
 //!
 //! `missing.rs` decides which shreds to request, and `requests.rs` sends those requests and matches their responses.
-//! [`ancestry`] asks for bank hashes, and [`by_id`] for Alpenglow's blocks. All of them share one socket, one list of
-//! [`peers`] and one timer. The timer runs only while there is work, so an idle node sleeps.
+//! [`ancestry`] asks for bank hashes, and `by_id` for Alpenglow's blocks. All of them share one socket, one list of
+//! `peers` and one timer. The timer runs only while there is work, so an idle node sleeps.
 
 pub mod ancestry;
-pub mod announced;
-pub mod by_id;
+pub(crate) mod announced;
+pub(crate) mod by_id;
 mod missing;
-pub mod pace;
-pub mod peers;
+pub(crate) mod pace;
+pub(crate) mod peers;
 mod requests;
 pub mod wire;
 
-pub use crate::config::REPAIR_BUDGET as BUDGET;
 use crate::{DropReason, Effect, Metrics, Refusal, RepairKind, TurbineConfig, context::Context, window::WindowService};
 use ancestry::Ancestry;
 use by_id::ById;
 use bytes::Bytes;
 use missing::Backoff;
-use peers::{RepairPeer, RepairPeers};
+use peers::RepairPeers;
 use rand_chacha::{ChaCha8Rng, rand_core::SeedableRng as _};
 use requests::{Attempt, Outstanding};
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
@@ -27,15 +26,12 @@ use sundog_types::bounded::{BoundedMap, Evict, Recent};
 use sundog_types::{Now, Pubkey, Slot, alpenglow::BlockRef, peer::Peer, rate::Bucket, sign::Sign};
 use wire::{Ask, PING_RESPONSE_BYTES, decode_ping, split_shred_response};
 
-#[doc(hidden)]
-pub use crate::compat::repair::{PING_CHECKS_PER_SECOND, quota, serve};
-
 /// How often repair looks for missing shreds while there is work.
 pub const TICK: Duration = Duration::from_millis(10);
 /// The most outstanding requests. When full, the oldest is abandoned, and its response will be dropped.
-pub const OPEN_MAX: usize = 16_384;
+pub(crate) const OPEN_MAX: usize = 16_384;
 /// The most attempts that we remember in order not to repeat them too soon. When full, the oldest is evicted.
-pub const RECENT_MAX: usize = 32_768;
+pub(crate) const RECENT_MAX: usize = 32_768;
 /// The most slots that the node can prioritize. Any more are ignored.
 pub const WANTED_MAX: usize = 64;
 
@@ -84,10 +80,6 @@ impl RepairService {
             blocks: ById::new(Arc::clone(&signer), seeds[2]),
             signer,
         }
-    }
-
-    pub(crate) fn peers(&self) -> impl Iterator<Item = &RepairPeer> {
-        self.peers.iter()
     }
 
     pub(crate) fn set_peers(&mut self, peers: &[Peer], me: Pubkey) {

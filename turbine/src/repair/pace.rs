@@ -6,10 +6,10 @@ use std::time::Duration;
 use sundog_types::Slot;
 
 /// Minimum time before the same request is repeated. Doubles with each attempt, at most three times.
-pub const PAUSE: Duration = Duration::from_millis(150);
+pub(crate) const PAUSE: Duration = Duration::from_millis(150);
 const PAUSE_DOUBLED_MAX: u32 = 3;
 /// Maximum time before an unanswered request is repeated.
-pub const PAUSE_MAX: Duration = Duration::from_millis(1_500);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_millis(1_500);
 
 /// How much of a slot should have arrived by now.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]

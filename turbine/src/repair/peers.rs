@@ -14,14 +14,14 @@ use sundog_types::{
 };
 
 /// Peers that may be asked: more than any cluster has validators. Full: those with the least stake are left out.
-pub const PEERS_MAX: usize = 8_192;
+pub(crate) const PEERS_MAX: usize = 8_192;
 /// A peer whose answers take no longer than this, on average, is fast.
-pub const FAST: Duration = Duration::from_millis(100);
+pub(crate) const FAST: Duration = Duration::from_millis(100);
 /// A peer counts as silent after this many requests in a row without an answer in time.
-pub const SILENT: u32 = 16;
+pub(crate) const SILENT: u32 = 16;
 /// Of a thousand requests, how many a fast peer must answer in time. Otherwise a nearby peer could attract most
 /// requests and ignore them.
-pub const RELIABLE: u32 = 500;
+pub(crate) const RELIABLE: u32 = 500;
 /// How long after its last request a peer's ping is still answered.
 const ASKED_LIFE: Duration = Duration::from_secs(10);
 /// Minimum time between two pongs to a peer.
@@ -34,7 +34,7 @@ const SMOOTHING: u32 = 8;
 const REDRAWS: usize = 4;
 /// Peers known to hold another version of a slot than the chosen one, for all slots together. Full: the entry for the
 /// slot farthest from the root is forgotten, and that peer may be asked again.
-pub const MISMATCHED_MAX: usize = 2_048;
+pub(crate) const MISMATCHED_MAX: usize = 2_048;
 /// How long such a peer is not asked for the slot. It may be about to switch to the chosen version, too.
 const MISMATCH_LASTS: Duration = Duration::from_secs(2);
 /// One in this many requests for an announced slot goes to any peer: announcements may be lies, and peers that announce
@@ -58,7 +58,7 @@ const SHARES: [u32; 4] = [24, 4, 4, 1];
 
 /// A peer that repair may ask, and its record of answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RepairPeer {
+pub(crate) struct RepairPeer {
     pub identity: Pubkey,
     /// Its `serve_repair` address.
     pub address: SocketAddr,

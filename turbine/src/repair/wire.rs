@@ -11,13 +11,13 @@ use sundog_types::{
 };
 
 /// Length of a ping that comes in place of a shred. The length tells the two apart.
-pub const PING_RESPONSE_BYTES: usize = 132;
+pub(crate) const PING_RESPONSE_BYTES: usize = 132;
 /// A server ignores datagrams shorter than this.
-pub const REQUEST_BYTES_MIN: usize = 128;
+pub(crate) const REQUEST_BYTES_MIN: usize = 128;
 /// How far a request's timestamp may be from the server's clock, in milliseconds.
-pub const TIMESTAMP_SLACK_MS: u64 = 10 * 60 * 1_000;
+pub(crate) const TIMESTAMP_SLACK_MS: u64 = 10 * 60 * 1_000;
 /// The most slots in the answer to one orphan request.
-pub const ORPHAN_ANSWERS: u8 = 11;
+pub(crate) const ORPHAN_ANSWERS: u8 = 11;
 /// The most slots in one answer about ancestor hashes.
 pub const ANCESTORS_MAX: usize = 30;
 
@@ -33,7 +33,7 @@ pub enum Ask {
     Window { slot: Slot, index: u64 },
     /// The data shred with the highest index held, if that is at least `index`.
     Highest { slot: Slot, index: u64 },
-    /// The highest data shreds of the slot and of its ancestors, up to [`ORPHAN_ANSWERS`].
+    /// The highest data shreds of the slot and of its ancestors, up to `ORPHAN_ANSWERS`.
     Orphan { slot: Slot },
     /// Bank hashes of the slot and its ancestors.
     AncestorHashes { slot: Slot },

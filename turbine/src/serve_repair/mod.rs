@@ -27,22 +27,22 @@ use sundog_types::{
 };
 
 /// Bytes served in a second, as in Agave: about 10,000 shreds. Requests beyond that are dropped.
-pub const SERVED_BYTES_PER_SECOND: u32 = 12_000_000;
+pub(crate) const SERVED_BYTES_PER_SECOND: u32 = 12_000_000;
 /// Bytes served to one peer in a second.
 pub const SERVED_BYTES_EACH: u32 = SERVED_BYTES_PER_SECOND / 4;
 /// Signature checks in a second for requests of verified peers: a fifth of a core. Requests beyond that are
 /// dropped unread.
-pub const CHECKS_PER_SECOND: u32 = 4_000;
+pub(crate) const CHECKS_PER_SECOND: u32 = 4_000;
 /// Signature checks in a second for requests of one verified peer.
-pub const CHECKS_EACH: u32 = CHECKS_PER_SECOND / 2;
+pub(crate) const CHECKS_EACH: u32 = CHECKS_PER_SECOND / 2;
 /// Signature checks in a second for requests from unverified addresses. These get at most a ping.
-pub const STRANGERS_PER_SECOND: u32 = 500;
+pub(crate) const STRANGERS_PER_SECOND: u32 = 500;
 /// Signature checks in a second for one unverified address.
-pub const STRANGERS_EACH: u32 = 20;
+pub(crate) const STRANGERS_EACH: u32 = 20;
 /// The most peers that count as staked. When full, those with the least stake are treated as unstaked.
-pub const STAKED_MAX: usize = crate::repair::peers::PEERS_MAX;
+pub(crate) const STAKED_MAX: usize = crate::repair::peers::PEERS_MAX;
 /// The most ledger reads for one request: each ancestor's metadata, and whether it is rooted.
-pub const READS_MAX: usize = 2 * (ANCESTORS_MAX + 2);
+pub(crate) const READS_MAX: usize = 2 * (ANCESTORS_MAX + 2);
 const _: () = assert!(READS_MAX >= 2 * ORPHAN_ANSWERS as usize, "a shred and a parent for each slot of an ancestry");
 
 /// The most verified addresses: about four times the largest cluster. When full, the oldest is evicted.
@@ -52,7 +52,7 @@ const PING_PAUSE: PingPause = PingPause { first: Duration::from_secs(2), longest
 /// A data shred and its nonce.
 const SHRED_RESPONSE_BYTES: u32 = DATA_SHRED_SIZE as u32 + 4;
 
-/// Reads shreds from the ledger. Calls must be quick: they are made on the protocol's thread, up to [`READS_MAX`] for a
+/// Reads shreds from the ledger. Calls must be quick: they are made on the protocol's thread, up to `READS_MAX` for a
 /// request, within the allowances above.
 pub trait ShredSource: Send + Sync {
     /// The data shred at an index, if held.

@@ -8,11 +8,11 @@
 //! A block's last set is *resigned*: its shreds leave room for a retransmitter's signature, and so carry less data.
 //! [`recover`] is the way back, from any half of a set to the whole.
 
+mod erasure;
 pub(crate) mod padding;
 pub mod recover;
 
 use bytes::BytesMut;
-use recover::Codec;
 use sundog_types::{
     FecSetIndex, Hash, ShredIndex, Slot,
     shred::{
@@ -57,7 +57,6 @@ pub struct Shredder {
     pub(crate) next_data: u32,
     next_code: u32,
     chained_root: Hash,
-    codec: Codec,
 }
 
 impl Shredder {
@@ -70,15 +69,7 @@ impl Shredder {
         let offset = slot.get().checked_sub(parent.get()).and_then(|by| u16::try_from(by).ok());
         let parent_offset =
             offset.filter(|by| *by > 0 || slot == Slot::ZERO).ok_or(ShredderError::Parent { slot, parent })?;
-        Ok(Self {
-            slot,
-            parent_offset,
-            version,
-            next_data: 0,
-            next_code: 0,
-            chained_root: first_chained_root,
-            codec: Codec::new(),
-        })
+        Ok(Self { slot, parent_offset, version, next_data: 0, next_code: 0, chained_root: first_chained_root })
     }
 
     /// Continues in the middle of a slot, at these indexes. Other nodes accept the coding shreds only if the two are
@@ -191,7 +182,7 @@ impl Shredder {
             CodeHeader { num_data: count, num_code: count, position }.write(payload);
             code_shards.push(&mut payload[code_variant.shard_range()]);
         }
-        self.codec.encode(&data_shards, &mut code_shards);
+        erasure::encode(&data_shards, &mut code_shards);
 
         // The Merkle tree covers the coding shreds too, so signing comes last.
         let sizes = [[DATA_SHRED_SIZE; SHREDS_PER_KIND], [CODE_SHRED_SIZE; SHREDS_PER_KIND]];

@@ -3,7 +3,10 @@
 //! A leader fills a set's data shreds in order, so all that follow a short one are empty. A receiver can write those
 //! itself. They count as known shards of the erasure code, and the signed Merkle root shows whether they are right.
 
-use super::recover::{Codec, RecoverError, SetHeader, borrowed, by_leaf, missing_shards, received_shards};
+use super::{
+    erasure,
+    recover::{RecoverError, SetHeader, borrowed, by_leaf, missing_shards, received_shards},
+};
 use sundog_types::{
     ShredIndex,
     shred::{
@@ -81,7 +84,7 @@ fn restore_with(shreds: &[Shred<Signed>], short: &Shred<Signed>, end: u8) -> Res
         return Err(RecoverError::TooFew(shreds.len()));
     }
     let mut lost = missing_shards(&known, 0..short.leaf_index(), shard_range.len());
-    Codec::new().decode(padding.clone().chain(received_shards(&known)), &mut lost);
+    erasure::decode(padding.clone().chain(received_shards(&known)), &mut lost);
 
     let bytes = (lost.len() + padding.len()) * DATA_SHRED_SIZE;
     let parts = set.fill_gaps(&known[..SHREDS_PER_KIND], borrowed(&lost).chain(padding), bytes);

@@ -4,7 +4,7 @@
 //! them, and check the result against the signed Merkle root. Data shreds are leaves 0 to 31, and coding shreds 32 to
 //! 63.
 
-use crate::kernel::erasure::Kernel;
+use super::erasure::{self, OwnedShard, Shard};
 use bytes::BytesMut;
 use std::ops::Range;
 use sundog_types::{
@@ -37,18 +37,8 @@ pub enum RecoverError {
     NotOfTree(#[source] SealError),
 }
 
-/// Up to this many coding shards are computed one by one. Computing all at once costs as much as five.
-const ONE_BY_ONE_MAX: usize = 4;
-
-/// The Reed-Solomon code for 32 data and 32 coding shards.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Codec(pub(crate) Kernel);
-
 /// A leaf of a set's Merkle tree, with its shred if we have it.
 type Leaf<'a> = Option<&'a Shred<Signed>>;
-/// A shard, with the number of its leaf.
-type Shard<'a> = (usize, &'a [u8]);
-type OwnedShard = (usize, Vec<u8>);
 
 /// What the shreds of a set have in common.
 pub(crate) struct SetHeader {
@@ -62,73 +52,27 @@ pub(crate) struct SetHeader {
     retransmitter: Vec<u8>,
 }
 
-impl Codec {
-    /// Sets up the code with the fastest kernel that this machine supports.
-    #[must_use]
-    pub fn new() -> Self {
-        Self::default()
+/// Recovers all missing shreds of a set, data first. It needs 32 different shreds with the same Merkle root, at
+/// least one of which is a coding shred.
+///
+/// # Errors
+/// See [`RecoverError`].
+pub fn recover(shreds: &[Shred<Signed>]) -> Result<Vec<Shred<Signed>>, RecoverError> {
+    let known = by_leaf(shreds)?;
+    let count = known.iter().flatten().count();
+    if count < SHREDS_PER_KIND {
+        return Err(RecoverError::TooFew(count));
     }
 
-    /// Computes the parity of 32 data shards into 32 coding shards of the same length.
-    ///
-    /// # Panics
-    /// Unless there are 32 data and 32 coding shards, all of one length.
-    pub fn encode(&self, data: &[&[u8]], code: &mut [&mut [u8]]) {
-        self.0.encode(data, code);
-    }
+    let code = shreds.iter().find(|shred| shred.kind() == Kind::Code).ok_or(RecoverError::NoCode)?;
+    let set = SetHeader::new(shreds, code.index().get() - u32::from(code.position()))?;
+    let shard_size = set.header.variant.shard_range().len();
 
-    /// Recovers all missing shreds of a set, data first. It needs 32 different shreds with the same Merkle root, at
-    /// least one of which is a coding shred.
-    ///
-    /// # Errors
-    /// See [`RecoverError`].
-    pub fn recover(&self, shreds: &[Shred<Signed>]) -> Result<Vec<Shred<Signed>>, RecoverError> {
-        let known = by_leaf(shreds)?;
-        let count = known.iter().flatten().count();
-        if count < SHREDS_PER_KIND {
-            return Err(RecoverError::TooFew(count));
-        }
+    let mut shards = missing_shards(&known, 0..SHREDS_PER_SET, shard_size);
+    erasure::decode(received_shards(&known), &mut shards);
 
-        let code = shreds.iter().find(|shred| shred.kind() == Kind::Code).ok_or(RecoverError::NoCode)?;
-        let set = SetHeader::new(shreds, code.index().get() - u32::from(code.position()))?;
-        let shard_size = set.header.variant.shard_range().len();
-
-        // Data comes first, because coding shards are cheaper to compute from complete data than to decode.
-        let mut shards = missing_shards(&known, 0..SHREDS_PER_KIND, shard_size);
-        self.decode(received_shards(&known), &mut shards);
-
-        let mut code_shards = missing_shards(&known, SHREDS_PER_KIND..SHREDS_PER_SET, shard_size);
-        let data = received_shards(&known[..SHREDS_PER_KIND]).chain(borrowed(&shards));
-        self.compute_coding_shards(data.collect(), &mut code_shards, shard_size);
-        shards.append(&mut code_shards);
-
-        let parts = set.fill_gaps(&known, borrowed(&shards), shards.len() * CODE_SHRED_SIZE);
-        seal::adopt(parts, &set.verified).map_err(RecoverError::NotOfTree)
-    }
-
-    /// Fills in `missing` from the first 32 of the `known` shards.
-    pub(super) fn decode<'a>(&self, known: impl Iterator<Item = Shard<'a>>, missing: &mut [OwnedShard]) {
-        if !missing.is_empty() {
-            let known: Vec<_> = known.take(SHREDS_PER_KIND).collect();
-            let mut missing: Vec<_> = missing.iter_mut().map(|(leaf, shard)| (*leaf, &mut shard[..])).collect();
-            self.0.restore(&known, &mut missing);
-        }
-    }
-
-    /// Fills in `missing` from all 32 data shards.
-    fn compute_coding_shards(&self, mut data: Vec<Shard<'_>>, missing: &mut [OwnedShard], shard_size: usize) {
-        data.sort_unstable_by_key(|(leaf, _)| *leaf);
-        if missing.len() <= ONE_BY_ONE_MAX {
-            return self.decode(data.into_iter(), missing);
-        }
-
-        let data: Vec<_> = data.iter().map(|(_, shard)| *shard).collect();
-        let mut all = vec![vec![0; shard_size]; SHREDS_PER_KIND];
-        self.encode(&data, &mut all.iter_mut().map(Vec::as_mut_slice).collect::<Vec<_>>());
-        for (leaf, shard) in missing {
-            *shard = std::mem::take(&mut all[*leaf - SHREDS_PER_KIND]);
-        }
-    }
+    let parts = set.fill_gaps(&known, borrowed(&shards), shards.len() * CODE_SHRED_SIZE);
+    seal::adopt(parts, &set.verified).map_err(RecoverError::NotOfTree)
 }
 
 /// Arranges the shreds of a set by leaf.
@@ -255,13 +199,13 @@ mod tests {
 
     #[test]
     fn any_32_of_64_bring_back_the_others() {
-        let (set, codec) = (set(9), Codec::new());
+        let set = set(9);
         let mut rng = ChaCha8Rng::seed_from_u64(1);
         let mut places = (0..SHREDS_PER_SET).collect::<Vec<_>>();
         for round in 0..500 {
             places.shuffle(&mut rng);
             let given = places[..32].iter().map(|leaf| set[*leaf].clone()).collect::<Vec<_>>();
-            let recovered = codec.recover(&given).unwrap_or_else(|e| panic!("round {round}: {e}"));
+            let recovered = recover(&given).unwrap_or_else(|e| panic!("round {round}: {e}"));
             assert_eq!(recovered.len(), 32);
             for shred in recovered {
                 assert!(!places[..32].contains(&shred.leaf_index()));
@@ -272,32 +216,32 @@ mod tests {
 
     #[test]
     fn fewer_than_32_different_shreds_bring_back_nothing() {
-        let (set, codec) = (set(9), Codec::new());
+        let set = set(9);
         let mut rng = ChaCha8Rng::seed_from_u64(2);
         let mut places = (0..SHREDS_PER_SET).collect::<Vec<_>>();
         for count in 0..32 {
             places.shuffle(&mut rng);
             let mut given = places[..count].iter().map(|p| set[*p].clone()).collect::<Vec<_>>();
             given.extend(given.clone());
-            assert_eq!(codec.recover(&given).err(), Some(RecoverError::TooFew(count)));
+            assert_eq!(recover(&given).err(), Some(RecoverError::TooFew(count)));
         }
     }
 
     #[test]
     fn a_whole_set_needs_nothing_back() {
-        assert_eq!(Codec::new().recover(&set(9)).map(|shreds| shreds.len()), Ok(0));
+        assert_eq!(recover(&set(9)).map(|shreds| shreds.len()), Ok(0));
     }
 
     #[test]
     fn data_alone_does_not_tell_the_code_indexes() {
-        assert_eq!(Codec::new().recover(&set(9)[..32]).err(), Some(RecoverError::NoCode));
+        assert_eq!(recover(&set(9)[..32]).err(), Some(RecoverError::NoCode));
     }
 
     #[test]
     fn two_versions_of_a_set_are_not_mixed() {
         let mut given = set(9);
         given.splice(40.., set(8).split_off(40));
-        let refused = Codec::new().recover(&given[10..50]).err();
+        let refused = recover(&given[10..50]).err();
         assert!(matches!(refused, Some(RecoverError::Mixed(Kind::Code, _))), "{refused:?}");
     }
 
@@ -313,7 +257,7 @@ mod tests {
         };
         let payloads = set(9).into_iter().enumerate().map(noise).collect();
         let lie = seal::sign(payloads, &leader()).expect("a whole set");
-        let refused = Codec::new().recover(&lie[1..40]).err();
+        let refused = recover(&lie[1..40]).err();
         assert!(matches!(refused, Some(RecoverError::NotOfTree(_))), "{refused:?}");
     }
 
@@ -321,7 +265,7 @@ mod tests {
     fn recovered_shreds_verify_like_those_of_the_leader() {
         use sundog_types::{shred::signature_holds, sign::Sign as _};
         let given = set(9).split_off(32);
-        for shred in Codec::new().recover(&given).expect("32 of 64") {
+        for shred in recover(&given).expect("32 of 64") {
             let again = Shred::raw(shred.into_payload()).parse().expect("parses");
             again.verify(&leader().identity(), signature_holds).expect("is signed");
         }

@@ -22,13 +22,13 @@ use sundog_types::{
 
 /// The most checks of leaders' signatures in flight. They take 50 ms of one core, which is therefore the longest that a
 /// flood can delay an honest shred.
-pub const CHECKS_MAX: usize = 1_024;
+pub(crate) const CHECKS_MAX: usize = 1_024;
 /// The most FEC sets with cached Merkle roots: about 20 MB. When full, the set in the highest slot is evicted.
-pub const VERIFIED_MAX: usize = 65_536;
+pub(crate) const VERIFIED_MAX: usize = 65_536;
 /// The most shreds that wait for a check of their retransmitter's signature. Only a block's last FEC set needs one.
-pub const RELAY_WAITING_MAX: usize = 1_024;
+pub(crate) const RELAY_WAITING_MAX: usize = 1_024;
 /// The most cached retransmitter signatures: about 3 MB, at up to 64 per block. When full, the highest slot is evicted.
-pub const RELAYS_MAX: usize = 16_384;
+pub(crate) const RELAYS_MAX: usize = 16_384;
 
 /// The most signatures that we accept for one FEC set: two roots prove equivocation, and one may be signed twice.
 const SIGNATURES_PER_SET_MAX: usize = 3;

@@ -5,11 +5,10 @@ use crate::{config::Versions, ports::EpochInfo};
 use bytes::Bytes;
 use sundog_types::{
     Hash, Pubkey, Slot,
-    kernel::ed25519::Check,
     shred::{
         DropReason, Kind, Parsed, SHREDS_PER_KIND, Shred, Signed, hash_roots, signature_holds, variant::PROOF_ENTRIES,
     },
-    sign::Verifier,
+    sign::{Check, Verifier},
 };
 use thiserror::Error;
 
@@ -184,7 +183,7 @@ fn first_signed(shreds: &[Shred<Parsed>], leader: &Pubkey) -> Vec<bool> {
     let rooted = firsts.iter().map(|(root, signature)| (root.as_ref().map_or(&[][..], Hash::as_ref), signature));
     // A shred without a root gives an empty message, which no leader ever signs. `verify` also refuses such a shred.
     let checks: Vec<_> = rooted.map(|(message, signature)| Check { signer: leader, message, signature }).collect();
-    Verifier::without_memory().holds_all(&checks)
+    Verifier::of_keys().holds_all(&checks)
 }
 
 /// Parses the shreds of a block. They must be data shreds from index 0 to the last, without a gap, in aligned sets of

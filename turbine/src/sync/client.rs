@@ -27,6 +27,9 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 const STRANDED_PROBE_INTERVAL: Duration = Duration::from_secs(60);
 /// The stall timeout when nothing is in flight. Replay should yield the next leader schedule at once.
 const DRAINED_TIMEOUT: Duration = Duration::from_secs(2);
+/// Repair takes over while replay has waited this long for a download. TCP crawls on a long link that loses packets, and
+/// repair does not.
+const STARVED_AFTER: Duration = Duration::from_secs(3);
 /// Probes after an interrupted sync. The peers that were ahead may be banned for a while.
 const RESUME_PROBES: u32 = 30;
 /// Roots trail the tip, so we count as caught up within this many times [`SyncConfig::behind_slots`] of it.
@@ -68,6 +71,7 @@ struct Catchup {
     meter: Meter,
     /// When a block was last released or replayed.
     last_progress: Now,
+    last_release: Now,
     next_release: Option<Now>,
     /// The last [`Effect::RepairFrom`].
     repair_from: Slot,
@@ -180,8 +184,14 @@ impl Client {
 
         let meter = Meter::new(cx.now, cx.chain.applied);
         let repair_from = self.repair_from(target, &cx.chain);
-        self.catchup =
-            Catchup { meter, last_progress: cx.now, next_release: None, repair_from, highest_target: target };
+        self.catchup = Catchup {
+            meter,
+            last_progress: cx.now,
+            last_release: cx.now,
+            next_release: None,
+            repair_from,
+            highest_target: target,
+        };
         cx.effects.push(Effect::RepairFrom(repair_from));
     }
 
@@ -209,8 +219,9 @@ impl Client {
         self.catchup.next_release = released.may_have_more.then(|| cx.now.after(RELEASE_INTERVAL));
         if released.made_progress {
             self.catchup.last_progress = cx.now;
+            self.catchup.last_release = cx.now;
         }
-        self.report_progress(cx, target);
+        self.report_progress(cx, target, downloader);
 
         if cx.now.reached(self.stall_deadline(&cx.chain, downloader)) {
             self.catchup.last_progress = cx.now;
@@ -218,10 +229,12 @@ impl Client {
         }
     }
 
-    fn report_progress(&mut self, cx: &mut Context, target: Slot) {
+    fn report_progress(&mut self, cx: &mut Context, target: Slot, downloader: &Downloader) {
         self.catchup.highest_target = self.catchup.highest_target.max(target);
 
-        let repair_from = self.repair_from(target, &cx.chain);
+        let is_replay_idle = cx.chain.applied >= downloader.ranges().tip.slot;
+        let is_starved = is_replay_idle && cx.now.since(self.catchup.last_release) >= STARVED_AFTER;
+        let repair_from = if is_starved { Slot::ZERO } else { self.repair_from(target, &cx.chain) };
         if self.catchup.repair_from != repair_from {
             self.catchup.repair_from = repair_from;
             cx.effects.push(Effect::RepairFrom(repair_from));

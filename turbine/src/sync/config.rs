@@ -5,7 +5,8 @@ use std::time::Duration;
 use sundog_types::Hash;
 use thiserror::Error;
 
-pub use super::wire::{PEERS_MAX, RANGE_SLOTS_MAX};
+pub use super::wire::PEERS_MAX;
+pub(crate) use super::wire::RANGE_SLOTS_MAX;
 
 /// Bytes of blocks in one frame: the shred that reaches this is the frame's last.
 pub const FRAME_BYTES_AIM: usize = 4_000_000;

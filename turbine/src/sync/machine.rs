@@ -12,10 +12,8 @@ use sundog_types::{Effects, Machine, Now, Pubkey};
 const TIMEOUT_MIN: Duration = Duration::from_millis(1);
 
 /// Serves finalized blocks to other nodes, and downloads them when this node is far behind.
-///
-/// Import it as [`BulkSync`](super::BulkSync), which does not shadow Rust's marker trait.
 #[derive(Debug)]
-pub struct Sync {
+pub struct BulkSync {
     cx: Context,
     net: Connections,
     server: Server,
@@ -24,7 +22,7 @@ pub struct Sync {
     deadline: Option<Now>,
 }
 
-impl Sync {
+impl BulkSync {
     /// A node without known peers, epochs or chain. `seed` feeds the choice of peers.
     #[must_use]
     pub fn new(config: SyncConfig, me: Pubkey, seed: [u8; 32]) -> Self {
@@ -179,7 +177,7 @@ impl Sync {
     }
 }
 
-impl Machine for Sync {
+impl Machine for BulkSync {
     type Input = Input;
     type Effect = Effect;
 
@@ -217,7 +215,7 @@ mod tests {
     #[test]
     fn new_epochs_do_not_start_the_timer() {
         let config = SyncConfig::new(Hash::default(), 7, Role::Voting);
-        let mut sync = Sync::new(config, Pubkey::default(), [0; 32]);
+        let mut sync = BulkSync::new(config, Pubkey::default(), [0; 32]);
         let now = Now { mono_us: 0, unix_ms: 0 };
         let stakes = Arc::new(EpochStakes::default());
         for number in 0..SCHEDULES_MAX as u64 + 5 {

@@ -55,39 +55,34 @@
 //!   size, and a frame. No memory is ever allocated for a length that a peer merely claims.
 //! - Without links, wanted blocks or a reason to look for peers, no timer is set: an idle node sleeps.
 
-pub mod check;
+pub(crate) mod check;
 mod client;
 pub mod config;
 mod connections;
 mod context;
 mod downloader;
 mod links;
-pub mod machine;
-pub mod metrics;
+pub(crate) mod machine;
+pub(crate) mod metrics;
 mod peers;
 pub mod ports;
-pub mod progress;
+pub(crate) mod progress;
 mod ranges;
-pub mod refusal;
+pub(crate) mod refusal;
 mod requests;
 mod server;
 mod verifier;
 mod wanted;
 pub mod wire;
 
-pub use check::{CheckedBlock, Fault, RangeCheck, RangeChecked};
-pub use config::{FRAME_BYTES_AIM, PEERS_MAX, RANGE_SLOTS_MAX, SyncConfig, SyncConfigError};
-#[doc(inline)]
-pub use machine::Sync as BulkSync;
+pub use check::{Fault, RangeCheck};
+pub use config::{FRAME_BYTES_AIM, PEERS_MAX, SyncConfig, SyncConfigError};
+pub use machine::BulkSync;
 pub use metrics::Metrics;
 pub use peers::MARKS_MAX;
 pub use ports::{ChainState, Effect, Input, LinkId, Load, LoadWhat, Loaded};
 pub use progress::Progress;
-pub use ranges::DONE_MAX;
 pub use refusal::Refusal;
 pub use server::{LOADS_MAX, OPEN_PER_LINK};
 pub use wanted::WANTED_MAX;
-pub use wire::{Held, Hello, Message, PROTOCOL, PeerEntry, Role, StoredBlock, WireError};
-
-#[doc(hidden)]
-pub use {crate::compat::sync::effect, machine::Sync};
+pub use wire::{Held, Hello, Message, PROTOCOL, PeerEntry, Role, StoredBlock};

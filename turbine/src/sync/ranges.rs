@@ -13,7 +13,7 @@ use sundog_types::{Hash, Pubkey, Slot};
 
 /// Released spans for which it is remembered who served them: 12,800 slots, far more than lie between the root and what
 /// is being executed. Full: the oldest span is accepted as correct.
-pub const DONE_MAX: usize = 128;
+pub(crate) const DONE_MAX: usize = 128;
 
 /// A block by slot and id. Without an id, any block in the slot matches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

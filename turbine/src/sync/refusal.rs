@@ -40,25 +40,25 @@ sundog_types::reasons! {
 impl Refusal {
     /// The reason at this position in the list.
     #[must_use]
-    pub fn from_tag(tag: u32) -> Option<Self> {
+    pub(crate) fn from_tag(tag: u32) -> Option<Self> {
         Self::ALL.get(usize::try_from(tag).ok()?).copied()
     }
 
     /// Its position in the list.
     #[must_use]
-    pub const fn tag(self) -> u32 {
+    pub(crate) const fn tag(self) -> u32 {
         self as u32
     }
 
     /// Whether the two nodes can never work together with their current configuration.
     #[must_use]
-    pub const fn is_final(self) -> bool {
+    pub(crate) const fn is_final(self) -> bool {
         matches!(self, Self::OtherProtocol | Self::OtherGenesis | Self::OtherShredVersion)
     }
 
     /// Whether it only means that the other side has no room, not that anybody did something wrong.
     #[must_use]
-    pub const fn is_lack_of_room(self) -> bool {
+    pub(crate) const fn is_lack_of_room(self) -> bool {
         matches!(self, Self::TooManyConnections | Self::LinksFull | Self::Busy)
     }
 }

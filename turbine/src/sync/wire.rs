@@ -20,11 +20,11 @@ use thiserror::Error;
 /// The version of this protocol. Nodes with different versions refuse each other.
 pub const PROTOCOL: u16 = 1;
 /// The most slots in one request.
-pub const RANGE_SLOTS_MAX: u64 = 100;
+pub(crate) const RANGE_SLOTS_MAX: u64 = 100;
 /// The most peers that one message names.
 pub const PEERS_MAX: usize = 64;
 /// The most bytes of text that go with a refusal.
-pub const DETAIL_BYTES_MAX: usize = 256;
+pub(crate) const DETAIL_BYTES_MAX: usize = 256;
 
 /// A node's role in its cluster. Only for people: the node decides nothing by it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -83,7 +83,7 @@ pub struct StoredBlock {
 pub enum Message {
     /// The greeting: the first message from each side.
     Hello(Hello),
-    /// The last message on a link, with an explanation for the log of at most [`DETAIL_BYTES_MAX`] bytes.
+    /// The last message on a link, with an explanation for the log of at most `DETAIL_BYTES_MAX` bytes.
     Refuse {
         why: Refusal,
         #[serde(serialize_with = "put_detail")]

@@ -14,7 +14,7 @@ use sundog_types::{
 
 /// The most memory for all records: enough for 300 full slots, or 16,000 small ones. When full, higher slots lose their
 /// records. If there is none, the new shred is only counted.
-pub const ARRIVALS_BYTES_MAX: usize = 16 << 20;
+pub(crate) const ARRIVALS_BYTES_MAX: usize = 16 << 20;
 /// The most bytes of an encoded arrival: its time, index, tag, layer and sender.
 const ENTRY_BYTES: usize = 5 + 3 + 1 + 1 + 2;
 /// Each sender is stored in two tables.

@@ -21,7 +21,7 @@ use sundog_types::{
 
 /// The most slots with a choice: enough for sixteen leaders that equivocate in all their slots. When full, the highest
 /// slot loses its choice, and accepts whichever block arrives.
-pub const CHOICES_MAX: usize = 64;
+pub(crate) const CHOICES_MAX: usize = 64;
 /// The most losing blocks that a slot excludes. When full, the oldest is forgotten, and can only lose again.
 const LOST_MAX: usize = 4;
 /// Estimates the memory of a choice whose chain spans the largest possible block.

@@ -9,7 +9,7 @@ use sundog_types::shred::{Kind, Parsed, Shred, Signed, View, wire::LAST_IN_SLOT}
 use thiserror::Error;
 
 /// The most bytes in a proof: three chunks of gossip.
-pub const PROOF_BYTES_MAX: usize = 3 * 1_054;
+pub(crate) const PROOF_BYTES_MAX: usize = 3 * 1_054;
 
 /// What two shreds prove.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,14 +13,14 @@
 //! | `choice.rs` | which block of a duplicate slot we want |
 //! | `arrivals.rs`, `timeline.rs` | when and how each shred arrived |
 
-pub mod arrivals;
-pub mod block;
-pub mod choice;
+pub(crate) mod arrivals;
+pub(crate) mod block;
+pub(crate) mod choice;
 mod conflict;
 pub mod duplicate_proof;
 mod eviction;
 mod fec_set;
-pub mod recovery;
+pub(crate) mod recovery;
 pub mod timeline;
 
 use crate::config::{MARKS_MAX, SETS_MAX, SLOTS_MAX, TurbineConfig};

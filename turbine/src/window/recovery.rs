@@ -1,7 +1,7 @@
 //! Limits how many FEC sets the thread pool recovers at once. The others wait, and the one nearest to the root goes
 //! first.
 
-use crate::{Codec, RecoverError, config::SETS_MAX, set_id::SetId, shredder::padding, small_map::SmallMap};
+use crate::{RecoverError, config::SETS_MAX, recover, set_id::SetId, shredder::padding, small_map::SmallMap};
 use sundog_types::{
     Hash, Slot,
     bounded::{BoundedMap, Evict},
@@ -9,7 +9,7 @@ use sundog_types::{
 };
 
 /// The most recovery jobs in flight: about 7 ms of one core, and 5 MB.
-pub const DECODING_MAX: usize = 64;
+pub(crate) const DECODING_MAX: usize = 64;
 /// Estimates the memory of a job's input and output.
 const JOB_BYTES: usize = 2 * SHREDS_PER_KIND * (CODE_SHRED_SIZE + size_of::<Shred<Signed>>());
 pub(crate) const BYTES_MAX: usize = DECODING_MAX * JOB_BYTES + SETS_MAX * 32;
@@ -32,7 +32,7 @@ impl RecoverJob {
         if self.shreds.len() < SHREDS_PER_KIND {
             return (self.id, padding::restore(&self.shreds));
         }
-        (self.id, Codec::new().recover(&self.shreds))
+        (self.id, recover(&self.shreds))
     }
 }
 

@@ -15,16 +15,13 @@ use sundog_types::{
 
 /// The most arrivals that one timeline lists; others are only counted. Enough for 64 FEC sets with their coding shreds,
 /// the size of blocks on the public network.
-pub const ARRIVALS_MAX: usize = 4_096;
+pub(crate) const ARRIVALS_MAX: usize = 4_096;
 /// The version of the encoding.
 const VERSION: u8 = 1;
 
-// Released signatures fix the name of the definition.
-pub use self::How as ArrivalPath;
-
 /// How a shred reached this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum How {
+pub enum ArrivalPath {
     /// Made by this node as leader.
     Own,
     /// Through Turbine.
@@ -68,7 +65,7 @@ pub struct Timeline {
     pub first_unix_ms: u64,
     /// When all data shreds were here, in milliseconds since the first shred. `None`: not yet.
     pub complete_ms: Option<u32>,
-    /// The first [`ARRIVALS_MAX`] shreds that were accepted.
+    /// The first `ARRIVALS_MAX` shreds that were accepted.
     pub arrivals: Vec<Arrival>,
     /// How many more shreds were accepted.
     pub left_out: u32,
@@ -89,7 +86,7 @@ pub enum TimelineError {
 }
 
 impl Timeline {
-    /// Encodes it for the ledger. Arrivals beyond [`ARRIVALS_MAX`] are only counted.
+    /// Encodes it for the ledger. Arrivals beyond `ARRIVALS_MAX` are only counted.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
         let arrivals = &self.arrivals[..self.arrivals.len().min(ARRIVALS_MAX)];

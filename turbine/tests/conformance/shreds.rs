@@ -3,7 +3,7 @@
 use crate::conformance::vectors::{array, base64, family, file, list, number, signer, text};
 use bytes::Bytes;
 use serde_json::Value;
-use sundog_turbine::{Codec, FecSet, RecoverError, Shredder};
+use sundog_turbine::{FecSet, RecoverError, Shredder, recover};
 use sundog_types::{
     Hash, Pubkey, ShredIndex, Signature, Slot,
     shred::{DropReason, FilterContext, Gate, Gates, Kind, Shred, Signed, View, filter, merkle, signature_holds},
@@ -89,7 +89,7 @@ fn shreds_of_the_reference_parse_verify_and_show_their_fields() {
 
 #[test]
 fn lost_shreds_come_back_byte_for_byte_or_not_at_all() {
-    let (vectors, codec) = (family("shreds.json"), Codec::new());
+    let vectors = family("shreds.json");
     for attempt in list(&vectors, "recovery") {
         let what = text(attempt, "what");
         let sets = shred_case(case_named(&vectors, &attempt["case"]));
@@ -98,7 +98,7 @@ fn lost_shreds_come_back_byte_for_byte_or_not_at_all() {
         let all = set.data.iter().chain(&set.code).collect::<Vec<_>>();
         let present = crate::conformance::vectors::indexes(&attempt["present_erasure_shards"]);
         let given = present.iter().map(|place| all[*place].clone()).collect::<Vec<_>>();
-        let result = codec.recover(&given);
+        let result = recover(&given);
         let Some(expected) = attempt["result"]["recovered"].as_array() else {
             let refused = matches!(result, Err(RecoverError::TooFew(31) | RecoverError::NoCode));
             assert!(refused, "{what}: {result:?}");

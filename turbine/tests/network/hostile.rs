@@ -14,7 +14,7 @@ use sundog_types::{
 };
 
 /// A block of `sets` FEC sets of the slot's leader, full of `fill`.
-pub fn block(world: &World, slot: Slot, parent: Slot, (sets, fill): (usize, u8)) -> Vec<FecSet> {
+pub(crate) fn block(world: &World, slot: Slot, parent: Slot, (sets, fill): (usize, u8)) -> Vec<FecSet> {
     let mut shredder = Shredder::new(slot, parent, crate::network::SHRED_VERSION, Hash::default()).unwrap();
     let signer = Arc::clone(&world.nodes[world.leader(slot)].identity);
     let batch = |number| shredder.shred(&[fill; 500], number as u8, number + 1 == sets, &*signer).unwrap();
@@ -370,4 +370,19 @@ fn rules_that_do_not_hold_yet_are_not_applied() {
     give(&mut world, &set.data);
     assert_eq!(dropped(&world, 1, DropReason::BadRetransmitter), 0);
     assert!(world.nodes[1].complete.contains_key(&slot));
+}
+
+#[test]
+fn a_resigned_shred_that_its_leader_has_sent_needs_no_parents_signature() {
+    let mut world = World::new(72, &FOUR, config());
+    let slot = world.slot_of(0, 10);
+    world.tip(slot);
+    let set = block(&world, slot, slot.previous().unwrap(), (1, 1)).swap_remove(0);
+    for (sender, is_complete) in [(2, false), (0, true)] {
+        let from = sundog_turbine::Sender::Peer(world.nodes[sender].key());
+        for shred in &set.data {
+            world.input(1, Input::Shred { bytes: shred.payload().clone(), from });
+        }
+        assert_eq!(world.nodes[1].complete.contains_key(&slot), is_complete, "from node {sender}");
+    }
 }

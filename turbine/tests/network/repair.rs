@@ -5,8 +5,9 @@ use bytes::Bytes;
 use std::time::Duration;
 use sundog_turbine::{
     DropReason, Effect, Input, Shredder, Turbine, TurbineConfig,
+    config::REPAIR_BUDGET,
+    repair::TICK,
     repair::wire::{Ask, Packet, encode_shred_response},
-    repair::{BUDGET, TICK},
 };
 use sundog_types::{Hash, Machine as _, Now, Slot};
 
@@ -158,8 +159,8 @@ fn a_tick_keeps_to_its_budget_and_no_slot_gets_it_all() {
     let asks = tick(&mut world, now);
     let of =
         |slot: &Slot| asks.iter().filter(|(_, ask)| ask.slot() == *slot && !matches!(ask, Ask::Orphan { .. })).count();
-    assert_eq!(asks.len(), BUDGET);
-    assert!(slots.iter().all(|slot| of(slot) >= BUDGET / 8), "each its share");
+    assert_eq!(asks.len(), REPAIR_BUDGET);
+    assert!(slots.iter().all(|slot| of(slot) >= REPAIR_BUDGET / 8), "each its share");
     assert!(of(&slots[0]) > of(&slots[4]), "what is left goes to the slot nearest the root");
     assert!(asks.iter().filter(|(_, ask)| matches!(ask, Ask::Orphan { .. })).count() <= 8);
     assert_eq!(world.nodes[NODE].turbine.metrics().repair_over_budget, 1);

@@ -24,23 +24,23 @@ use sundog_types::{
     stakes::{EpochStakes, VoteStake},
 };
 
-pub const SHRED_VERSION: u16 = 7;
-pub const SLOTS_PER_EPOCH: u64 = 8_192;
+pub(crate) const SHRED_VERSION: u16 = 7;
+pub(crate) const SLOTS_PER_EPOCH: u64 = 8_192;
 /// Whoever sends a shred by UDP.
-pub const SOMEBODY: Sender = Sender::Address(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9));
+pub(crate) const SOMEBODY: Sender = Sender::Address(SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 9));
 const LATENCY_US: u64 = 5_000;
 
 /// Data shreds by slot and index, and what it says of ancestors.
 #[derive(Default)]
-pub struct Shelf(Mutex<BTreeMap<(Slot, ShredIndex), Bytes>>, Mutex<Vec<(Slot, Hash)>>);
+pub(crate) struct Shelf(Mutex<BTreeMap<(Slot, ShredIndex), Bytes>>, Mutex<Vec<(Slot, Hash)>>);
 
 impl Shelf {
     /// From now on it says this of the slot that comes first in it.
-    pub fn settle(&self, hashes: Vec<(Slot, Hash)>) {
+    pub(crate) fn settle(&self, hashes: Vec<(Slot, Hash)>) {
         *self.1.lock().unwrap() = hashes;
     }
 
-    pub fn of_slot(&self, slot: Slot) -> Vec<Bytes> {
+    pub(crate) fn of_slot(&self, slot: Slot) -> Vec<Bytes> {
         let shelf = self.0.lock().unwrap();
         shelf.range((slot, ShredIndex::ZERO)..(slot.next(), ShredIndex::ZERO)).map(|(_, shred)| shred.clone()).collect()
     }
@@ -65,7 +65,7 @@ impl ShredSource for Shelf {
 }
 
 /// One node and what came out of its machine.
-pub struct Node {
+pub(crate) struct Node {
     pub turbine: Turbine,
     pub identity: Arc<Identity>,
     pub shelf: Arc<Shelf>,
@@ -84,14 +84,14 @@ pub struct Node {
 }
 
 impl Node {
-    pub fn key(&self) -> Pubkey {
+    pub(crate) fn key(&self) -> Pubkey {
         self.identity.identity()
     }
 }
 
 /// What the network does to a datagram.
 #[derive(Clone, Copy, Default)]
-pub struct Weather {
+pub(crate) struct Weather {
     /// Shreds lost, in percent.
     pub shreds_lost: u32,
     /// Repair datagrams lost, in percent.
@@ -100,7 +100,7 @@ pub struct Weather {
     pub hidden: Option<Slot>,
 }
 
-pub struct World {
+pub(crate) struct World {
     pub nodes: Vec<Node>,
     pub now: Now,
     pub weather: Weather,
@@ -115,7 +115,7 @@ pub struct World {
     gates: Gates,
 }
 
-pub fn keypair(number: u8) -> Arc<Identity> {
+pub(crate) fn keypair(number: u8) -> Arc<Identity> {
     Arc::new(Identity::new(Keypair::new_from_array([number + 1; 32])))
 }
 
@@ -134,7 +134,7 @@ fn node_at(address: SocketAddr) -> usize {
 
 impl World {
     /// Nodes with these stakes.
-    pub fn new(seed: u8, stakes: &[u64], config: TurbineConfig) -> Self {
+    pub(crate) fn new(seed: u8, stakes: &[u64], config: TurbineConfig) -> Self {
         let mut by_vote_account = BTreeMap::new();
         for (number, stake) in stakes.iter().enumerate() {
             let node = keypair(number as u8).identity();
@@ -188,7 +188,7 @@ impl World {
     }
 
     /// Replaces a node's machine by a new one over the same ledger.
-    pub fn restart(&mut self, number: usize, config: TurbineConfig) {
+    pub(crate) fn restart(&mut self, number: usize, config: TurbineConfig) {
         let shelf = Arc::clone(&self.nodes[number].shelf);
         let signer = Arc::clone(&self.nodes[number].identity) as Arc<dyn Sign>;
         let node = &mut self.nodes[number];
@@ -213,7 +213,7 @@ impl World {
     }
 
     /// The registry, as all nodes see it.
-    pub fn peers(&self) -> Vec<Peer> {
+    pub(crate) fn peers(&self) -> Vec<Peer> {
         let peer = |(number, node): (usize, &Node)| Peer {
             identity: node.key(),
             addresses: addresses(number),
@@ -228,25 +228,25 @@ impl World {
     }
 
     /// Changes the rules for all nodes.
-    pub fn set_gates(&mut self, gates: Gates) {
+    pub(crate) fn set_gates(&mut self, gates: Gates) {
         self.gates = gates;
         for number in 0..self.nodes.len() {
             self.introduce(number);
         }
     }
 
-    pub fn leader(&self, slot: Slot) -> usize {
+    pub(crate) fn leader(&self, slot: Slot) -> usize {
         let leader = self.schedule.leader_at(slot.get());
         self.nodes.iter().position(|node| node.key() == leader).unwrap()
     }
 
     /// The first slot after `after` that the node leads.
-    pub fn slot_of(&self, number: usize, after: u64) -> Slot {
+    pub(crate) fn slot_of(&self, number: usize, after: u64) -> Slot {
         (after + 1..).map(Slot::new).find(|slot| self.leader(*slot) == number).unwrap()
     }
 
     /// A block of `batches` random batches, as FEC sets.
-    pub fn block(&mut self, slot: Slot, parent: Slot, batches: usize) -> Vec<FecSet> {
+    pub(crate) fn block(&mut self, slot: Slot, parent: Slot, batches: usize) -> Vec<FecSet> {
         let mut shredder = Shredder::new(slot, parent, SHRED_VERSION, self.last_root).unwrap();
         let signer = Arc::clone(&self.nodes[self.leader(slot)].identity);
         let mut sets = Vec::new();
@@ -260,7 +260,7 @@ impl World {
     }
 
     /// The slot's leader makes and sends a block.
-    pub fn lead(&mut self, slot: Slot, parent: Slot, batches: usize) {
+    pub(crate) fn lead(&mut self, slot: Slot, parent: Slot, batches: usize) {
         let sets = self.block(slot, parent, batches);
         let leader = self.leader(slot);
         for set in sets {
@@ -268,13 +268,13 @@ impl World {
         }
     }
 
-    pub fn tip(&mut self, slot: Slot) {
+    pub(crate) fn tip(&mut self, slot: Slot) {
         for number in 0..self.nodes.len() {
             self.input(number, Input::Tip(slot));
         }
     }
 
-    pub fn input(&mut self, number: usize, input: Input) {
+    pub(crate) fn input(&mut self, number: usize, input: Input) {
         let mut out = Vec::new();
         self.nodes[number].turbine.handle(self.now, input, &mut out);
         self.nodes[number].turbine.check_invariants();
@@ -310,7 +310,7 @@ impl World {
                 Effect::Timeline { timeline, .. } => node.timelines.push(*timeline),
                 Effect::Send { addresses, shred, kind, .. } => {
                     let from = Sender::Peer(node.key());
-                    if kind != SendKind::Broadcast {
+                    if !matches!(kind, SendKind::Broadcast | SendKind::NextLeader) {
                         *node.retransmitted.entry(shred.clone()).or_default() += 1;
                     }
                     let slot = u64::from_le_bytes(shred[65..73].try_into().unwrap());
@@ -359,7 +359,7 @@ impl World {
     }
 
     /// Lets time pass.
-    pub fn run(&mut self, time: Duration) {
+    pub(crate) fn run(&mut self, time: Duration) {
         let end = self.now.after(time);
         loop {
             let arrival = self.queue.first_key_value().map(|((at, _), _)| *at);
@@ -385,7 +385,7 @@ impl World {
         self.now = end;
     }
 
-    pub fn trace(&self) -> [u8; 32] {
+    pub(crate) fn trace(&self) -> [u8; 32] {
         self.trace.clone().expect("the run was traced").finalize().into()
     }
 }

@@ -17,16 +17,16 @@ use sundog_types::{
     stakes::{EpochStakes, VoteStake},
 };
 
-pub const SHRED_VERSION: u16 = 7;
-pub const SLOTS_PER_EPOCH: u64 = 128;
+pub(crate) const SHRED_VERSION: u16 = 7;
+pub(crate) const SLOTS_PER_EPOCH: u64 = 128;
 
 /// The leaders of the chain.
-pub fn leaders() -> &'static [Identity] {
+pub(crate) fn leaders() -> &'static [Identity] {
     static LEADERS: OnceLock<Vec<Identity>> = OnceLock::new();
     LEADERS.get_or_init(|| (1..=3).map(|seed| Identity::new(Keypair::new_from_array([seed; 32]))).collect())
 }
 
-pub fn epoch(number: u64) -> EpochInfo {
+pub(crate) fn epoch(number: u64) -> EpochInfo {
     let vote = |identity: &Identity| {
         let node = identity.identity();
         (node, VoteStake { node, authorized_voter: node, stake: 10 })
@@ -52,7 +52,7 @@ fn leader(slot: u64) -> &'static Identity {
 }
 
 #[derive(Clone, Debug)]
-pub struct Block {
+pub(crate) struct Block {
     pub parent: Slot,
     pub parent_id: Hash,
     pub id: Hash,
@@ -60,7 +60,7 @@ pub struct Block {
 }
 
 /// Makes a block as the leader of its slot would, or as somebody else.
-pub fn make(slot: u64, parent: (Slot, Hash), bytes: usize, signer: Option<&Identity>) -> Block {
+pub(crate) fn make(slot: u64, parent: (Slot, Hash), bytes: usize, signer: Option<&Identity>) -> Block {
     let mut shredder = Shredder::new(Slot::new(slot), parent.0, SHRED_VERSION, parent.1).unwrap();
     let batch = vec![slot as u8; bytes];
     let sets = shredder.shred(&batch, 0, true, signer.unwrap_or_else(|| leader(slot))).unwrap();
@@ -70,17 +70,17 @@ pub fn make(slot: u64, parent: (Slot, Hash), bytes: usize, signer: Option<&Ident
 
 /// A chain, finalised to its last block.
 #[derive(Clone, Debug, Default)]
-pub struct Ledger(pub BTreeMap<Slot, Block>);
+pub(crate) struct Ledger(pub BTreeMap<Slot, Block>);
 
 impl Ledger {
     /// Blocks in about four fifths of the slots `1..=last`.
-    pub fn grow(seed: u64, last: u64) -> Self {
+    pub(crate) fn grow(seed: u64, last: u64) -> Self {
         let mut ledger = Self::default();
         ledger.extend(seed, 1..=last, 80);
         ledger
     }
 
-    pub fn extend(&mut self, seed: u64, slots: std::ops::RangeInclusive<u64>, percent: u32) {
+    pub(crate) fn extend(&mut self, seed: u64, slots: std::ops::RangeInclusive<u64>, percent: u32) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let last = *slots.end();
         for slot in slots {
@@ -92,21 +92,21 @@ impl Ledger {
         }
     }
 
-    pub fn tip(&self) -> (Slot, Hash) {
+    pub(crate) fn tip(&self) -> (Slot, Hash) {
         self.0.last_key_value().map_or((Slot::ZERO, Hash::default()), |(slot, block)| (*slot, block.id))
     }
 
     /// The chain up to a slot.
-    pub fn until(&self, slot: u64) -> Self {
+    pub(crate) fn until(&self, slot: u64) -> Self {
         Self(self.0.range(..=Slot::new(slot)).map(|(slot, block)| (*slot, block.clone())).collect())
     }
 
-    pub fn stored(&self, slot: Slot) -> Option<StoredBlock> {
+    pub(crate) fn stored(&self, slot: Slot) -> Option<StoredBlock> {
         self.0.get(&slot).map(|block| StoredBlock { slot, shreds: block.shreds.clone() })
     }
 
     /// What a node reads for [`sundog_turbine::sync::LoadWhat::Range`].
-    pub fn range(&self, from: Slot, count: u64, bytes_max: usize) -> (Vec<StoredBlock>, Slot) {
+    pub(crate) fn range(&self, from: Slot, count: u64, bytes_max: usize) -> (Vec<StoredBlock>, Slot) {
         let end = from.saturating_add(count);
         let (mut blocks, mut bytes) = (Vec::new(), 0);
         for (slot, block) in self.0.range(from..end) {
@@ -121,7 +121,7 @@ impl Ledger {
 }
 
 /// The chain that most tests sync: 700 slots.
-pub fn main_chain() -> &'static Ledger {
+pub(crate) fn main_chain() -> &'static Ledger {
     static CHAIN: OnceLock<Ledger> = OnceLock::new();
     CHAIN.get_or_init(|| Ledger::grow(1, 700))
 }

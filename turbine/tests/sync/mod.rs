@@ -105,6 +105,16 @@ fn who_boasts_keeps_no_node_at_its_tip_from_repair() {
 }
 
 #[test]
+fn repair_takes_over_while_a_download_brings_nothing() {
+    let mut world = world(6, &[Lie::Silent; 3]);
+    world.run(Duration::from_secs(2), |_| false);
+    assert_eq!((logged(&world, "RepairFrom"), logged(&world, "RepairFrom(Slot(0))")), (1, 0));
+    world.run(Duration::from_millis(2_500), |_| false);
+    assert!(world.nodes[0].sync.is_syncing());
+    assert_eq!(logged(&world, "RepairFrom(Slot(0))"), 1);
+}
+
+#[test]
 fn a_node_to_which_nobody_listens_stops_to_dial() {
     let mut world = world(3, &[Lie::Absent; 5]);
     world.run(LONG * 10, |_| false);

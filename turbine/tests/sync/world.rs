@@ -23,7 +23,7 @@ const LATENCY: Duration = Duration::from_millis(20);
 
 /// What is false about a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Lie {
+pub(crate) enum Lie {
     /// Nothing.
     None,
     /// It does not listen.
@@ -60,7 +60,7 @@ pub enum Lie {
     HangsUp,
 }
 
-pub struct Node {
+pub(crate) struct Node {
     pub sync: BulkSync,
     pub key: Pubkey,
     pub address: SocketAddr,
@@ -86,7 +86,7 @@ enum Event {
     Frame(usize, LinkId, Bytes),
 }
 
-pub struct World {
+pub(crate) struct World {
     pub now: Now,
     pub nodes: Vec<Node>,
     pub wakes: u64,
@@ -97,7 +97,7 @@ pub struct World {
     rng: ChaCha8Rng,
 }
 
-pub fn config() -> SyncConfig {
+pub(crate) fn config() -> SyncConfig {
     SyncConfig::new(Hash::new_from_array([9; 32]), SHRED_VERSION, Role::Following).validate().unwrap()
 }
 
@@ -106,14 +106,14 @@ fn key(place: usize) -> Pubkey {
 }
 
 impl World {
-    pub fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         let now = Now { mono_us: 1_000_000, unix_ms: 1_000 };
         let rng = ChaCha8Rng::seed_from_u64(seed);
         Self { now, nodes: Vec::new(), wakes: 0, events: BTreeMap::new(), sequence: 0, next_link: 0, seed, rng }
     }
 
     /// Adds a node that has this chain, all of it executed and finalised.
-    pub fn add(&mut self, ledger: Ledger, lie: Lie) -> usize {
+    pub(crate) fn add(&mut self, ledger: Ledger, lie: Lie) -> usize {
         let place = self.nodes.len();
         let (tip, id) = ledger.tip();
         let mut root = tip;
@@ -146,7 +146,7 @@ impl World {
     }
 
     /// Tells everybody of everybody, and of the highest block that any honest node has.
-    pub fn introduce(&mut self) {
+    pub(crate) fn introduce(&mut self) {
         let honest = self.nodes.iter().filter(|node| node.lie == Lie::None);
         let heard = honest.map(|node| node.chain.root).max().unwrap_or_default();
         self.nodes.iter_mut().for_each(|node| node.chain.tip = heard);
@@ -165,7 +165,7 @@ impl World {
     }
 
     /// Ends a node's machine and starts another on the same ledger.
-    pub fn restart(&mut self, place: usize) {
+    pub(crate) fn restart(&mut self, place: usize) {
         let links = std::mem::take(&mut self.nodes[place].links);
         for (other, link) in links.into_values() {
             self.nodes[other].links.remove(&link);
@@ -192,7 +192,7 @@ impl World {
     }
 
     /// Hands an input to a node now.
-    pub fn input(&mut self, place: usize, input: Input) {
+    pub(crate) fn input(&mut self, place: usize, input: Input) {
         let mut out = Vec::new();
         self.nodes[place].sync.handle(self.now, input, &mut out);
         self.nodes[place].sync.check_invariants();
@@ -290,7 +290,7 @@ impl World {
     }
 
     /// Consensus, from outside: the root is 32 slots behind the last executed block of the true chain.
-    pub fn root(&mut self, place: usize, truth: &Ledger) {
+    pub(crate) fn root(&mut self, place: usize, truth: &Ledger) {
         let node = &mut self.nodes[place];
         let done = truth.0.iter().take_while(|(slot, block)| node.executed.contains_key(&(**slot, block.id)));
         let Some((last, _)) = done.last() else { return };
@@ -303,7 +303,7 @@ impl World {
     }
 
     /// Lets time pass; true as soon as the condition holds.
-    pub fn run(&mut self, time: Duration, until: impl Fn(&Self) -> bool) -> bool {
+    pub(crate) fn run(&mut self, time: Duration, until: impl Fn(&Self) -> bool) -> bool {
         let end = self.now.after(time).mono_us;
         loop {
             if until(self) {
@@ -335,7 +335,7 @@ impl World {
     }
 }
 
-pub fn peer(node: &Node) -> Peer {
+pub(crate) fn peer(node: &Node) -> Peer {
     Peer {
         identity: node.key,
         addresses: Addresses { serve_repair: Some(node.address), ..Addresses::default() },
@@ -409,7 +409,7 @@ fn twist(lie: Lie, frame: Bytes, random: &[u8]) -> Twisted {
     Twisted::Frames(frames)
 }
 
-pub fn hello() -> Hello {
+pub(crate) fn hello() -> Hello {
     let held = Held { root: Slot::new(500), highest: Slot::new(540), lowest: Slot::ZERO };
     let SyncConfig { genesis_hash, shred_version, role, .. } = config();
     Hello { protocol: sundog_turbine::sync::PROTOCOL, genesis_hash, shred_version, held, role }

@@ -1,18 +1,15 @@
 //! The commands that inject and end faults.
 
 use crate::{
-    Fault, LinkOrder, NodeFault,
+    Fault, LinkOrder, NodeFault, Region,
     notation::{listed, word},
 };
 use clap::{Subcommand, ValueEnum};
 use std::fmt;
 
-// Released signatures fix the name of the definition.
-pub use self::Verb as FaultCommand;
-
 /// Something that is done to a cluster.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Verb {
+pub enum FaultCommand {
     /// Only nodes of the same group reach each other. Those in no group form one more.
     Partition(Vec<Vec<usize>>),
     Link(LinkOrder),
@@ -20,8 +17,8 @@ pub enum Verb {
     /// Ends the three above.
     Heal,
     Act(usize, Act),
-    /// Adds a node without stake.
-    Add,
+    /// Adds a node without stake, in this region or else in the next one of the cluster.
+    Add(Option<Region>),
     /// Restarts all nodes from this slot, or from the newest that is safe.
     HardFork(Option<u64>),
 }
@@ -145,7 +142,7 @@ impl FaultCommand {
                 stays(node)
             }
             Self::Fault(NodeFault { node, .. }) | Self::Act(node, _) => stays(node),
-            Self::Heal | Self::Add | Self::HardFork(_) => true,
+            Self::Heal | Self::Add(_) | Self::HardFork(_) => true,
         };
         stays.then_some(self)
     }
@@ -160,7 +157,8 @@ impl fmt::Display for FaultCommand {
             Self::Link(order) => order.fmt(f),
             Self::Fault(fault) => fault.fmt(f),
             Self::Heal => f.write_str("heal"),
-            Self::Add => f.write_str("add"),
+            Self::Add(None) => f.write_str("add"),
+            Self::Add(Some(region)) => write!(f, "add --region={region}"),
             Self::HardFork(None) => f.write_str("restart --hard-fork"),
             Self::HardFork(Some(slot)) => write!(f, "restart --hard-fork={slot}"),
             Self::Act(node, act) => match act {

@@ -2,23 +2,24 @@
 
 use crate::{
     Refusal,
-    extra::ExtraFault,
     notation::{self, listed, word},
     refuse,
 };
 use clap::{Subcommand, ValueEnum, value_parser};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
-use std::{fmt, mem::discriminant, time::Duration};
+use serde::{Deserialize, Serialize};
+use std::{fmt, mem::discriminant, ops::RangeInclusive, time::Duration};
 
 /// The longest delay of a write. A node that is asked to stop waits for a few of them.
 const DISK_MS_MAX: i32 = 2_000;
+/// At the upper end, a node needs several slots to replay an empty block.
+const CPU_FACTORS: RangeInclusive<i64> = 2..=1_000;
 
 /// The address of the account that a heavy flood writes.
 pub const HOT_ACCOUNT: [u8; 32] = [7; 32];
 
-/// A fault injected into a node. It can also carry an [`ExtraFault`], so ask [`Fault::extra`] before matching on it.
+/// A fault injected into a node.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand, Serialize, Deserialize)]
-#[serde(remote = "Self", rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case")]
 pub enum Fault {
     /// Make a leader equivocate: sign a duplicate block in each of its slots.
     Equivocate {
@@ -63,6 +64,12 @@ pub enum Fault {
         /// Delay per write, up to 2000.
         #[arg(index = 2, default_value_t = 200, value_parser = notation::millis)]
         ms: i32,
+    },
+    /// Slow a node's replay, execution and hashing, like an overloaded validator. The others skip its late blocks.
+    SlowCpu {
+        /// How many times as long its work takes, from 2 to 1000.
+        #[arg(index = 2, default_value_t = 200, value_parser = value_parser!(u16).range(CPU_FACTORS))]
+        factor: u16,
     },
     /// Make a node's writes fail as if its disk were full. The node exits, and is restarted when the fault ends.
     FullDisk,
@@ -162,17 +169,11 @@ impl NodeFault {
             && match (&self.fault, &old.fault) {
                 (Fault::Flood { with, .. }, Fault::Flood { with: before, .. }) => with == before,
                 (new @ Fault::Withhold { .. }, old) => new == old,
-                (new, old) if new.extra().is_some() || old.extra().is_some() => {
-                    new.extra().as_ref().map(discriminant) == old.extra().as_ref().map(discriminant)
-                }
                 (new, old) => discriminant(new) == discriminant(old) || new.is_lie() && old.is_lie(),
             }
     }
 
     pub(crate) fn check(&self, nodes: usize) -> Result<(), Refusal> {
-        if let Some(extra) = self.fault.extra() {
-            return extra.check();
-        }
         match &self.fault {
             Fault::Equivocate { to } if to.contains(&self.node) => {
                 refuse!("node-{} keeps the first of its duplicate blocks; pass other nodes to --to", self.node)
@@ -183,6 +184,10 @@ impl NodeFault {
             Fault::SlowDisk { ms } if !(1..=DISK_MS_MAX).contains(ms) => {
                 refuse!("a write delay of {ms} ms is out of range; use 1 to {DISK_MS_MAX}")
             }
+            Fault::SlowCpu { factor } if !CPU_FACTORS.contains(&i64::from(*factor)) => {
+                let (least, most) = CPU_FACTORS.into_inner();
+                refuse!("a CPU slowdown of {factor} is out of range; use {least} to {most}")
+            }
             _ => Ok(()),
         }
     }
@@ -190,9 +195,6 @@ impl NodeFault {
     /// The fault in words.
     #[must_use]
     pub fn sentence(&self) -> String {
-        if let Some(extra) = self.fault.extra() {
-            return format!("node-{} {}", self.node, extra.predicate());
-        }
         let does = match &self.fault {
             Fault::Equivocate { to } if to.is_empty() => "signs duplicate blocks".to_owned(),
             Fault::Equivocate { to } => format!("signs duplicate blocks and sends the second to {}", listed(to)),
@@ -202,6 +204,7 @@ impl NodeFault {
             Fault::Flood { with, rate, .. } => format!("floods the others with {}, {rate} per second", word(with)),
             Fault::Skew { ms } => format!("has a clock that is off by {ms:+} ms"),
             Fault::SlowDisk { ms } => format!("has a slow disk: {ms} ms per write"),
+            Fault::SlowCpu { factor } => format!("has a slow CPU: its work takes {factor} times as long"),
             Fault::FullDisk => "has a full disk".to_owned(),
             Fault::Corrupt => "has a corrupt byte in its ledger".to_owned(),
             Fault::Foreign => "has the genesis of another cluster".to_owned(),
@@ -220,9 +223,6 @@ impl NodeFault {
 impl fmt::Display for NodeFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let node = self.node;
-        if let Some(extra) = self.fault.extra() {
-            return f.write_str(&extra.command(node));
-        }
         match &self.fault {
             Fault::Equivocate { to } if to.is_empty() => write!(f, "equivocate {node}"),
             Fault::Equivocate { to } => write!(f, "equivocate {node} --to={}", listed(to)),
@@ -235,6 +235,7 @@ impl fmt::Display for NodeFault {
             }
             Fault::Skew { ms } => write!(f, "skew {node} {ms:+}"),
             Fault::SlowDisk { ms } => write!(f, "slow-disk {node} {ms}"),
+            Fault::SlowCpu { factor } => write!(f, "slow-cpu {node} {factor}"),
             Fault::FullDisk => write!(f, "full-disk {node}"),
             Fault::Corrupt => write!(f, "corrupt {node}"),
             Fault::Foreign => write!(f, "foreign {node}"),
@@ -255,53 +256,12 @@ impl Fault {
     pub const fn is_lie(&self) -> bool {
         matches!(self, Self::Equivocate { .. } | Self::Spoil { .. })
     }
-
-    /// The extra fault that this one carries, if any.
-    #[must_use]
-    pub fn extra(&self) -> Option<ExtraFault> {
-        match self {
-            Self::SlowDisk { ms } => ExtraFault::from_code(*ms),
-            _ => None,
-        }
-    }
 }
-
-impl From<ExtraFault> for Fault {
-    fn from(extra: ExtraFault) -> Self {
-        Self::SlowDisk { ms: extra.code() }
-    }
-}
-
-// `remote = "Self"` derives inherent methods, which these two wrap to give an extra fault its own name in JSON.
-impl Serialize for Fault {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        match self.extra() {
-            Some(extra) if serializer.is_human_readable() => extra.serialize(serializer),
-            _ => Self::serialize(self, serializer),
-        }
-    }
-}
-
-impl<'de> Deserialize<'de> for Fault {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        if !deserializer.is_human_readable() {
-            return Self::deserialize(deserializer);
-        }
-        let json = serde_json::Value::deserialize(deserializer)?;
-        let is_extra =
-            json.as_object().is_some_and(|fields| fields.keys().any(|name| ExtraFault::has_subcommand(name)));
-        let fault = if is_extra { ExtraFault::deserialize(json).map(Self::from) } else { Self::deserialize(json) };
-        fault.map_err(D::Error::custom)
-    }
-}
-
-// Released signatures fix the name of the definition.
-pub use self::Conduct as NodeFaults;
 
 /// All that one node does wrong. By default nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Conduct {
+pub struct NodeFaults {
     pub faults: Vec<Fault>,
     /// The cluster's nodes by their numbers, each as a [`Target`](crate::Target). Nobody else gets floods or second
     /// versions.
@@ -332,8 +292,8 @@ impl NodeFaults {
     /// How many times as long the node's computing takes, if it is slowed.
     #[must_use]
     pub fn cpu_factor(&self) -> Option<u32> {
-        let ExtraFault::SlowCpu { factor } = self.faults.iter().find_map(Fault::extra)?;
-        Some(u32::from(factor).max(1))
+        let factor = |fault: &Fault| if let Fault::SlowCpu { factor } = fault { Some(*factor) } else { None };
+        Some(u32::from(self.faults.iter().find_map(factor)?).max(1))
     }
 
     /// How many slots the node is behind.
@@ -370,15 +330,15 @@ mod tests {
             assert!(conduct_after(&[line]).is_err(), "{line}");
         }
 
-        let verb = Fault::from(ExtraFault::SlowCpu { factor: 0 }).of(1);
+        let verb = Fault::SlowCpu { factor: 0 }.of(1);
         let Refusal(why) = Network::default().apply(&verb, 3).unwrap_err();
         assert_eq!(why, "a CPU slowdown of 0 is out of range; use 2 to 1000");
     }
 
     #[test]
-    fn an_extra_fault_has_its_own_name_in_json() {
+    fn a_fault_has_the_name_of_its_command_in_json() {
         let json = r#"["skip",{"slow-disk":{"ms":5}},{"slow-cpu":{"factor":30}}]"#;
-        let faults = [Fault::Skip, Fault::SlowDisk { ms: 5 }, ExtraFault::SlowCpu { factor: 30 }.into()];
+        let faults = [Fault::Skip, Fault::SlowDisk { ms: 5 }, Fault::SlowCpu { factor: 30 }];
         assert_eq!(serde_json::to_string(&faults).unwrap(), json);
         assert_eq!(serde_json::from_str::<Vec<Fault>>(json).unwrap(), faults);
 

@@ -17,15 +17,14 @@
 //! How a fault is brought about.
 
 mod command;
-mod compat;
 mod diversion;
-mod extra;
 mod fault;
 pub mod hard_fork;
 mod link;
 mod network;
 pub mod notation;
 mod order;
+mod region;
 mod risk;
 mod rules;
 mod target;
@@ -33,18 +32,15 @@ mod timers;
 
 pub use command::{Act, FaultCommand, File};
 pub use diversion::{Diversion, DiversionStep};
-pub use extra::ExtraFault;
 pub use fault::{Fault, Flaw, Flood, HOT_ACCOUNT, NodeFault, NodeFaults, Withheld};
 pub use link::{End, Link, LinkOrder};
 pub use network::{Endpoint, Network};
 pub use notation::Span;
 pub use order::Order;
+pub use region::Region;
 pub use rules::{Flow, LINE_BYTES_MAX, LinkFaults, PeerRules, Rules, RulesError};
 pub use target::Target;
 pub use timers::Timers;
-
-#[doc(hidden)]
-pub use compat::{Conduct, Treatment, Verb};
 
 /// Why a command cannot be read or carried out, with the remedy.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

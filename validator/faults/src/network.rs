@@ -1,7 +1,8 @@
 //! The faults set on purpose in a cluster, and the rules that each node must follow for them.
 
 use crate::{
-    Act, Fault, FaultCommand, File, Flow, Link, LinkFaults, NodeFault, NodeFaults, PeerRules, Refusal, Rules, refuse,
+    Act, Fault, FaultCommand, File, Flow, Link, LinkFaults, NodeFault, NodeFaults, PeerRules, Refusal, Region, Rules,
+    refuse,
 };
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
@@ -27,6 +28,8 @@ pub struct Endpoint {
     pub identity: String,
     /// Every address that it sends packets from; none before its first start.
     pub addresses: Vec<SocketAddr>,
+    /// Where it is, if the cluster has regions. Distance is not a fault: `heal` leaves it, and faults add to it.
+    pub region: Option<Region>,
 }
 
 impl Network {
@@ -56,7 +59,7 @@ impl Network {
                 self.faults.push(new.clone());
             }
             FaultCommand::Act(node, Act::Lose { what: File::Ledger }) => self.undo(&Fault::Corrupt.of(*node), nodes),
-            FaultCommand::Act(..) | FaultCommand::Add | FaultCommand::HardFork(_) => {}
+            FaultCommand::Act(..) | FaultCommand::Add(_) | FaultCommand::HardFork(_) => {}
         }
         Ok(())
     }
@@ -176,6 +179,13 @@ impl Network {
                     }
                 }
             }
+            if let Some((from, to)) = endpoints[node].region.zip(place.region) {
+                // Packet faults cannot reach bulk sync, which runs over TCP.
+                for flow in Flow::ALL.into_iter().filter(|flow| *flow != Flow::Sync) {
+                    let faults = peer.outbound.entry(flow).or_default();
+                    *faults = faults.between(from, to);
+                }
+            }
             if self.group_of(node) != self.group_of(other) {
                 let block = LinkFaults { block: true, ..LinkFaults::default() };
                 peer.outbound.extend(Flow::ALL.map(|flow| (flow, block)));
@@ -203,6 +213,7 @@ impl Network {
             paused: self.paused.clone(),
             down,
             faults: self.faults.iter().map(NodeFault::sentence).collect(),
+            locations: Vec::new(),
         }
     }
 
@@ -230,7 +241,9 @@ mod tests {
 
     fn endpoints(nodes: u16) -> Vec<Endpoint> {
         let address = |node| SocketAddr::from(([127, 0, 0, 1], 8_000 + node));
-        (0..nodes).map(|node| Endpoint { identity: node.to_string(), addresses: vec![address(node)] }).collect()
+        (0..nodes)
+            .map(|node| Endpoint { identity: node.to_string(), addresses: vec![address(node)], region: None })
+            .collect()
     }
 
     /// Which of these nodes can reach each other, as `from>to`.
@@ -361,5 +374,22 @@ mod tests {
             both.undo(&second, 3);
             assert!(both.is_whole(), "{both:?}");
         }
+    }
+
+    #[test]
+    fn faults_add_to_the_distance_between_regions_and_heal_leaves_it() {
+        let located = |region| Endpoint { identity: String::new(), addresses: Vec::new(), region: Some(region) };
+        let endpoints = [located(Region::London), located(Region::Tokyo)];
+        let delay = |network: &Network, flow| network.rules(0, 1, &endpoints).peers[0].outbound[&flow].delay_ms;
+
+        let mut network = Network::default();
+        let mut apply = |line: &str| {
+            network.apply(&line.parse::<crate::Order>().unwrap().verb, 2).unwrap();
+            network.rules(0, 1, &endpoints).validate().unwrap();
+            [Flow::Turbine, Flow::Gossip].map(|flow| delay(&network, flow))
+        };
+        assert_eq!(apply("link 0 1 --delay 50 --protocol turbine"), [164, 114]);
+        assert_eq!(apply("link 0 1 --delay 59990"), [60_000, 60_000]);
+        assert_eq!(apply("heal"), [114, 114]);
     }
 }

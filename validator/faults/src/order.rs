@@ -1,6 +1,6 @@
 //! Reads a verb and its time, from the command line or from a line of a file.
 
-use crate::{Act, ExtraFault, Fault, FaultCommand, Refusal, Span, link::LinkArgs, notation};
+use crate::{Act, Fault, FaultCommand, Refusal, Region, Span, link::LinkArgs, notation};
 use clap::{Arg, ArgMatches, Command, Error, FromArgMatches, Subcommand, error::ErrorKind};
 use std::{fmt, str::FromStr};
 
@@ -32,7 +32,11 @@ enum Other {
         vote_without_tower: bool,
     },
     /// Add an unstaked node, with one existing node as its entrypoint.
-    Add,
+    Add {
+        /// The node's region, on a localnet with --regions. Default: the next one in that list.
+        #[arg(long)]
+        region: Option<Region>,
+    },
     /// Clear all faults set by the commands below. Those commands need a localnet started with --faults.
     Heal,
     /// Partition the network into groups that cannot reach each other. Unlisted nodes form one more group.
@@ -64,7 +68,7 @@ fn complete(verb: Command) -> Command {
 impl Subcommand for Order {
     fn augment_subcommands(command: Command) -> Command {
         let verbs = Act::augment_subcommands(Command::new("").next_display_order(None));
-        let verbs = ExtraFault::augment_subcommands(Fault::augment_subcommands(Other::augment_subcommands(verbs)));
+        let verbs = Fault::augment_subcommands(Other::augment_subcommands(verbs));
         command.subcommands(verbs.get_subcommands().cloned().map(complete))
     }
 
@@ -73,10 +77,7 @@ impl Subcommand for Order {
     }
 
     fn has_subcommand(name: &str) -> bool {
-        Act::has_subcommand(name)
-            || Other::has_subcommand(name)
-            || Fault::has_subcommand(name)
-            || ExtraFault::has_subcommand(name)
+        Act::has_subcommand(name) || Other::has_subcommand(name) || Fault::has_subcommand(name)
     }
 }
 
@@ -94,12 +95,10 @@ impl FromArgMatches for Order {
                 Other::Partition { groups } => FaultCommand::Partition(notation::groups(&groups).map_err(invalid)?),
                 Other::Heal => FaultCommand::Heal,
                 Other::Link(link) => FaultCommand::Link(link.order()),
-                Other::Add => FaultCommand::Add,
+                Other::Add { region } => FaultCommand::Add(region),
             }
         } else if Fault::has_subcommand(name) {
             Fault::from_arg_matches(matches)?.of(node())
-        } else if ExtraFault::has_subcommand(name) {
-            Fault::from(ExtraFault::from_arg_matches(matches)?).of(node())
         } else {
             FaultCommand::Act(node(), Act::from_arg_matches(matches)?)
         };

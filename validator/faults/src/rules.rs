@@ -1,6 +1,6 @@
 //! What one node is to do wrong: plain data, checked before it takes effect.
 
-use crate::NodeFaults;
+use crate::{NodeFaults, Region};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -41,13 +41,10 @@ impl Flow {
     pub const ALL: [Self; 6] = [Self::Gossip, Self::Turbine, Self::Repair, Self::Votes, Self::Transactions, Self::Sync];
 }
 
-// Released signatures fix the name of the definition.
-pub use self::Treatment as LinkFaults;
-
 /// What is done to packets that are sent to a peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub struct Treatment {
+pub struct LinkFaults {
     /// Whether none is sent.
     pub block: bool,
     /// How many in a hundred are lost.
@@ -63,6 +60,13 @@ pub struct Treatment {
 }
 
 impl LinkFaults {
+    /// The same faults on a link between two regions.
+    #[must_use]
+    pub fn between(self, from: Region, to: Region) -> Self {
+        let delay_ms = (self.delay_ms + from.delay_ms(to)).min(DELAY_MS_MAX.saturating_sub(self.jitter_ms));
+        Self { delay_ms, ..self }
+    }
+
     /// Checks the ranges.
     ///
     /// # Errors

@@ -4,7 +4,6 @@ use std::{fmt, net::IpAddr, str::FromStr};
 
 /// An entry of [`NodeFaults::identities`](crate::NodeFaults::identities): `IDENTITY`, or `IDENTITY@IP`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Target {
     /// In base58.
     pub identity: String,

@@ -13,9 +13,13 @@ use std::{
 };
 use sundog_gossip::machine::message_log::MessageLog;
 use sundog_ledger::FrozenBlock;
+use sundog_queries::{
+    NodeId,
+    votes::{Milestone, Route, VoteKind},
+};
 use sundog_telemetry::{
-    BlockKey, NodeId,
-    trace::{Milestone, Record, Route, VoteKind, VoteLog},
+    BlockKey,
+    trace::{Record, VoteLog},
 };
 use sundog_types::{
     Now, Pubkey, Slot, alpenglow,
@@ -30,7 +34,6 @@ const DEAD_SLOTS_MAX: usize = 256;
 
 /// The transactions that a node sent to one leader during one slot, retries included.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Forwards {
     /// When the first of them left, in milliseconds since the Unix epoch.
     pub at: u64,

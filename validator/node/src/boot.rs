@@ -4,8 +4,6 @@ use crate::{
     boot_error::{BootError, RestartError},
     checks::Checks,
     cluster::Cluster,
-    compat::inactive::INACTIVE,
-    compat::switches::CompatSwitches,
     config::{Config, Voter, is_hot_spare},
     consensus::{Consensus, alpenglow::Alpenglow, chain_view::Origin, tower::TowerBft},
     job::{
@@ -28,7 +26,7 @@ use crate::{
         Storage,
         retention::{Kept, Retention},
     },
-    sync::BulkSync,
+    sync::CatchUp,
     timing::Timing,
     view::Publisher,
     waiting::Wait,
@@ -37,25 +35,22 @@ use bytes::Bytes;
 use solana_keypair::Keypair;
 use std::{net::SocketAddr, sync::Arc};
 use sundog_gossip::{Contact, Gossip, GossipConfig, KnownPeer, PacketLimits, table::Limits};
-use sundog_gulfstream::{Gulfstream, GulfstreamConfig, bundles::CLIENT_ID};
+use sundog_gulfstream::{Gulfstream, GulfstreamConfig};
 use sundog_ledger::{Ledger, LedgerError, Restarts, SingleShreds, SlotMeta};
 use sundog_poh::RecorderConfig;
 use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
 use sundog_turbine::{
     ShredSource, Turbine, TurbineConfig, Versions,
     repair::wire::ANCESTORS_MAX,
-    sync::{Role, Sync, SyncConfig},
+    sync::{BulkSync, Role, SyncConfig},
 };
 use sundog_types::{
     ConsensusKind, HardForks, Hash, Now, ShredIndex, Slot,
     alpenglow::{BlockRef, Outline, Scheme},
-    peer::{Addresses, Version},
+    peer::{Addresses, CLIENT_ID, Version},
     sign::{Identity, Sign},
     store::Store,
 };
-
-/// The [`version`] of a node on a chain with the 3.1 rules.
-pub const VERSION: Version = version(Rules::V3_1);
 
 /// The version that nodes announce: the release whose behaviour they match, and which client they are (unlisted).
 #[must_use]
@@ -99,7 +94,7 @@ pub struct Boot {
 }
 
 /// What a voting node does if its tower file is missing, or older than its votes on the chain.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TowerPolicy {
     /// Without a tower file it does not even start.
     pub require: bool,
@@ -108,7 +103,7 @@ pub struct TowerPolicy {
 }
 
 /// How a node takes part in gossip, apart from where it listens and which nodes it contacts first.
-#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default)]
 pub struct GossipSettings {
     /// Peers known from an earlier run, contacted if no entrypoint leads to them.
     pub known: Vec<KnownPeer>,
@@ -130,7 +125,7 @@ impl GossipSettings {
 }
 
 /// The limits for other nodes on bulk-sync links; beyond them they are refused by name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SyncBounds {
     /// The most bytes in a frame.
     pub frame_bytes_max: usize,
@@ -157,25 +152,22 @@ impl Boot {
         }
     }
 
-    /// Makes the node, and tells what it asks for at once.
+    /// Signs with the identity's key. Only the simulator uses another signer.
+    #[must_use]
+    pub fn signer(&self) -> Arc<dyn Sign> {
+        Arc::new(Identity::new(self.identity.insecure_clone()))
+    }
+
+    /// Makes the node, and tells what it asks for at once. `signer` must have the node's identity.
     ///
     /// # Errors
     /// If the disk holds something that the node must not start from.
-    pub fn start(self, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
-        let signer = Arc::new(Identity::new(self.identity.insecure_clone()));
-        self.start_with(signer, now)
-    }
-
-    /// Like [`Self::start`], with another signer for the same identity.
-    ///
-    /// # Errors
-    /// As for [`Self::start`].
-    pub fn start_with(self, signer: Arc<dyn Sign>, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
+    pub fn start(self, signer: Arc<dyn Sign>, now: Now) -> Result<(Node, Vec<Effect>), BootError> {
         Ok(self.build(signer, now)?.start())
     }
 
     /// Assembles a node that has made no decision yet.
-    pub(crate) fn build(mut self, signer: Arc<dyn Sign>, now: Now) -> Result<Node, BootError> {
+    fn build(mut self, signer: Arc<dyn Sign>, now: Now) -> Result<Node, BootError> {
         let ledger = Ledger::new(Arc::clone(&self.store));
         let genesis_hash = self.genesis.hash();
         ledger.claim(&genesis_hash)?;
@@ -205,9 +197,13 @@ impl Boot {
         let served = Arc::new(Served(SingleShreds::new(ledger.clone())));
         let mut turbine = Turbine::new(self.turbine(version), Arc::clone(signer), served, self.seed_for(b"turbine"));
         turbine.set_versions(versions.clone());
-        let mut sync = Sync::new(self.sync(version, genesis_hash).validate()?, identity, self.seed_for(b"sync"));
+        let mut sync = BulkSync::new(self.sync(version, genesis_hash).validate()?, identity, self.seed_for(b"sync"));
         sync.set_versions(versions);
-        let gulfstream = GulfstreamConfig { slot: self.genesis.slot_duration(), ..GulfstreamConfig::default() };
+        let gulfstream = GulfstreamConfig {
+            slot: self.genesis.slot_duration(),
+            forwarding: config.policies.network.forwarding,
+            ..GulfstreamConfig::default()
+        };
         let block_id = last_set_root(&ledger, &root)?;
         let mut gossip = Gossip::new(self.gossip(version, now), Arc::clone(signer), self.seed_for(b"gossip"), now)?;
         gossip.set_direct_votes(root.consensus().sends_votes_directly());
@@ -220,9 +216,8 @@ impl Boot {
             out: Vec::new(),
             gossip,
             turbine,
-            sync: BulkSync::new(sync, root.slot(), &ledger),
-            gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream"))
-                .with_forwarding(config.policies.network.forwarding),
+            sync: CatchUp::new(sync, root.slot(), &ledger),
+            gulfstream: Gulfstream::new(gulfstream, identity, self.seed_for(b"gulfstream")),
             consensus,
             producer: BlockProducer::new(led),
             replayer: Replayer::new(Frozen { bank: Arc::clone(&root), mine: false, block_id, transactions: 0 }),
@@ -237,7 +232,6 @@ impl Boot {
             counters: Default::default(),
             omissions: Default::default(),
             slowdown: Default::default(),
-            inactive: &INACTIVE,
             config,
         })
     }
@@ -286,7 +280,6 @@ impl Boot {
             genesis_ms: u64::try_from(self.genesis.creation_time).unwrap_or_default().saturating_mul(1_000),
             started,
             policies: Policies::of(root),
-            compat: CompatSwitches::CURRENT,
             timing: Timing::default(),
             health_distance_slots: self.health_distance_slots,
         }
@@ -354,7 +347,7 @@ impl Boot {
         let way = if joins {
             WayBack::none(root, forks.clone())
         } else {
-            restart::way_back_under(scheme, ledger, root, &forks, slot)?
+            restart::way_back(scheme, ledger, root, &forks, slot)?
         };
         self.check_bank(&way.bank)?;
         let bank = way.go((&*self.store, ledger), slot, self.tower.as_deref())?;

@@ -45,7 +45,6 @@ pub enum BootError {
 #[error(
     "this node uses the simulator's stand-in for BLS, which anybody can forge; use the default signer and verifier"
 )]
-#[non_exhaustive]
 pub struct ForgeableSignatures;
 
 /// Why a ledger cannot be restarted as ordered.

@@ -1,6 +1,6 @@
 //! A node's settings.
 
-use crate::{compat::switches::CompatSwitches, policies::Policies, timing::Timing};
+use crate::{policies::Policies, timing::Timing};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::sync::Arc;
@@ -24,8 +24,6 @@ pub(crate) struct Config {
     pub(crate) genesis_ms: u64,
     pub(crate) started: Now,
     pub(crate) policies: Policies,
-    /// All on, unless the node replays an old recording.
-    pub(crate) compat: CompatSwitches,
     pub(crate) timing: Timing,
     /// The node reports that it is behind once its confirmed slot trails the cluster's by more than this.
     pub(crate) health_distance_slots: u64,

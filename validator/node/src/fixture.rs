@@ -43,7 +43,7 @@ pub(crate) fn boot(rules: GenesisRules, stakes: &[u64], change: impl FnOnce(&mut
     let (identity, vote) = keys.last().expect("there is one");
     let boot = Boot {
         genesis: Arc::new(
-            genesis.build_under(&rules.with_voters(keys.iter().map(|(_, vote)| vote))).expect("it is consistent"),
+            genesis.build(&rules.with_voters(keys.iter().map(|(_, vote)| vote))).expect("it is consistent"),
         ),
         identity: Arc::new(identity.insecure_clone()),
         voter: Some(Voter { account: vote.pubkey(), keys: vec![Arc::new(vote.insecure_clone())] }),

@@ -31,7 +31,6 @@ mod boot;
 mod boot_error;
 mod checks;
 mod cluster;
-mod compat;
 mod config;
 mod consensus;
 mod event;
@@ -65,41 +64,27 @@ mod view;
 mod waiting;
 
 pub use activity::{Activity, Forwards};
-pub use boot::{Boot, GossipSettings, SyncBounds, TowerPolicy, VERSION, stored, version};
-pub use boot_error::{BootError, ForgeableSignatures, RestartError};
+pub use boot::{Boot, GossipSettings, SyncBounds, TowerPolicy, stored, version};
+pub use boot_error::BootError;
 pub use config::Voter;
-pub use consensus::{
-    alpenglow::start::{History, HistoryError},
-    report::VoteView,
-    tower::{
-        report::{Divergence, fork_blocks, votes_of},
-        vote_observer::VoteObserver,
-    },
+pub use consensus::tower::{
+    report::{fork_blocks, votes_of},
+    vote_observer::VoteObserver,
 };
 pub use fee_payer::fee_payer_problem;
+pub(crate) use job::ShredJob;
 pub use job::{
-    Done, Job, ShredJob,
-    duplicate_proof::ProofCheck,
-    replay::{ChainSoFar, Replay, Replayed, Start, Tally, meta_of},
-    vote_check::VoteCheck,
+    Done, Job,
+    replay::{Replay, Replayed, Start, Tally, meta_of},
 };
 pub use node::Node;
 pub use observer::Observer;
-pub use ports::{Effect, Event, Input, Socket, transactions_batch};
+pub use ports::{Effect, Event, Input, transactions_batch};
 pub use replay::{progress::Frozen, slots::Slots};
-pub use restart::{RestartOrder, WayBack, agree, blocks_above, way_back};
-pub use saboteur::{BlockTampering, Saboteur};
+pub use restart::{RestartOrder, agree, blocks_above, way_back};
+pub use saboteur::Saboteur;
 pub use storage::retention::{LEDGER_SLOTS_MIN, Retention};
-pub use sundog_gossip::ValueCache;
-pub use sundog_runtime::FEATURE_SET;
-pub use sundog_types::payments;
 pub use survey::{discard_unrooted, survey};
 pub use timing::Timing;
-pub use view::{BlockTimes, Counters, GossipNow, Sample, View};
-pub use waiting::{OnlineStake, SUPERMAJORITY_PERCENT};
-
-#[doc(hidden)]
-pub use compat::{
-    Attendance, Lie, Witness,
-    wait::{Look, Wait},
-};
+pub use view::{Counters, Sample, View};
+pub use waiting::OnlineStake;

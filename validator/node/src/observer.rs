@@ -6,10 +6,8 @@ use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::FrozenBlock;
-use sundog_telemetry::{
-    Cause, Failure, FailureKind, FailureRecord, Hold, LEADERS_AT_ONCE, Member, NodeId, Note, NoteKind, State, Totals,
-    Vote, event::Code,
-};
+use sundog_queries::{NodeId, failures::FailureKind};
+use sundog_telemetry::{Cause, Failure, LEADERS_AT_ONCE, Member, Note, NoteKind, State, Totals, Vote, event::Code};
 use sundog_types::{
     Hash, Pubkey, Slot, alpenglow,
     bounded::{BoundedMap, Evict},
@@ -58,15 +56,15 @@ impl Observer {
 
     /// The transactions that failed in an effect's block, or that the node has dropped since its last view.
     #[must_use]
-    pub fn failure_records(unix_ms: u64, effect: &Effect) -> Vec<FailureRecord> {
-        let failure = |signature, kind, slot, why| Failure { at: unix_ms, signature, kind, slot, why, simulated: None };
-        let mut failures: Vec<FailureRecord> = match effect {
+    pub fn failures(unix_ms: u64, effect: &Effect) -> Vec<Failure> {
+        let mut failures: Vec<Failure> = match effect {
             Effect::Event(Event::BlockComplete { block, .. }) => {
                 let failed = |executed: &ExecutedTransaction| {
                     let error =
                         executed.meta.status.as_ref().err().filter(|_| !is_simple_vote(&executed.transaction))?;
                     let (signature, slot) = (executed.transaction.signatures[0], Some(block.slot.get()));
-                    Some(FailureRecord::new(failure(signature, FailureKind::Failed, slot, error_words(error)), false))
+                    let (kind, why) = (FailureKind::Failed, error_words(error));
+                    Some(Failure { at: unix_ms, signature, kind, slot, why, is_expiry: false, simulated: None })
                 };
                 block.transactions.iter().rev().filter_map(failed).take(FAILURES_MAX).collect()
             }
@@ -78,7 +76,7 @@ impl Observer {
                         Step::Dropped(why) => why.words().to_owned(),
                         _ => return None,
                     };
-                    Some(FailureRecord::new(failure(signature, FailureKind::Dropped, None, why), mark.is_expiry()))
+                    Some(Failure { is_expiry: mark.is_expiry(), ..Failure::dropped(unix_ms, signature, why) })
                 };
                 view.marks.iter().rev().filter_map(dropped).take(FAILURES_MAX).collect()
             }
@@ -97,8 +95,8 @@ impl Observer {
         // The slot of a whole block is over, even if this node's clock is a moment behind its leader's.
         let clock = clock.max(tip + 1);
         self.note_leaders(view, clock);
-        let why = Hold::lines(&view.vote_view.holds);
-        let state = State { clock, tip, confirmed, finalized, why, trouble: problem(view).map(str::to_owned) };
+        let holds = view.holds.clone();
+        let state = State { clock, tip, confirmed, finalized, holds, trouble: problem(view).map(str::to_owned) };
         let totals = Totals { blocks: view.confirmed.block_height(), transactions: view.confirmed.transaction_count() };
         self.vote_observer.reached(state, totals, view.vote_view.tower().and_then(|tower| tower.decision.as_ref()));
         if self.vote_observer.at.abs_diff(self.gossip_at) >= GOSSIP_EVERY_MS {

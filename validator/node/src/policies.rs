@@ -2,9 +2,6 @@
 //!
 //! Only this file knows what instant mode means for a node (protocol/poh.md#instant-slots). Each part reads the policy
 //! that it implements. No policy changes which blocks or votes are valid.
-//!
-//! A rule that holds on every chain is no policy. If an old recording must replay without it, it has a switch in
-//! `compat/switches.rs`.
 
 use sundog_gulfstream::ForwardingPolicy;
 use sundog_runtime::Bank;

@@ -9,10 +9,9 @@ use std::{net::SocketAddr, sync::Arc};
 use sundog_gulfstream::Source;
 use sundog_ledger::FrozenBlock;
 use sundog_poh::{RecorderEffect, RecorderInput};
-use sundog_types::{Hash, Pubkey, Slot, store::Batch};
+use sundog_types::{Hash, Pubkey, Slot, peer::Socket, store::Batch};
 
 pub use crate::event::Event;
-pub use sundog_types::peer::Socket;
 
 /// What may happen to a node.
 #[derive(Debug)]
@@ -54,7 +53,12 @@ pub enum Effect {
     /// Send a datagram.
     SendUdp { socket: Socket, to: SocketAddr, bytes: Bytes },
     /// Send a shred to a peer: a QUIC datagram if it takes that, else UDP.
-    SendShred { to: Pubkey, addresses: sundog_turbine::Route, shred: Bytes },
+    SendShred {
+        to: Pubkey,
+        addresses: sundog_turbine::Route,
+        shred: Bytes,
+        priority: sundog_turbine::backlog::Priority,
+    },
     /// Send transactions to a peer, each on a QUIC stream of its own.
     SendTransactions { to: Pubkey, address: SocketAddr, transactions: Vec<Bytes> },
     /// Dial, send or close a link of bulk sync.

@@ -63,7 +63,9 @@ pub(crate) struct Observation {
     pub(crate) replayed: Slot,
     /// The highest slot that two thirds of the stake have voted for or beyond.
     pub(crate) cluster_voted: Slot,
-    /// How many slots the node may be behind that.
+    /// The highest slot of any shred or vote.
+    pub(crate) highest_seen: Slot,
+    /// How many slots the node may be behind the cluster.
     pub(crate) distance_slots: u64,
     pub(crate) slot_time: Duration,
     pub(crate) is_replaying_ledger: bool,
@@ -79,6 +81,8 @@ pub(crate) struct ReadinessTracker {
     confirmed_at: Option<Now>,
     /// When the node or the cluster's votes last advanced. `None` until the node has met the cluster.
     progressed_at: Option<Now>,
+    /// When the node was last cut off.
+    cut_off_at: Option<Now>,
     readiness: Readiness,
 }
 
@@ -127,6 +131,7 @@ impl ReadinessTracker {
         let is_confirming = self.confirmed_at.is_some_and(|at| now.since(at) <= HEARD_WITHIN);
         if seen.reach.is_isolated() && !is_confirming {
             self.confirmed_at = None;
+            self.cut_off_at = Some(now);
             return Readiness::CutOff { online_percent };
         }
         if seen.is_stranded {
@@ -136,13 +141,17 @@ impl ReadinessTracker {
         // The last votes of a halted cluster may be far beyond its confirmed slot. Having their blocks is enough then.
         let halted_after = HALTED_AFTER.max(seen.slot_time * HALTED_AFTER_SLOTS);
         let is_halted = self.progressed_at.is_some_and(|at| now.since(at) >= halted_after);
-        let behind = |slot: Slot| seen.cluster_voted.get().saturating_sub(slot.get());
-        if is_halted && behind(seen.replayed) <= seen.distance_slots {
+        if is_halted && seen.cluster_voted <= seen.replayed.saturating_add(seen.distance_slots) {
             return Readiness::Halted { online_percent };
         }
 
-        if behind(seen.confirmed) > seen.distance_slots {
-            return Readiness::Behind { slots: behind(seen.confirmed) };
+        // A node that was just cut off knows only the old votes in the blocks that it replays, but it gets new shreds. One
+        // leader can sign those for any slot, so they count only until gossip has had time.
+        let has_just_returned = self.cut_off_at.is_some_and(|at| now.since(at) <= HEARD_WITHIN);
+        let tip = if has_just_returned { seen.cluster_voted.max(seen.highest_seen) } else { seen.cluster_voted };
+        let slots = tip.get().saturating_sub(seen.confirmed.get());
+        if slots > seen.distance_slots {
+            return Readiness::Behind { slots };
         }
         if self.confirmed_at.is_none() { Readiness::Starting } else { Readiness::Following }
     }

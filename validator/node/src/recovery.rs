@@ -216,12 +216,13 @@ mod tests {
     const STAKES: [u64; 2] = [1_000_000, 1];
 
     fn node(chain: &[u64], votes: &[u64]) -> StoppedNode {
-        let mut node = StoppedNode::default();
-        node.root = chain.first().copied();
-        node.parents = chain.windows(2).map(|pair| (pair[1], pair[0])).collect();
-        node.votes = Some(votes.to_vec());
-        node.stakes = [(0, 40), (1, 35), (2, 25)].into();
-        node
+        StoppedNode {
+            root: chain.first().copied(),
+            parents: chain.windows(2).map(|pair| (pair[1], pair[0])).collect(),
+            votes: Some(votes.to_vec()),
+            stakes: [(0, 40), (1, 35), (2, 25)].into(),
+            ..StoppedNode::default()
+        }
     }
 
     fn tip(nodes: &[StoppedNode]) -> Option<(usize, u64)> {
@@ -271,7 +272,8 @@ mod tests {
 
         let (mut boot, _) = fixture::boot(GenesisRules::new(Rules::default()), &STAKES, |_| ());
         (boot.store, boot.tower) = (other.store, Some(b"torn".to_vec()));
-        assert_eq!(boot.start(fixture::START).unwrap().0.slots().root(), Slot::new(3));
+        let signer = boot.signer();
+        assert_eq!(boot.start(signer, fixture::START).unwrap().0.slots().root(), Slot::new(3));
     }
 
     #[test]

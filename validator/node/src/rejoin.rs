@@ -15,7 +15,6 @@ use sundog_types::{
 
 /// How well a fetched state is tied to a node's own root.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Descent {
     /// Its SlotHashes sysvar, which covers 512 blocks, has the root's bank hash.
     Proven,
@@ -28,7 +27,6 @@ pub enum Descent {
 
 /// Why a fetched state must not replace a node's ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum DescentError {
     /// The state would not move the root forward.
     #[error("the state at slot {fetched} is no newer than this node's root, slot {root}")]

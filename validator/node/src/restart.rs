@@ -39,7 +39,7 @@ const PURGE_MAX: usize = 4_096;
 const NAMED_MAX: usize = 8;
 
 /// The operator's settings for coordinated restarts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RestartOrder {
     /// The slots at which the cluster was restarted, in any order; the ledger remembers those that it has gone through.
     pub hard_forks: Vec<Slot>,
@@ -120,11 +120,7 @@ pub(super) fn is_here(ledger: &Ledger, root: &Bank, slot: Slot) -> Result<bool, 
 ///
 /// # Errors
 /// If there is no such block, or it is not valid.
-pub fn way_back(ledger: &Ledger, root: Arc<Bank>, forks: &HardForks, slot: Slot) -> Result<WayBack, BootError> {
-    way_back_under(Scheme::Bls, ledger, root, forks, slot)
-}
-
-pub(super) fn way_back_under(
+pub fn way_back(
     scheme: Scheme,
     ledger: &Ledger,
     root: Arc<Bank>,

@@ -25,8 +25,7 @@ impl Skips {
         // A gap that began before the window counts only as far as it reaches into it.
         let skipped = SKIP_WINDOW_SLOTS.saturating_sub(last_height.saturating_sub(*first_height));
         let text = || format!("sees no block in {skipped} of the last {SKIP_WINDOW_SLOTS} slots");
-        (slots >= SKIP_WINDOW_SLOTS && skipped * 3 > SKIP_WINDOW_SLOTS)
-            .then(|| Hold { cause: Cause::SkippedSlots, text: text() })
+        (slots >= SKIP_WINDOW_SLOTS && skipped * 3 > SKIP_WINDOW_SLOTS).then(|| Hold::new(Cause::SkippedSlots, text()))
     }
 
     fn add(&mut self, slot: Slot, height: u64) {

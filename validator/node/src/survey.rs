@@ -1,10 +1,11 @@
 //! Reads and prepares a stopped node's ledger for a hard fork. The localnet and the simulator both use this.
 
 use super::{
-    BootError, History,
+    BootError,
     consensus::tower::start::saved_votes,
     restart::{blocks_above, fingerprint},
 };
+use crate::consensus::alpenglow::start::History;
 use std::sync::Arc;
 use sundog_faults::hard_fork::StoppedNode;
 use sundog_ledger::Ledger;

@@ -75,8 +75,8 @@ pub(crate) enum Effect {
 
 type Out = Outbox<Effect>;
 
-pub(crate) struct BulkSync {
-    pub(crate) machine: sync::Sync,
+pub(crate) struct CatchUp {
+    pub(crate) machine: sync::BulkSync,
     /// The slots of fetched blocks that are not replayed yet. If one turns out invalid, its server is to blame.
     pub(crate) fetched: BoundedMap<Slot, ()>,
     /// The last fetched block that is replayed, or the root if that is newer.
@@ -93,8 +93,8 @@ pub(crate) struct BulkSync {
     refused_by: RefusalLines,
 }
 
-impl BulkSync {
-    pub(crate) fn new(machine: sync::Sync, root: Slot, ledger: &Ledger) -> Self {
+impl CatchUp {
+    pub(crate) fn new(machine: sync::BulkSync, root: Slot, ledger: &Ledger) -> Self {
         Self {
             machine,
             fetched: BoundedMap::new(SLOTS_MAX, Evict::Highest),

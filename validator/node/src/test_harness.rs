@@ -46,7 +46,8 @@ impl TestHarness {
         let (store, now) = (Arc::new(MemoryStore::new()), START);
         boot.store = Arc::<MemoryStore>::clone(&store);
         let recorder = Recorder::new(boot.recorder());
-        let (node, effects) = boot.start(now).expect("the disk is empty");
+        let signer = boot.signer();
+        let (node, effects) = boot.start(signer, now).expect("the disk is empty");
         let verifier = Verifier::without_memory();
         let mut harness = Self {
             node,

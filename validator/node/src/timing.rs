@@ -1,14 +1,12 @@
 //! What a node is told about the machine that it runs on.
 
-use serde::{Deserialize, Serialize};
 use std::{num::NonZeroU64, time::Duration};
 use sundog_runtime::rules::SlotTime;
 
 /// The facts that decide how long a node waits for a block (protocol/poh.md#slow-blocks).
 ///
 /// The default describes a localnet on a machine that hashes fast enough for any chain.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
     /// Whether all validators run on this machine. Then whatever slows one leader would slow the next one too, and the
     /// node waits for it. Otherwise it waits only once over a third of the stake has been late.

@@ -18,8 +18,9 @@ use sundog_cheats::Timeline;
 use sundog_gossip::Gossip;
 use sundog_gulfstream::{SUBMISSIONS_MAX, VALID_BLOCKS, price};
 use sundog_ledger::FrozenBlock;
+use sundog_queries::queue::LeaderQueue;
 use sundog_runtime::Bank;
-use sundog_telemetry::{Hold, trace::LeaderQueue};
+use sundog_telemetry::Hold;
 use sundog_types::{
     Now, Pubkey, Slot,
     consensus_report::{ForksFacts, Round, TowerFacts},
@@ -60,6 +61,8 @@ pub struct Sample {
 /// A node at one moment.
 #[derive(Clone)]
 pub struct View {
+    /// The node that published this view.
+    pub identity: Pubkey,
     /// The bank that the next block builds on, or that of the node's last vote if the former does not include it.
     pub processed: Arc<Bank>,
     /// The newest bank that two thirds of the stake voted for.
@@ -74,11 +77,23 @@ pub struct View {
     pub unwritten_roots: Arc<Vec<Slot>>,
     /// The slots of the processed bank's fork, above the finalized one, ascending.
     pub fork: Arc<Vec<Slot>>,
+    /// The confirmed bank's slot and its ancestors above the finalized one, ascending.
+    pub confirmed_fork: Vec<Slot>,
+    /// Whether the node may have confirmed a later block before it restarted.
+    pub is_reconfirming: bool,
+    /// The highest slot, on any fork, in which this run has executed a transaction that is not a vote.
+    pub last_busy_slot: Slot,
     /// The highest slot for which a shred or a vote has been seen.
     pub highest_seen: Slot,
     pub clock_slot: Slot,
     /// The registry, this node included.
     pub peers: Arc<Vec<Peer>>,
+    /// How many other nodes were heard from lately. [`Self::peers`] keeps a silent validator for a whole epoch.
+    pub online_peers: usize,
+    /// Whether the node follows its cluster. Unlike [`Self::health`], this notices that the node is cut off.
+    pub readiness: Readiness,
+    /// What holds the node or its cluster back, as the diagnosis reports it.
+    pub holds: Vec<Hold>,
     /// The leader schedule.
     pub leaders: Arc<Leaders>,
     /// How many slots a node may be behind and still say that it keeps up.
@@ -107,6 +122,14 @@ pub struct View {
     pub marks: Vec<sundog_gulfstream::Mark>,
     /// The transactions from RPC that wait to land.
     pub backlog: sundog_gulfstream::Backlog,
+    /// The priority that a transaction must clearly exceed to overtake the backlog, if any can.
+    pub overtaking_priority: Option<u64>,
+    /// The producer's queue. [`Self::leader_queue`] adds when the node leads next.
+    pub queue: LeaderQueue,
+    /// What became of the bundles from this node's RPC.
+    pub bundles: Arc<sundog_gulfstream::bundles::Statuses>,
+    /// The node's recent votes and forwards.
+    pub activity: Activity,
     /// The tower and the forks.
     pub vote_view: Arc<VoteView>,
 }
@@ -152,44 +175,20 @@ impl View {
     #[must_use]
     pub fn lets_overtake(&self, handed_in: u64, packet: &[u8]) -> bool {
         let waiting = self.backlog.waiting + handed_in.saturating_sub(self.backlog.submitted);
-        let Some(priority) = self.vote_view.overtaking_priority.filter(|_| waiting < SUBMISSIONS_MAX as u64) else {
+        let Some(priority) = self.overtaking_priority.filter(|_| waiting < SUBMISSIONS_MAX as u64) else {
             return false;
         };
         // A clear margin, so that a load of mixed sizes at one price stays within the limit.
         decode_whole_transaction(packet).is_ok_and(|decoded| price(&decoded.transaction).priority() / 2 > priority)
     }
 
-    /// The node's recent votes and forwards.
-    #[must_use]
-    pub fn activity(&self) -> &Activity {
-        &self.vote_view.activity
-    }
-
-    /// What holds the node or its cluster back, as the diagnosis reports it.
-    #[must_use]
-    pub fn holds(&self) -> &[Hold] {
-        &self.vote_view.holds
-    }
-
     /// How many transactions wait for this node's blocks, and why.
     #[must_use]
     pub fn leader_queue(&self) -> LeaderQueue {
-        let mut queue = self.vote_view.queue;
-        let next = self.leaders.next_slot_of(&self.vote_view.identity, self.clock_slot, VALID_BLOCKS);
+        let mut queue = self.queue;
+        let next = self.leaders.next_slot_of(&self.identity, self.clock_slot, VALID_BLOCKS);
         queue.leads_in_slots = queue.leads_in_slots.or(next.map(|slot| slot.get() - self.clock_slot.get()));
         queue
-    }
-
-    /// What became of the bundles from this node's RPC.
-    #[must_use]
-    pub fn bundles(&self) -> &sundog_gulfstream::bundles::Statuses {
-        &self.vote_view.bundles
-    }
-
-    /// The confirmed bank's slot and its ancestors above the finalized one, ascending.
-    #[must_use]
-    pub fn confirmed_fork(&self) -> &[Slot] {
-        &self.vote_view.confirmed_fork
     }
 
     /// Whether the processed bank includes the confirmed one. Lockouts can keep a node on a fork that has lost.
@@ -215,7 +214,7 @@ impl View {
     /// [`Self::tower`] with a timeline's numbers, in its fields and in its text.
     #[must_use]
     pub fn tower_numbered(&self, timeline: &Timeline) -> TowerFacts {
-        let VoteView { identity, account, report, .. } = &*self.vote_view;
+        let VoteView { account, report } = &*self.vote_view;
         let mut votes = match report {
             Report::Tower(report) => report.votes(*account, timeline),
             Report::Alpenglow(report) => report.votes(self.processed.slot(), self.root, timeline),
@@ -223,7 +222,11 @@ impl View {
         for slot in votes.slots_mut() {
             *slot = timeline.rpc_slot(Slot::new(*slot)).get();
         }
-        TowerFacts { identity: identity.to_string(), vote_account: account.map(|account| account.to_string()), ..votes }
+        TowerFacts {
+            identity: self.identity.to_string(),
+            vote_account: account.map(|account| account.to_string()),
+            ..votes
+        }
     }
 
     /// The node's forks.
@@ -251,7 +254,7 @@ impl View {
             self.turbine.families(),
             self.sync.families(),
             self.gulfstream.families(),
-            self.activity().families(),
+            self.activity.families(),
         ]
         .concat()
     }
@@ -272,19 +275,7 @@ impl View {
         if behind > self.health_distance_slots {
             return Health::Behind(behind);
         }
-        if self.vote_view.is_reconfirming { Health::Unknown } else { Health::Ok }
-    }
-
-    /// Whether the node follows its cluster. Unlike [`Self::health`], this notices that the node is cut off.
-    #[must_use]
-    pub fn readiness(&self) -> Readiness {
-        self.vote_view.readiness
-    }
-
-    /// How many other nodes were heard from lately. [`Self::peers`] keeps a silent validator for a whole epoch.
-    #[must_use]
-    pub fn online_peers(&self) -> usize {
-        self.vote_view.online_peers
+        if self.is_reconfirming { Health::Unknown } else { Health::Ok }
     }
 }
 
@@ -337,10 +328,6 @@ sundog_types::metrics! {
             // Own votes not sent, because the cluster is far beyond their slots.
             stale_votes = stale_vote,
         }
-        /// Total time from the first shred of a block until it is replayed, in milliseconds
-        block_propagation_ms_sum { propagation_ms }
-        /// Blocks whose time from first shred to replay was measured
-        block_propagation_count { propagated }
         /// Blocks that Alpenglow certificates finalized directly, by path
         certified_blocks by path {
             finalized_fast = fast,
@@ -445,8 +432,6 @@ impl Publisher {
             self.last_busy_slot = self.last_busy_slot.max(block.slot);
         }
         if let Some(ms) = replay_ms {
-            counters.propagation_ms += ms;
-            counters.propagated += 1;
             self.replay_times.note(Duration::from_millis(ms), 1);
         }
     }

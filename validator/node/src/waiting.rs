@@ -9,7 +9,7 @@ use sundog_types::{
 
 /// The cluster goes on once this much of the stake is online, in percent (protocol/votes.md#levels): more than the two
 /// thirds that it needs, as some of it will not come back at once.
-pub const SUPERMAJORITY_PERCENT: u128 = sundog_faults::hard_fork::SUPERMAJORITY_PERCENT as u128;
+pub(crate) const SUPERMAJORITY_PERCENT: u128 = sundog_faults::hard_fork::SUPERMAJORITY_PERCENT as u128;
 /// A node that was not heard of for longer than this counts as offline: contact infos are renewed twice in that time.
 const SEEN_WITHIN: Duration = Duration::from_secs(15);
 /// How often the log says who is online.
@@ -27,12 +27,9 @@ pub(super) struct Wait {
     pub(super) online_stake: OnlineStake,
 }
 
-// Released signatures fix the name of the definition.
-pub use self::Attendance as OnlineStake;
-
 /// How much of the stake is online, and which nodes are missing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Attendance {
+pub struct OnlineStake {
     /// The slot waited at.
     pub slot: Slot,
     /// Stake of the nodes that are in gossip with this node's shred version, its own included, in lamports.
@@ -82,7 +79,7 @@ impl Wait {
 impl OnlineStake {
     /// Whether enough of the stake is online.
     #[must_use]
-    pub const fn suffices(&self) -> bool {
+    pub(crate) const fn suffices(&self) -> bool {
         self.total > 0 && self.present * 100 >= self.total * SUPERMAJORITY_PERCENT
     }
 

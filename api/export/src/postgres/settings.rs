@@ -63,16 +63,19 @@ fn in_home(name: &str) -> Option<PathBuf> {
     Some(env::home_dir()?.join(name)).filter(|path| path.exists())
 }
 
+/// The largest password, service or PEM file. A bundle of all public roots has about 200 KiB.
+const FILE_BYTES_MAX: u64 = 16 << 20;
+
 /// Reads a text file without its byte order mark.
 pub(super) fn read_text(path: &Path) -> io::Result<String> {
-    if !fs::metadata(path)?.is_file() {
+    let metadata = fs::metadata(path)?;
+    if !metadata.is_file() {
         return Err(io::Error::other("it is not a regular file"));
     }
-    let bytes = fs::read(path)?;
-    if bytes.contains(&0) {
-        return Err(io::Error::other("it is binary or UTF-16; save it as UTF-8 text"));
+    if metadata.len() > FILE_BYTES_MAX {
+        return Err(io::Error::other(format!("it is larger than {} MiB", FILE_BYTES_MAX >> 20)));
     }
-    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned())
+    Ok(encoding_rs::UTF_8.decode(&fs::read(path)?).0.into_owned())
 }
 
 /// The password in a line `host:port:database:user:password`, if the line matches.

@@ -18,8 +18,9 @@ use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
-use sundog_ledger::{Block, SlotMeta};
-use sundog_rpc::{BankView, ChainEvent, Commitment, chain::Timeline, subscriptions::FrozenBlock};
+use sundog_cheats::Timeline;
+use sundog_ledger::{Block, FrozenBlock, SlotMeta};
+use sundog_rpc::{BankView, ChainEvent, Commitment};
 use sundog_types::{
     Hash, Pubkey, Slot,
     block::{AccountWrite, BlockDetails},

@@ -9,8 +9,7 @@ use solana_transaction_status::{
     InnerInstructions, RewardType, TransactionDetails, TransactionStatusMeta, TransactionTokenBalance,
     TransactionWithStatusMeta, UiTransactionEncoding, VersionedTransactionWithStatusMeta,
 };
-use sundog_ledger::{Reward, RewardKind};
-use sundog_types::executed::{self, ExecutedTransaction, StatusMeta, TokenBalance};
+use sundog_types::executed::{self, ExecutedTransaction, Reward, RewardKind, StatusMeta, TokenBalance};
 
 /// How a caller wants transactions to be shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

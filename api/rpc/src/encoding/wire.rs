@@ -12,7 +12,7 @@ use sundog_types::transaction::{TRANSACTION_BYTES_MAX, V1_BYTES_MAX, encoded_len
 use wincode::{SchemaRead, config::DefaultConfig};
 
 /// The longest legacy or version 0 transaction, in bytes (protocol/transactions.md#size).
-pub const PACKET_BYTES_MAX: usize = TRANSACTION_BYTES_MAX;
+pub(crate) const PACKET_BYTES_MAX: usize = TRANSACTION_BYTES_MAX;
 /// The longest transaction in base58, in characters. Version 1 gets no more, because decoding takes quadratic time.
 const BASE58_CHARS_MAX: usize = 1_683;
 

@@ -1,18 +1,14 @@
 //! Methods about the node and its peers.
 
 use super::to_json;
-use crate::{
-    chain::{Chain, Health},
-    error::RpcError,
-    params::Params,
-};
+use crate::{chain::Chain, error::RpcError, params::Params};
 use serde_json::{Value, json};
 use solana_rpc_client_types::response::{RpcContactInfo, RpcPerfSample, RpcVersionInfo};
-use sundog_types::peer::Peer;
 use sundog_types::{
     alpenglow,
     read::{ReadError, Reader},
 };
+use sundog_types::{health::Health, peer::Peer};
 
 /// The most performance samples returned.
 const PERFORMANCE_SAMPLES_MAX: usize = 720;

@@ -15,7 +15,7 @@ use solana_rpc_client_types::{
 use sundog_types::Slot;
 
 /// A vote account that has not voted for this many slots counts as delinquent.
-pub const DELINQUENT_SLOT_DISTANCE: u64 = 128;
+pub(crate) const DELINQUENT_SLOT_DISTANCE: u64 = 128;
 /// The most epochs of credits returned for a vote account.
 const EPOCH_CREDITS_MAX: usize = 5;
 

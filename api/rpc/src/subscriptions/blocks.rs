@@ -1,6 +1,5 @@
 //! What `blockSubscribe` tells of a block.
 
-use super::FrozenBlock;
 use crate::{
     chain::Chain,
     commitment::Commitment,
@@ -15,6 +14,7 @@ use solana_rpc_client_types::{
     response::{RpcBlockUpdate, RpcBlockUpdateError},
 };
 use solana_transaction::versioned::TransactionVersion;
+use sundog_ledger::FrozenBlock;
 use sundog_types::{Pubkey, executed::ExecutedTransaction};
 
 /// Which transactions of a block a subscriber wants, and how they are shown.

@@ -8,7 +8,7 @@ mod written;
 
 use crate::{
     budget::{Budget, Purse},
-    chain::{Chain, Timeline},
+    chain::Chain,
     commitment::Commitment,
     error::RpcError,
     methods::get_version,
@@ -17,19 +17,18 @@ use crate::{
     text::{Text, Writer},
 };
 use news::News;
-pub use ports::{ChainEvent, FrozenBlock, SubscriptionEffect, SubscriptionInput};
+pub use ports::{ChainEvent, SubscriptionEffect, SubscriptionInput};
 use serde_json::{Value, json};
 use solana_rpc_client_types::response::RpcVote;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
+use sundog_cheats::Timeline;
+use sundog_ledger::FrozenBlock;
 use sundog_types::{Effects, Machine, Now, Pubkey, Slot};
 use topic::{Moment, Next, Topic, slot_update};
 use written::Written;
-
-#[doc(hidden)]
-pub use crate::compat::ExecutedTransaction;
 
 /// Limits on subscriptions. Beyond them, a subscription is refused with an error, and a connection is closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,13 +125,17 @@ impl Subscriptions {
         self.metrics.subscriptions -= topics as u64;
     }
 
-    fn text(&mut self, connection: u64, text: &str, out: &mut Effects<SubscriptionEffect>) {
+    fn text(&mut self, connection: u64, text: &str, refusal: Option<&RpcError>, out: &mut Effects<SubscriptionEffect>) {
         let Some(purse) = self.connections.get(&connection).map(|listener| Arc::clone(&listener.purse)) else { return };
+        let mut answer = |call: Call| match refusal {
+            Some(error) => call.answer(|_, _| Err(error.clone())),
+            None => self.answer(connection, call),
+        };
         let reply = match request::parse(text.as_bytes()) {
             Err(error) => Some(request::reply(&Value::Null, Err(error))),
-            Ok(Body::Single(call)) => self.answer(connection, call),
+            Ok(Body::Single(call)) => answer(call),
             Ok(Body::Batch(calls)) => {
-                let replies: Vec<_> = calls.into_iter().filter_map(|call| self.answer(connection, call)).collect();
+                let replies: Vec<_> = calls.into_iter().filter_map(answer).collect();
                 (!replies.is_empty()).then_some(Value::Array(replies))
             }
         };
@@ -352,7 +355,8 @@ impl Machine for Subscriptions {
     fn handle(&mut self, now: Now, input: SubscriptionInput, out: &mut Effects<SubscriptionEffect>) {
         match input {
             SubscriptionInput::Opened(connection) => self.open(connection, out),
-            SubscriptionInput::Text { connection, text } => self.text(connection, &text, out),
+            SubscriptionInput::Text { connection, text } => self.text(connection, &text, None, out),
+            SubscriptionInput::Refused { connection, text, error } => self.text(connection, &text, Some(&error), out),
             SubscriptionInput::Closed(connection) => self.close(connection),
             SubscriptionInput::Event(event) => self.event(now, &event, out),
         }

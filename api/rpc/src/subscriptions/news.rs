@@ -1,8 +1,8 @@
 //! Which blocks are new at which commitment.
 
-use super::FrozenBlock;
 use crate::commitment::Commitment;
 use std::{collections::BTreeSet, sync::Arc};
+use sundog_ledger::FrozenBlock;
 use sundog_types::{
     Slot,
     bounded::{BoundedMap, Evict},

@@ -1,10 +1,10 @@
 //! The inputs and effects of the subscriptions.
 
-use crate::text::Text;
+use crate::{RpcError, text::Text};
 use std::sync::Arc;
 use sundog_types::{Signature, Slot, vote::VoteOnWire};
 
-pub use sundog_ledger::FrozenBlock;
+use sundog_ledger::FrozenBlock;
 
 /// What happened on the chain.
 #[derive(Clone, Debug)]
@@ -51,6 +51,8 @@ pub enum SubscriptionInput {
         /// The message.
         text: String,
     },
+    /// A text message arrived that cannot be served. Each of its calls gets this error.
+    Refused { connection: u64, text: String, error: RpcError },
     /// A WebSocket was closed.
     Closed(u64),
     /// Something happened on the chain.

@@ -1,12 +1,12 @@
 //! What can be subscribed to, and the notifications for it.
 
 use super::{
-    ChainEvent, FrozenBlock,
+    ChainEvent,
     blocks::BlockFilter,
     written::{State, Written, state},
 };
 use crate::{
-    chain::{BankView, Chain, Timeline},
+    chain::{BankView, Chain},
     cheater::Cheater,
     commitment::Commitment,
     error::RpcError,
@@ -25,6 +25,8 @@ use solana_rpc_client_types::{
     response::{ProcessedSignatureResult, SlotTransactionStats, SlotUpdate},
 };
 use std::{collections::BTreeSet, sync::Arc};
+use sundog_cheats::Timeline;
+use sundog_ledger::FrozenBlock;
 use sundog_types::{Now, Pubkey, Signature, Slot, executed::ExecutedTransaction, vote::is_simple_vote};
 
 /// The names of all topics: the prefixes of their methods' names.

@@ -1,6 +1,6 @@
 //! Texts written at one moment, shared by all subscribers that want the same.
 
-use super::{FrozenBlock, blocks::BlockFilter};
+use super::blocks::BlockFilter;
 use crate::{
     budget::Purse,
     chain::{BankView, Chain},
@@ -11,6 +11,7 @@ use crate::{
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_rpc_client_types::response::RpcLogsResponse;
 use std::{collections::BTreeMap, sync::Arc};
+use sundog_ledger::FrozenBlock;
 use sundog_types::{Pubkey, Signature, Slot, executed::ExecutedTransaction};
 
 /// A hash that identifies the state of an account; `None` if the account is gone.

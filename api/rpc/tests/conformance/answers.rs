@@ -4,11 +4,8 @@ use crate::fake::{Fake, FakeBank, base64, hash, key, purse, transfer, transfer_v
 use serde_json::{Value, json};
 use solana_message::{VersionedMessage, v0::MessageAddressTableLookup};
 use solana_transaction_error::TransactionError;
-use sundog_rpc::{
-    Commitment, Prices, Rpc,
-    chain::{Health, SignatureStatus},
-};
-use sundog_types::{Signature, Slot};
+use sundog_rpc::{Commitment, Prices, Rpc, chain::SignatureStatus};
+use sundog_types::{Signature, Slot, health::Health};
 
 #[track_caller]
 fn check(method: &str, params: Value, expect: Value) {

@@ -21,10 +21,9 @@ use sundog_rpc::{
     BankView, Chain, Commitment, History, Purse, Reply, Rpc,
     budget::{BUDGET_BYTES, Budget},
     chain::{
-        AddressWindow, AirdropRefusal, Health, Heights, Inflation, LatestBlockhash, NodeFacts, PerformanceSample,
+        AddressWindow, AirdropRefusal, Heights, Inflation, LatestBlockhash, NodeFacts, PerformanceSample,
         SignatureStatus, Simulation, Submission, SubmitRefusal, VoteAccountFacts,
     },
-    votes::{Abstention, ForkBlock, ForksFacts, LastDecision, TowerFacts, TowerVote},
 };
 use sundog_types::{
     Epoch, Hash, Now, Pubkey, Signature, Slot,
@@ -33,59 +32,63 @@ use sundog_types::{
     schedule::{EpochSchedule, LeaderSchedule, Leaders},
     stakes::{EpochStakes, VoteStake},
 };
+use sundog_types::{
+    consensus_report::{Abstention, ForkBlock, ForksFacts, LastDecision, TowerFacts, TowerVote},
+    health::Health,
+};
 
-pub const TOKEN_PROGRAM: &str = "TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA";
+pub(crate) const TOKEN_PROGRAM: &str = "TokenkegQfeZyiNwAJbNbGKPFXCWuBvf9Ss623VQ5DA";
 
 /// Address number `n`.
-pub fn key(n: u8) -> Pubkey {
+pub(crate) fn key(n: u8) -> Pubkey {
     Pubkey::new_from_array([n; 32])
 }
 
-pub fn hash(n: u8) -> Hash {
+pub(crate) fn hash(n: u8) -> Hash {
     Hash::new_from_array([n; 32])
 }
 
 /// The purse of a caller who is alone.
-pub fn purse() -> Arc<Purse> {
+pub(crate) fn purse() -> Arc<Purse> {
     Purse::new(&Budget::new(BUDGET_BYTES))
 }
 
 /// The one who pays in every transaction.
-pub fn payer() -> Keypair {
+pub(crate) fn payer() -> Keypair {
     Keypair::new_from_array([7; 32])
 }
 
-pub fn transfer(blockhash: Hash) -> VersionedTransaction {
+pub(crate) fn transfer(blockhash: Hash) -> VersionedTransaction {
     let payer = payer();
     let instruction = solana_system_interface::instruction::transfer(&payer.pubkey(), &key(2), 5);
     let message = Message::new_with_blockhash(&[instruction], Some(&payer.pubkey()), &blockhash);
     VersionedTransaction::try_new(VersionedMessage::Legacy(message), &[&payer]).expect("one signer")
 }
 
-pub fn transfer_v0(blockhash: Hash) -> VersionedTransaction {
+pub(crate) fn transfer_v0(blockhash: Hash) -> VersionedTransaction {
     let payer = payer();
     let instruction = solana_system_interface::instruction::transfer(&payer.pubkey(), &key(2), 6);
     let message = v0::Message::try_compile(&payer.pubkey(), &[instruction], &[], blockhash).expect("it compiles");
     VersionedTransaction::try_new(VersionedMessage::V0(message), &[&payer]).expect("one signer")
 }
 
-pub fn base64(transaction: &VersionedTransaction) -> String {
+pub(crate) fn base64(transaction: &VersionedTransaction) -> String {
     use base64::Engine;
     base64::prelude::BASE64_STANDARD.encode(bincode::serialize(transaction).expect("it serialises"))
 }
 
-pub fn account(lamports: u64, data: Vec<u8>, owner: Pubkey) -> AccountSharedData {
+pub(crate) fn account(lamports: u64, data: Vec<u8>, owner: Pubkey) -> AccountSharedData {
     Account { lamports, data, owner, executable: false, rent_epoch: u64::MAX }.into()
 }
 
-pub struct FakeBank {
+pub(crate) struct FakeBank {
     pub slot: u64,
     pub accounts: BTreeMap<Pubkey, AccountSharedData>,
     pub outcome: Result<(), TransactionError>,
 }
 
 impl FakeBank {
-    pub fn new(slot: u64) -> Self {
+    pub(crate) fn new(slot: u64) -> Self {
         let token: Pubkey = TOKEN_PROGRAM.parse().expect("an address");
         let accounts = BTreeMap::from([
             (key(2), account(1_000, vec![1, 2, 3, 4], key(9))),
@@ -97,7 +100,7 @@ impl FakeBank {
     }
 }
 
-pub fn mint_data(supply: u64, decimals: u8) -> Vec<u8> {
+pub(crate) fn mint_data(supply: u64, decimals: u8) -> Vec<u8> {
     let mut data = vec![0; 82];
     data[0] = 1;
     data[4..36].copy_from_slice(key(31).as_ref());
@@ -107,7 +110,7 @@ pub fn mint_data(supply: u64, decimals: u8) -> Vec<u8> {
     data
 }
 
-pub fn token_data(mint: Pubkey, owner: Pubkey, amount: u64) -> Vec<u8> {
+pub(crate) fn token_data(mint: Pubkey, owner: Pubkey, amount: u64) -> Vec<u8> {
     let mut data = vec![0; 165];
     data[..32].copy_from_slice(mint.as_ref());
     data[32..64].copy_from_slice(owner.as_ref());
@@ -192,7 +195,7 @@ impl BankView for FakeBank {
     }
 }
 
-pub fn meta() -> StatusMeta {
+pub(crate) fn meta() -> StatusMeta {
     let inner = InnerInstruction { program_id_index: 2, accounts: vec![0, 1], data: vec![9], stack_height: Some(2) };
     StatusMeta {
         fee: 5_000,
@@ -215,7 +218,7 @@ pub fn meta() -> StatusMeta {
     }
 }
 
-pub struct Fake {
+pub(crate) struct Fake {
     pub node: NodeFacts,
     pub health: Health,
     pub banks: Mutex<[Arc<FakeBank>; 3]>,
@@ -281,30 +284,30 @@ fn block(slot: u64) -> Block {
 }
 
 impl Fake {
-    pub fn set_bank(&self, commitment: Commitment, bank: FakeBank) {
+    pub(crate) fn set_bank(&self, commitment: Commitment, bank: FakeBank) {
         self.banks.lock().expect("no panic")[commitment as usize] = Arc::new(bank);
     }
 
-    pub fn set_status(&self, signature: Signature, status: SignatureStatus) {
+    pub(crate) fn set_status(&self, signature: Signature, status: SignatureStatus) {
         self.statuses.lock().expect("no panic").insert(signature, status);
     }
 
     /// What is answered to a body, as text.
-    pub fn post(&self, body: &str) -> String {
+    pub(crate) fn post(&self, body: &str) -> String {
         let Reply { status, body } = Rpc::new().call(self, body.as_bytes(), &purse());
         assert_eq!(status, 200);
         String::from_utf8(body.to_vec()).expect("text")
     }
 
     /// The whole answer to a call.
-    pub fn reply(&self, method: &str, params: Value) -> Value {
+    pub(crate) fn reply(&self, method: &str, params: Value) -> Value {
         let call = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": params });
         serde_json::from_str(&self.post(&call.to_string())).expect("JSON")
     }
 
     /// The result of a call that succeeds.
     #[track_caller]
-    pub fn result(&self, method: &str, params: Value) -> Value {
+    pub(crate) fn result(&self, method: &str, params: Value) -> Value {
         let mut reply = self.reply(method, params);
         assert!(reply.get("error").is_none(), "{reply}");
         reply["result"].take()
@@ -312,7 +315,7 @@ impl Fake {
 
     /// The error of a call that fails.
     #[track_caller]
-    pub fn error(&self, method: &str, params: Value) -> Value {
+    pub(crate) fn error(&self, method: &str, params: Value) -> Value {
         let mut reply = self.reply(method, params);
         assert!(reply.get("result").is_none(), "{reply}");
         reply["error"].take()

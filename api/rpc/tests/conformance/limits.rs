@@ -73,7 +73,7 @@ fn a_body_that_is_too_long_is_not_read() {
 fn only_an_idl_may_be_a_large_body_that_is_not_hexadecimal() {
     let is_read = |method: &str, bytes: usize| {
         let body = json!({ "jsonrpc": "2.0", "id": 1, "method": method, "params": ["z".repeat(bytes)] }).to_string();
-        let caller = sundog_rpc::Caller { is_foreign: false, may_send_large: true };
+        let caller = sundog_rpc::Caller { origin: sundog_rpc::Origin::Local, may_send_large: true };
         Rpc::new().begin_for(caller, body.as_bytes(), &purse(), std::sync::Weak::new()).is_ok()
     };
     assert!(is_read("surfnet_registerIdl", 2 << 20));

@@ -4,8 +4,8 @@ use crate::fake::{Fake, FakeBank, base64, hash, purse, transfer};
 use serde_json::{Value, json};
 use solana_transaction_error::TransactionError;
 use std::sync::Arc;
-use sundog_rpc::{Commitment, Reply, Rpc, Work, chain::Health};
-use sundog_types::Signature;
+use sundog_rpc::{Commitment, Reply, Rpc, Work};
+use sundog_types::{Signature, health::Health};
 
 fn body(transaction: &str, mut config: Value) -> Vec<u8> {
     config["encoding"] = json!("base64");

@@ -6,11 +6,12 @@ use solana_message::{Message, VersionedMessage, compiled_instruction::CompiledIn
 use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::sync::Arc;
+use sundog_ledger::FrozenBlock;
 use sundog_rpc::{
     ChainEvent, Commitment, SubscriptionEffect, SubscriptionInput, Subscriptions, Text,
     budget::{BUDGET_BYTES, Budget},
     chain::SignatureStatus,
-    subscriptions::{FrozenBlock, SubscriptionLimits},
+    subscriptions::SubscriptionLimits,
 };
 use sundog_types::{
     Machine, Now, Signature, Slot,

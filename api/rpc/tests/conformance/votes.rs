@@ -2,7 +2,7 @@
 
 use crate::fake::{Fake, hash, key};
 use serde_json::json;
-use sundog_rpc::votes::{ForksFacts, TowerFacts};
+use sundog_types::consensus_report::{ForksFacts, TowerFacts};
 
 #[test]
 fn a_tower_is_told_in_these_names_and_no_others() {

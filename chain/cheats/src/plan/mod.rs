@@ -2,6 +2,7 @@
 
 mod activation;
 mod deployment;
+mod markers;
 mod time_travel;
 
 use crate::{
@@ -9,7 +10,7 @@ use crate::{
     detached::{self, is_staking_program},
     is_protected, is_tombstone, own_account,
     payload::{self, PART_BYTES, part_address},
-    program, tombstone, was_closed,
+    program, provisional, tombstone, was_closed,
 };
 use sha2::{Digest as _, Sha256};
 use solana_account::{Account, ReadableAccount as _};
@@ -156,15 +157,33 @@ impl Draft<'_> {
                 self.write_program(*program, *offset, bytes, *authority)
             }
             Cheat::SetProgramAuthority { program, authority } => self.set_program_authority(*program, *authority),
-            Cheat::Import { address, .. } if self.get(address).is_some() || was_closed(self.state, address) => Ok(()),
-            Cheat::Import { address, account } => self.set_account(*address, account),
+            Cheat::Import { address, account } => self.import(*address, account),
             Cheat::PutAccount { address, change } => self.put_account(*address, change),
             Cheat::SetClock { slot, timestamp } => self.set_clock(*slot, *timestamp),
             Cheat::HoldTime { until } => self.hold_time(*until),
             Cheat::CatchUp { slot, timestamp } => self.catch_up(*slot, *timestamp),
             Cheat::ResetNetwork { remove } => self.reset_network(remove),
             Cheat::ActivateFeature { gate, travel } => self.activate_feature(*gate, *travel),
+            Cheat::AssumeAbsent(address) => {
+                markers::mark(self, address);
+                Ok(())
+            }
+            Cheat::ConfirmAbsent(address) => {
+                markers::unmark(self, address);
+                Ok(())
+            }
         }
+    }
+
+    fn import(&mut self, address: Pubkey, account: &AccountChange) -> Result<(), Refusal> {
+        let local = self.get(&address);
+        if let Some(marker) = markers::unmark(self, &address) {
+            return self.set_account(address, &provisional::merge(&marker, &local.unwrap_or_default(), account));
+        }
+        if local.is_some() || was_closed(self.state, &address) {
+            return Ok(());
+        }
+        self.set_account(address, account)
     }
 
     fn put_account(&mut self, address: Pubkey, change: &AccountChange) -> Result<(), Refusal> {
@@ -178,7 +197,8 @@ impl Draft<'_> {
     fn reset_network(&mut self, remove: &[Pubkey]) -> Result<(), Refusal> {
         for address in remove {
             let Some(account) = self.state.account(address) else { continue };
-            if is_tombstone(&account) || !is_protected(self.state, address, Some(account.owner())) {
+            let is_marker = is_tombstone(&account) || provisional::is_marker(&account);
+            if is_marker || !is_protected(self.state, address, Some(account.owner())) {
                 self.put(*address, Account::default());
             }
         }
@@ -195,12 +215,14 @@ impl Draft<'_> {
             rent_epoch: change.rent_epoch.unwrap_or(before.rent_epoch),
         };
         self.set(address, account)?;
+        markers::note_change(self, &address, change);
         self.writes.extend((change.lamports == Some(0)).then(|| tombstone(&address)));
         Ok(())
     }
 
     fn reset(&mut self, address: Pubkey) -> Result<(), Refusal> {
         self.set(address, Account::default())?;
+        markers::unmark(self, &address);
         let (tombstone, _) = tombstone(&address);
         if self.get(&tombstone).is_some() {
             self.put(tombstone, Account::default());

@@ -1,4 +1,5 @@
-//! Which instructions kernels may use: those that the processor has, up to a limit that is set once.
+//! Which instructions the SHA-256 kernel and the erasure code may use: those that the processor has, up to a limit that
+//! is set once. The other libraries choose for themselves.
 
 use std::{fmt, str::FromStr, sync::OnceLock};
 
@@ -8,11 +9,11 @@ static LIMIT: OnceLock<Cpu> = OnceLock::new();
 /// A class of processors. Each has the instructions of those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Cpu {
-    /// No kernel uses special instructions. The libraries that stand in for them still choose for themselves.
+    /// No special instructions: `sha2` does all hashing, and the erasure code is scalar.
     Portable,
-    /// AVX2, with FMA and the SHA instructions where they are there.
+    /// AVX2, and the SHA instructions if the processor has them.
     Avx2,
-    /// AVX-512, with whichever of its extensions are there.
+    /// AVX-512.
     Avx512,
 }
 

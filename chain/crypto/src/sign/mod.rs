@@ -4,20 +4,16 @@
 //! A bug in gossip must not be able to sign a vote: every message is checked against the shape that its role allows
 //! before it is signed.
 
-mod frequent;
 pub mod impersonation;
-pub(crate) mod strict;
+mod key_cache;
+mod precomputed;
+mod strict;
 mod verifier;
 
-pub use crate::kernel::ed25519::portable::VerifyingKey;
-pub use frequent::TABLES_MAX;
 pub use strict::verify;
-pub use verifier::{HELD_MAX, KEYS_MAX, Verifier};
+pub use verifier::Verifier;
 
-use crate::{
-    Pubkey, Signature,
-    kernel::{bls::Scheme, ed25519::Check},
-};
+use crate::{Pubkey, Signature, bls::Scheme};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 
@@ -59,6 +55,15 @@ pub trait Sign: Send + Sync {
     }
 }
 
+/// A signature to verify.
+#[derive(Clone, Copy, Debug)]
+pub struct Check<'a> {
+    /// The key that should have signed.
+    pub signer: &'a Pubkey,
+    pub message: &'a [u8],
+    pub signature: &'a Signature,
+}
+
 /// Verifies signatures: the counterpart of [`Sign`].
 pub trait Verify {
     /// Whether each signature is valid. For messages that may arrive again, so that an answer may be remembered.
@@ -80,7 +85,7 @@ impl Verify for Verifier {
 
 /// Whether `message` has the shape of `role`.
 #[must_use]
-pub fn fits_role(role: SignRole, message: &[u8]) -> bool {
+pub(crate) fn fits_role(role: SignRole, message: &[u8]) -> bool {
     match role {
         SignRole::ShredRoot | SignRole::PingPong => message.len() == 32,
         SignRole::Gossip => message.len() > 32 && message.len() <= 1_232,

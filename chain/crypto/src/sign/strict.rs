@@ -1,51 +1,32 @@
-//! Strict Ed25519 verification that gives the same answers as the library's strict check at less cost.
-//!
-//! The library's `verify_strict` accepts when all of this holds, for a key A and a signature (R, s):
-//!
-//! 1. s is below the order of the group;
-//! 2. A decompresses to a point that is not of small order;
-//! 3. R decompresses to a point that is not of small order;
-//! 4. the point `[s]B - [k]A`, compressed, has the bytes of R, where k hashes R, A and the message as they came.
-//!
-//! Its plain `verify` asks for 1, that A decompresses, and 4. What remains is the small order of A, which is a property
-//! of the key alone, and 3. That one needs no decompression: compressing gives the canonical encoding of a point, so if
-//! 4 holds, R *is* the canonical encoding of a point. Then it decompresses to the very point that was compressed, and
-//! it has small order exactly if its bytes are one of the eight canonical encodings of points of small order. If 4 does
-//! not hold, both checks refuse. This saves a square root in each check; the key's square root is saved where the key
-//! is cached ([`super::Verifier`]).
-//!
-//! This is the way of [`super::VerifyingKey`]. [`verify`] takes a kernel with the same answers where the processor has one.
-//!
-//! Signatures are never verified by one equation over a batch: it accepts signatures that this check refuses.
+//! Ed25519 verification as Agave does it. The tests hold the precomputed keys to the same answers.
 
-use crate::{
-    Pubkey, Signature,
-    kernel::ed25519::{Check, Kernel},
-};
+use crate::{Pubkey, Signature};
+use ed25519_dalek::VerifyingKey;
 
-/// Whether `signer` signed the message, by the strict check.
+/// Whether `signer` signed the message. The check is strict: it rejects malleable signatures and keys of small order.
 #[must_use]
 pub fn verify(signer: &Pubkey, message: &[u8], signature: &Signature) -> bool {
-    let mut answer = [false];
-    Kernel::best_for(1).verify(&[Check { signer, message, signature }], &mut answer);
-    answer == [true]
+    let signature = ed25519_dalek::Signature::from_bytes(signature.as_array());
+    VerifyingKey::from_bytes(signer.as_array()).is_ok_and(|key| key.verify_strict(message, &signature).is_ok())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernel::ed25519::portable::{SMALL_ORDER, VerifyingKey};
-    use crate::kernel::ed25519::{LANES, Table};
-    use curve25519_dalek::{
+    use crate::sign::{
+        Check,
+        precomputed::{Batch, PrecomputedKey},
+    };
+    use curve25519_dalek_5::{
         Scalar,
         constants::{ED25519_BASEPOINT_POINT as B, EIGHT_TORSION},
-        edwards::{CompressedEdwardsY, EdwardsPoint},
     };
     use ed25519_dalek::Verifier as _;
     use ed25519_dalek::{Signer as _, SigningKey};
     use rand::{Rng as _, SeedableRng as _};
     use rand_chacha::ChaCha8Rng;
     use sha2::{Digest as _, Sha512};
+    use std::sync::LazyLock;
 
     /// The order of the group, little endian.
     const ORDER: [u8; 32] = [
@@ -55,76 +36,39 @@ mod tests {
 
     /// The answers of the library's strict and plain checks.
     fn oracle(key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> (bool, bool) {
-        let Ok(key) = ed25519_dalek::VerifyingKey::from_bytes(key) else { return (false, false) };
+        let Ok(key) = VerifyingKey::from_bytes(key) else { return (false, false) };
         let signature = ed25519_dalek::Signature::from_bytes(signature);
         (key.verify_strict(message, &signature).is_ok(), key.verify(message, &signature).is_ok())
     }
 
-    /// Asserts that our check agrees with the library's strict one, and returns the answers of the strict and the plain
-    /// check.
+    /// Asserts that a precomputed key agrees with the library's strict check, and returns the answers of the strict and
+    /// the plain check.
     #[track_caller]
     fn check(key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> (bool, bool) {
         let (strict, plain) = oracle(key, message, signature);
         let (signer, signature) = (Pubkey::new_from_array(*key), Signature::from(*signature));
         assert_eq!(verify(&signer, message, &signature), strict, "{signer} {signature}");
-        assert_eq!(signature.verify(signer.as_ref(), message), strict, "what all others use");
-        for kernel in Kernel::available() {
-            let mut found = [!strict];
-            kernel.verify(&[Check { signer: &signer, message, signature: &signature }], &mut found);
-            assert_eq!(found, [strict], "{kernel:?} says otherwise of {signer} {signature}");
+        assert_eq!(signature.verify(signer.as_ref(), message), strict, "what Agave calls");
+
+        // The case shares its batch with two valid signatures, and must not affect them.
+        let (neighbor, neighbor_key, neighbor_signature) = &*NEIGHBOR;
+        let valid = Check { signer: neighbor, message: b"valid", signature: neighbor_signature };
+        let mut batch = Batch::default();
+        batch.push(0, &valid, neighbor_key);
+        if let Some(key) = PrecomputedKey::new(&signer) {
+            batch.push(1, &Check { signer: &signer, message, signature: &signature }, &key);
         }
-        if Table::is_possible() {
-            let mut found = [false];
-            if let Some(table) = Table::new(&signer) {
-                Table::verify(&[(Check { signer: &signer, message, signature: &signature }, &table)], &mut found);
-            }
-            assert_eq!(found, [strict], "a table says otherwise of {signer} {signature}");
-        }
+        batch.push(2, &valid, neighbor_key);
+        assert_eq!(batch.valid(), if strict { vec![0, 1, 2] } else { vec![0, 2] }, "{signer} {signature}");
+
         (strict, plain)
     }
 
-    /// Each case is checked alone, and then again among good signatures that fill the other lanes.
-    struct Lanes {
-        good: Vec<(Pubkey, [u8; 1], Signature)>,
-        cases: usize,
-    }
-
-    impl Lanes {
-        fn new() -> Self {
-            let sign = |seed: u8| {
-                let signer = SigningKey::from_bytes(&[seed; 32]);
-                let key = Pubkey::new_from_array(signer.verifying_key().to_bytes());
-                (key, [seed], Signature::from(signer.sign(&[seed]).to_bytes()))
-            };
-            Self { good: (1..).map(sign).take(LANES - 1).collect(), cases: 0 }
-        }
-
-        /// Like [`check`]. Each case takes the next lane, with one skipped after every round, so that cases that
-        /// alternate reach every lane.
-        #[track_caller]
-        fn check(&mut self, key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> (bool, bool) {
-            let said = check(key, message, signature);
-            let lane = (self.cases + self.cases / LANES) % LANES;
-            self.cases += 1;
-            let (signer, signature) = (Pubkey::new_from_array(*key), Signature::from(*signature));
-            let good = self.good.iter();
-            let mut checks: Vec<Check<'_>> =
-                good.map(|(signer, message, signature)| Check { signer, message, signature }).collect();
-            checks.insert(lane, Check { signer: &signer, message, signature: &signature });
-            let mut expected = [true; LANES];
-            expected[lane] = said.0;
-            // The library has no lanes that could affect each other.
-            for kernel in Kernel::available().into_iter().filter(|kernel| kernel.is_worth_it(LANES)) {
-                let mut found = expected.map(|holds| !holds);
-                // The kernel for few signatures works on pairs, so a case mostly takes only its neighbour along.
-                let is_pair = kernel == Kernel::best_for(1) && !self.cases.is_multiple_of(7);
-                let some = if is_pair { lane & !1..=lane | 1 } else { 0..=LANES - 1 };
-                kernel.verify(&checks[some.clone()], &mut found[some.clone()]);
-                assert_eq!(found[some.clone()], expected[some], "{kernel:?} in lane {lane} of {signer} {signature}");
-            }
-            said
-        }
-    }
+    static NEIGHBOR: LazyLock<(Pubkey, PrecomputedKey, Signature)> = LazyLock::new(|| {
+        let signer = SigningKey::from_bytes(&[1; 32]);
+        let key = Pubkey::new_from_array(signer.verifying_key().to_bytes());
+        (key, PrecomputedKey::new(&key).expect("an honest key"), Signature::from(signer.sign(b"valid").to_bytes()))
+    });
 
     fn joined(r: &[u8; 32], s: &[u8; 32]) -> [u8; 64] {
         let mut signature = [0; 64];
@@ -145,7 +89,7 @@ mod tests {
 
     /// Encodings of field elements and sign bits that compressing a point never gives, and those of small order.
     fn odd_encodings() -> Vec<[u8; 32]> {
-        let mut all = SMALL_ORDER.to_vec();
+        let mut all = EIGHT_TORSION.map(|point| point.compress().0).to_vec();
         for low in 0xec..=0xff_u8 {
             for high in [0x7f, 0xff] {
                 let mut bytes = [0xff; 32];
@@ -164,13 +108,10 @@ mod tests {
     }
 
     #[test]
-    fn the_points_of_small_order_are_these_eight() {
-        let mut eight: Vec<_> = EIGHT_TORSION.iter().map(|point| point.compress().0).collect();
-        let mut ours = SMALL_ORDER.to_vec();
-        eight.sort_unstable();
-        ours.sort_unstable();
-        assert_eq!(ours, eight);
-        assert!(SMALL_ORDER.iter().all(|key| VerifyingKey::new(&Pubkey::new_from_array(*key)).is_none()));
+    fn a_key_of_small_order_is_not_precomputed() {
+        for point in EIGHT_TORSION {
+            assert!(PrecomputedKey::new(&Pubkey::new_from_array(point.compress().0)).is_none());
+        }
     }
 
     #[test]
@@ -221,24 +162,21 @@ mod tests {
             carry >>= 8;
         }
         assert_eq!(carry, 0, "the sum fits");
-        let mut lanes = Lanes::new();
-        for _ in 0..LANES {
-            assert_eq!(lanes.check(&key, b"m", &longer), (false, false));
-            for s in [ORDER, [0xff; 32], [0; 32]] {
-                let r = signature[..32].try_into().expect("32 bytes");
-                assert!(!lanes.check(&key, b"m", &joined(&r, &s)).0);
-            }
+        assert_eq!(check(&key, b"m", &longer), (false, false));
+        for s in [ORDER, [0xff; 32], [0; 32]] {
+            let r = signature[..32].try_into().expect("32 bytes");
+            assert!(!check(&key, b"m", &joined(&r, &s)).0);
         }
     }
 
     #[test]
     fn odd_encodings_of_key_and_point_get_the_librarys_answer() {
         let (odd, honest) = (odd_encodings(), SigningKey::from_bytes(&[4; 32]));
-        let (mut plainly, mut lanes) = (0, Lanes::new());
+        let mut plainly = 0;
         for key in odd.iter().chain([honest.verifying_key().as_bytes()]) {
             for r in odd.iter().chain([&B.compress().0]) {
                 for s in [Scalar::ZERO, Scalar::ONE] {
-                    plainly += usize::from(lanes.check(key, b"m", &joined(r, s.as_bytes())).1);
+                    plainly += usize::from(check(key, b"m", &joined(r, s.as_bytes())).1);
                 }
             }
         }
@@ -250,7 +188,7 @@ mod tests {
     #[test]
     fn parts_of_small_order_get_the_librarys_answer() {
         let mut rng = ChaCha8Rng::seed_from_u64(3);
-        let (mut counts, mut lanes) = ([[0; 2]; 2], Lanes::new());
+        let mut counts = [[0; 2]; 2];
         for (number, (in_key, in_r)) in
             EIGHT_TORSION.iter().flat_map(|a| EIGHT_TORSION.iter().map(move |r| (a, r))).enumerate()
         {
@@ -261,7 +199,7 @@ mod tests {
                     for message in 0..16 {
                         let message = [message, number as u8];
                         let s = r + challenge(&point, &key, &message) * a;
-                        let (strict, plain) = lanes.check(&key, &message, &joined(&point, s.as_bytes()));
+                        let (strict, plain) = check(&key, &message, &joined(&point, s.as_bytes()));
                         counts[usize::from(strict)][usize::from(plain)] += 1;
                         assert!(!strict || a != Scalar::ZERO && r != Scalar::ZERO, "small order");
                     }
@@ -270,17 +208,5 @@ mod tests {
         }
         let [[neither, plain_only], [none, both]] = counts;
         assert!(neither > 500 && plain_only > 300 && none == 0 && both > 100, "{counts:?}");
-    }
-
-    #[test]
-    fn a_point_written_in_a_second_way_is_refused() {
-        // Only y below 19 has a second encoding, y + p, and only x = 0 has a second sign: all are in `odd_encodings`.
-        for bytes in odd_encodings() {
-            let Some(point) = CompressedEdwardsY(bytes).decompress() else { continue };
-            let canonical = point.compress().0;
-            let small = EdwardsPoint::is_small_order(&point);
-            assert_eq!(SMALL_ORDER.contains(&canonical), small);
-            assert!(canonical == bytes || !SMALL_ORDER.contains(&bytes));
-        }
     }
 }

@@ -1,93 +1,53 @@
 //! Signature verification with a cache, which saves time and never changes an answer.
 
-use super::{VerifyingKey, frequent::Frequent};
+use super::{Check, key_cache::KeyCache, precomputed::Batch, verify};
 use crate::{
     Pubkey, Signature,
-    kernel::{
-        bls::Scheme,
-        bls_cache::BlsCache,
-        ed25519::{Check, Kernel, LANES, Table},
-        sha256,
-    },
+    bls::{BlsCache, Scheme},
+    kernel::sha256,
 };
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The most keys kept decompressed: enough for the validators of a large cluster and the busiest payers. 200 bytes
-/// each, allocated as needed.
-pub const KEYS_MAX: usize = 4_096;
 /// The most valid signatures remembered: ten seconds of a busy cluster's transactions, which arrive from clients and
 /// again in a block, and of its votes, which arrive by gossip, directly, and in a block. 32 bytes each.
-pub const HELD_MAX: usize = 65_536;
-/// Places that one key or signature can take, as in a set-associative cache. A new entry evicts one of these.
+const HELD_MAX: usize = 65_536;
+/// Places that one signature can take, as in a set-associative cache. A new entry evicts one of these.
 const WAYS: usize = 4;
 /// The number of locks, so that threads seldom contend for one.
 const SHARDS: usize = 16;
-const KEY_SETS: usize = KEYS_MAX / WAYS / SHARDS;
 const HELD_SETS: usize = HELD_MAX / WAYS / SHARDS;
 
-const _: () = assert!(SHARDS * KEY_SETS * WAYS == KEYS_MAX && SHARDS * HELD_SETS * WAYS == HELD_MAX);
+const _: () = assert!(SHARDS * HELD_SETS * WAYS == HELD_MAX);
 
 /// Identifies a valid signature: the hash of signer, signature and message. The first two have a fixed length, so two
 /// different checks never hash the same bytes.
 type Proof = [u8; 32];
 
-/// Always answers what [`super::verify`] answers. It keeps frequently used keys decompressed and remembers valid
-/// signatures, so that a transaction or a gossip value is verified once, however often it arrives.
+/// The sets behind one lock, each with its newest proof first. An empty place has zeros: no known bytes hash to that.
+type Shard = Vec<[Proof; WAYS]>;
+
+/// Always answers what [`verify`] answers. It precomputes the keys that sign repeatedly, and remembers valid signatures,
+/// so that a transaction or a gossip value is verified once, however often it arrives.
 ///
-/// Both caches are divided into sets of four places, chosen by bits of the key or the hash. When a set is full, a new
-/// signature replaces the oldest. A new key replaces the one in the last place, and moves up one place each time it is
-/// used, so that keys seen once do not evict those used often. What was evicted is verified again.
-///
-/// Where the processor has AVX2, the keys that sign most often get tables instead, at most [`super::TABLES_MAX`], with
-/// which a signature costs half as much.
+/// Both caches are bounded. What was evicted is verified again.
 #[derive(Debug)]
 pub struct Verifier {
+    keys: Option<KeyCache>,
+    /// The valid signatures. Empty if this verifier remembers none.
     shards: Box<[Mutex<Shard>]>,
-    memory: Memory,
-    /// `None` without memory, and where keys cannot have tables.
-    frequent: Option<Frequent>,
     bls: BlsCache,
     pub(super) cheat_authority: Option<Pubkey>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Memory {
-    None,
-    Keys,
-    All,
-}
-
-#[derive(Debug)]
-struct Shard {
-    keys: Vec<Vec<VerifyingKey>>,
-    /// Zeros where a place is empty: no known bytes hash to that.
-    held: Vec<[Proof; WAYS]>,
-}
-
 impl Default for Verifier {
     fn default() -> Self {
-        Self::new(Memory::All)
+        let shards = (0..SHARDS).map(|_| Mutex::new(vec![[[0; 32]; WAYS]; HELD_SETS])).collect();
+        Self { shards, ..Self::of_keys() }
     }
 }
 
 impl Verifier {
-    fn new(memory: Memory) -> Self {
-        let shard = || Shard {
-            keys: vec![Vec::new(); KEY_SETS],
-            held: if memory == Memory::All { vec![[[0; 32]; WAYS]; HELD_SETS] } else { Vec::new() },
-        };
-        let shards = if memory == Memory::None { 0 } else { SHARDS };
-        let frequent = (memory > Memory::None && Table::is_possible()).then(Frequent::new);
-        Self {
-            shards: (0..shards).map(|_| Mutex::new(shard())).collect(),
-            memory,
-            frequent,
-            bls: BlsCache::new(Scheme::Bls),
-            cheat_authority: None,
-        }
-    }
-
     /// This verifier, for a cluster that signs Alpenglow's votes in another way.
     #[must_use]
     pub fn with_scheme(self, scheme: Scheme) -> Self {
@@ -115,19 +75,13 @@ impl Verifier {
     /// A verifier without a cache: for signatures that are seldom checked, and as a baseline for measurements.
     #[must_use]
     pub fn without_memory() -> Self {
-        Self::new(Memory::None)
+        Self { keys: None, shards: Box::default(), bls: BlsCache::new(Scheme::Bls), cheat_authority: None }
     }
 
     /// A verifier that caches keys only.
     #[must_use]
     pub fn of_keys() -> Self {
-        Self::new(Memory::Keys)
-    }
-
-    /// The number of keys that have a table now.
-    #[must_use]
-    pub fn tables(&self) -> usize {
-        self.frequent.as_ref().map_or(0, Frequent::tables)
+        Self { keys: Some(KeyCache::new()), ..Self::without_memory() }
     }
 
     /// Whether `signer` signed the message, by the strict check; remembered if so. For messages that may arrive again:
@@ -137,10 +91,10 @@ impl Verifier {
         self.holds_all(&[Check { signer, message, signature }]) == [true]
     }
 
-    /// Like [`Self::holds`] for many signatures, verified side by side where the processor can.
+    /// Like [`Self::holds`] for many signatures, which then share some of the work.
     #[must_use]
     pub fn holds_all(&self, checks: &[Check<'_>]) -> Vec<bool> {
-        if self.memory < Memory::All {
+        if self.shards.is_empty() {
             return self.verify_all(checks);
         }
         let proofs: Vec<Proof> = sha256::digests_of_parts(checks.iter().map(proven));
@@ -156,19 +110,17 @@ impl Verifier {
         answers
     }
 
-    /// The index of the first transaction that is not signed by all its signers. `None` if all are.
-    #[must_use]
-    pub fn first_unsigned(&self, transactions: &[VersionedTransaction]) -> Option<usize> {
-        let messages: Vec<Vec<u8>> = transactions.iter().map(|transaction| transaction.message.serialize()).collect();
-        self.first_unsigned_with(transactions, &messages.iter().map(Vec::as_slice).collect::<Vec<_>>())
-    }
-
-    /// Like [`Self::first_unsigned`], for a caller that has the bytes of each message.
+    /// The index of the first transaction that is not signed by all its signers. `None` if all are. `messages` are the
+    /// transactions' serialized messages.
     ///
     /// # Panics
     /// If there is not one message for each transaction.
     #[must_use]
-    pub fn first_unsigned_with(&self, transactions: &[VersionedTransaction], messages: &[&[u8]]) -> Option<usize> {
+    pub fn first_unsigned(
+        &self,
+        transactions: &[VersionedTransaction],
+        messages: &[impl AsRef<[u8]>],
+    ) -> Option<usize> {
         assert_eq!(transactions.len(), messages.len(), "every transaction has a message");
         let missing = transactions.iter().position(|transaction| {
             let signers = usize::from(transaction.message.header().num_required_signatures);
@@ -179,6 +131,7 @@ impl Verifier {
         let mut checks = Vec::with_capacity(transactions.len());
         let mut places = Vec::with_capacity(transactions.len());
         for (place, (transaction, message)) in transactions.iter().zip(messages).enumerate() {
+            let message = message.as_ref();
             let signed = transaction.signatures.iter().zip(transaction.message.static_account_keys());
             checks.extend(signed.map(|(signature, signer)| Check { signer, message, signature }));
             places.resize(checks.len(), place);
@@ -188,24 +141,35 @@ impl Verifier {
     }
 
     fn verify_all(&self, checks: &[Check<'_>]) -> Vec<bool> {
-        match &self.frequent {
-            Some(frequent) => with_tables(frequent, checks),
-            None if self.memory == Memory::None => without_tables(checks),
-            None => {
-                let holds = |check: &Check<'_>| Some(self.key(check.signer)?.verify(check.message, check.signature));
-                checks.iter().map(|check| holds(check) == Some(true)).collect()
+        let Some(keys) = &self.keys else {
+            return checks.iter().map(|check| verify(check.signer, check.message, check.signature)).collect();
+        };
+
+        let mut answers = vec![false; checks.len()];
+        let mut batch = Batch::default();
+        for (index, check) in checks.iter().enumerate() {
+            if let Some(key) = keys.get(check.signer) {
+                batch.push(index, check, &key);
+            } else if verify(check.signer, check.message, check.signature) {
+                keys.insert(check.signer);
+                answers[index] = true;
             }
         }
+
+        for index in batch.valid() {
+            answers[index] = true;
+        }
+        answers
     }
 
     fn knows(&self, proof: &Proof) -> bool {
-        let (shard, set) = place(proof, HELD_SETS);
-        self.shard(shard).held[set].contains(proof)
+        let (shard, set) = place(proof);
+        self.shard(shard)[set].contains(proof)
     }
 
     fn remember(&self, proof: Proof) {
-        let (shard, set) = place(&proof, HELD_SETS);
-        let set = &mut self.shard(shard).held[set];
+        let (shard, set) = place(&proof);
+        let set = &mut self.shard(shard)[set];
         // Another thread may have added it in the meantime.
         if !set.contains(&proof) {
             set.rotate_right(1);
@@ -220,68 +184,10 @@ impl Verifier {
         self.verify_all(&[Check { signer, message, signature }]) == [true]
     }
 
-    /// The decompressed key, from the cache if it is there.
-    fn key(&self, signer: &Pubkey) -> Option<VerifyingKey> {
-        let (shard, set) = place(signer.as_array(), KEY_SETS);
-        let known = |set: &[VerifyingKey]| set.iter().position(|key| key.as_bytes() == signer.as_array());
-        {
-            let keys = &mut self.shard(shard).keys[set];
-            if let Some(at) = known(keys) {
-                let key = keys[at];
-                keys.swap(at, at.saturating_sub(1));
-                return Some(key);
-            }
-        }
-        let key = VerifyingKey::new(signer)?;
-        let keys = &mut self.shard(shard).keys[set];
-        if known(keys).is_none() {
-            keys.truncate(WAYS - 1);
-            keys.push(key);
-        }
-        Some(key)
-    }
-
     /// Poisoning can be ignored: no step between two consistent states of a cache panics.
     fn shard(&self, number: usize) -> MutexGuard<'_, Shard> {
         self.shards[number].lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-fn without_tables(checks: &[Check<'_>]) -> Vec<bool> {
-    let mut answers = vec![false; checks.len()];
-    for (checks, answers) in checks.chunks(LANES).zip(answers.chunks_mut(LANES)) {
-        Kernel::best_for(checks.len()).verify(checks, answers);
-    }
-    answers
-}
-
-/// Verifies with the tables that there are, and counts the valid signatures towards more.
-fn with_tables(frequent: &Frequent, checks: &[Check<'_>]) -> Vec<bool> {
-    let (in_lanes, checks) = checks.split_at(Kernel::best().as_fast_as_tables(checks.len()));
-    let mut answers = without_tables(in_lanes);
-    answers.reserve(checks.len());
-    // A table that is earned early in a long block serves the rest of it.
-    for checks in checks.chunks(8 * LANES) {
-        let tables: Vec<_> = checks.iter().map(|check| frequent.table(check.signer)).collect();
-        let (mut with, mut without) = (Vec::new(), Vec::new());
-        for (check, table) in checks.iter().zip(&tables) {
-            match table {
-                Some(table) => with.push((*check, &**table)),
-                None => without.push(*check),
-            }
-        }
-        let mut found = vec![false; with.len()];
-        Table::verify(&with, &mut found);
-        let (mut with, mut without) = (found.into_iter(), without_tables(&without).into_iter());
-        for (check, table) in checks.iter().zip(&tables) {
-            let holds = if table.is_some() { with.next() } else { without.next() }.expect("an answer for every check");
-            if holds {
-                frequent.count(check.signer);
-            }
-            answers.push(holds);
-        }
-    }
-    answers
 }
 
 /// What a [`Proof`] hashes.
@@ -289,15 +195,15 @@ fn proven<'a>(check: &Check<'a>) -> [&'a [u8]; 3] {
     [check.signer.as_array(), check.signature.as_array(), check.message]
 }
 
-/// The shard of a key or hash, and the set within it.
-fn place(bytes: &[u8; 32], sets: usize) -> (usize, usize) {
-    let number = usize::from(u16::from_le_bytes([bytes[0], bytes[1]]));
-    (number % SHARDS, number / SHARDS % sets)
+/// The shard of a proof, and the set within it.
+fn place(proof: &Proof) -> (usize, usize) {
+    let number = usize::from(u16::from_le_bytes([proof[0], proof[1]]));
+    (number % SHARDS, number / SHARDS % HELD_SETS)
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{super::verify, *};
+    use super::*;
     use ed25519_dalek::{Signer as _, SigningKey};
     use rand::{Rng as _, SeedableRng as _};
     use rand_chacha::ChaCha8Rng;
@@ -319,29 +225,19 @@ mod tests {
         Signature::from(signer.sign(message).to_bytes())
     }
 
-    /// As on a processor where keys cannot have tables.
-    fn portable(verifier: Verifier) -> Verifier {
-        Verifier { frequent: None, ..verifier }
-    }
-
     fn keys_kept(verifier: &Verifier) -> usize {
-        verifier.shards.iter().map(|shard| shard.lock().expect("alive").keys.iter().map(Vec::len).sum::<usize>()).sum()
+        verifier.keys.as_ref().map_or(0, KeyCache::count)
     }
 
     fn held(verifier: &Verifier) -> usize {
-        let of = |shard: &Shard| shard.held.iter().flatten().filter(|proof| **proof != [0; 32]).count();
+        let of = |shard: &Shard| shard.iter().flatten().filter(|proof| **proof != [0; 32]).count();
         verifier.shards.iter().map(|shard| of(&shard.lock().expect("alive"))).sum()
     }
 
     #[test]
     fn it_answers_what_the_check_without_memory_answers_in_any_order() {
         let mut rng = ChaCha8Rng::seed_from_u64(1);
-        let verifiers = [
-            portable(Verifier::default()),
-            portable(Verifier::of_keys()),
-            Verifier::without_memory(),
-            Verifier::of_keys(),
-        ];
+        let verifiers = [Verifier::default(), Verifier::of_keys(), Verifier::without_memory()];
         let signers: Vec<_> = (0..5).map(signer).collect();
         let mut accepted = 0;
         for _ in 0..3_000 {
@@ -366,10 +262,9 @@ mod tests {
             accepted += usize::from(expected);
         }
         assert!((200..2_000).contains(&accepted), "{accepted}");
-        assert_eq!(verifiers[3].tables(), if Table::is_possible() { 5 } else { 0 });
         let kept = verifiers.map(|verifier| (keys_kept(&verifier), held(&verifier)));
-        assert_eq!(kept[1..3], [(kept[0].0, 0), (0, 0)]);
-        assert!(kept[0].0 >= 5 && (1..=20).contains(&kept[0].1), "{kept:?}");
+        assert_eq!(kept[1..3], [(5, 0), (0, 0)]);
+        assert!(kept[0].0 == 5 && (1..=20).contains(&kept[0].1), "{kept:?}");
     }
 
     #[test]
@@ -453,13 +348,14 @@ mod tests {
                 held.len() != usize::from(transaction.message.header().num_required_signatures)
                     || !held.iter().zip(&keys).all(|(signature, key)| verify(key, &message, signature))
             };
-            assert_eq!(verifier.first_unsigned(&made), made.iter().position(unsigned));
+            let messages: Vec<_> = made.iter().map(|transaction| transaction.message.serialize()).collect();
+            assert_eq!(verifier.first_unsigned(&made, &messages), made.iter().position(unsigned));
         }
     }
 
     #[test]
     fn what_holds_is_known_again_and_what_does_not_is_never_remembered() {
-        let verifier = portable(Verifier::default());
+        let verifier = Verifier::default();
         let signer = signer(1);
         let signature = signed(&signer, b"yes");
         for _ in 0..3 {
@@ -470,17 +366,10 @@ mod tests {
     }
 
     #[test]
-    fn full_of_keys_it_keeps_those_that_come_often() {
+    fn a_forgery_puts_no_key_into_the_cache() {
         let verifier = Verifier::default();
-        let busy = key(&signer(0));
-        for number in 1..20_000 {
-            let _ = verifier.key(&busy);
-            let _ = verifier.key(&busy);
-            assert!(verifier.key(&key(&signer(number))).is_some());
-        }
-        assert_eq!(keys_kept(&verifier), KEYS_MAX);
-        let (shard, set) = place(busy.as_array(), KEY_SETS);
-        assert_eq!(verifier.shard(shard).keys[set][0].as_bytes(), busy.as_array());
+        assert!(!verifier.holds(&key(&signer(1)), b"yes", &signed(&signer(2), b"yes")));
+        assert_eq!((keys_kept(&verifier), held(&verifier)), (0, 0));
     }
 
     #[test]
@@ -516,7 +405,7 @@ mod tests {
                 });
             }
         });
-        assert_eq!((keys_kept(&verifier), verifier.tables()), if Table::is_possible() { (0, 1) } else { (2, 0) });
+        assert_eq!(keys_kept(&verifier), 1);
         assert_eq!(held(&verifier), 51);
     }
 }

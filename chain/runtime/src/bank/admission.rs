@@ -119,7 +119,6 @@ fn minimum_balance(state: &BankState) -> u64 {
 
 /// Why a vote account is left out when an epoch's stakes are fixed. The text follows the account's address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Exclusion {
     /// It has no BLS key.
     #[error("has no BLS key; add one with an Authorize instruction of the kind VoterWithBLS")]

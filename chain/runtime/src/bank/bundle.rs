@@ -27,7 +27,6 @@ const TIP_PAYMENT_PROGRAM: Pubkey = Pubkey::from_str_const("T1pyyaTNZsKv2WcRAB8o
 
 /// A bundle whose transactions all succeeded.
 #[derive(Debug, Default)]
-#[non_exhaustive]
 pub struct Success {
     pub tip_lamports: u64,
     /// The accounts that it writes, apart from tip accounts.
@@ -36,7 +35,6 @@ pub struct Success {
 
 /// The first transaction of a bundle that failed, or that no block can hold.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Failure {
     pub index: usize,
     pub error: TransactionError,

@@ -8,7 +8,6 @@ use sundog_types::Pubkey;
 
 /// A feature gate on one fork. Its slots are numbered as the Clock sysvar numbers them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GateStatus {
     pub gate: &'static KnownGate,
     pub is_active: bool,
@@ -22,7 +21,6 @@ pub struct GateStatus {
 
 /// When something happens to a gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GateMoment {
     pub slot: u64,
     pub epoch: u64,

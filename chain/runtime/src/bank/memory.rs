@@ -19,7 +19,7 @@ pub fn batch_transactions_max(bank: &Bank) -> usize {
 
 /// The bytes that a fork's state holds, by owner. An account that two owners share counts for both.
 #[must_use]
-pub fn by_owner(bank: &Bank) -> [(&'static str, u64); 5] {
+pub(crate) fn by_owner(bank: &Bank) -> [(&'static str, u64); 5] {
     let mut unrooted = 0;
     for layer in bank.layers_since_root() {
         unrooted += layer.accounts.len() * (ENTRY_BYTES + size_of::<Origin>()) + layer.data_bytes;
@@ -35,7 +35,7 @@ pub fn by_owner(bank: &Bank) -> [(&'static str, u64); 5] {
     ]
 }
 
-/// The owners of [`by_owner`], and those that it has no room for.
+/// The owners of `by_owner`, and those that it has no room for.
 #[must_use]
 pub fn by_every_owner(bank: &Bank) -> Vec<(&'static str, u64)> {
     let rooted = &bank.state.rooted_accounts;

@@ -21,7 +21,6 @@ pub mod bundle;
 mod capture;
 mod cheats;
 mod clock_offset;
-mod compat;
 mod consensus;
 mod cost_tracker;
 mod epoch_rewards;
@@ -49,14 +48,14 @@ mod upgrades;
 mod warp;
 
 pub use crate::stakes::VoteAccount;
-pub use admission::Exclusion;
 pub use alpenglow::markers::MarkerError;
-pub use cheats::CheatState;
+pub(crate) use cheats::CheatState;
 pub use execute::{Executed, Simulation};
-pub use fees::Fees;
+pub(crate) use fees::Fees;
 pub use fields::RestoreError;
 pub use gate_status::{GateMoment, GateStatus};
-pub use lifecycle::BankError;
+#[cfg(test)]
+pub(crate) use lifecycle::BankError;
 
 use crate::{
     lattice::{Elements, Lattice},
@@ -65,9 +64,6 @@ use crate::{
 use prepared::Prepared;
 use std::sync::{Arc, OnceLock, RwLock, atomic::AtomicBool};
 use sundog_types::{Hash, block::BlockDetails};
-
-#[doc(hidden)]
-pub use crate::compat::Committed;
 
 /// The state of one fork at one slot.
 ///

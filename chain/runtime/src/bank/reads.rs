@@ -1,25 +1,29 @@
 //! Read access to a bank.
 
 use super::{
-    Bank, admission,
+    Bank, Fees, admission,
+    alpenglow::markers,
     cheats::{CheatState, Protected},
     epoch_rewards::reward_points,
     gates::shred_gates,
     sysvars::Sysvar as _,
 };
 use crate::{
+    accounts::RootedAccounts,
     genesis::Inflation,
     inflation::InflationRate,
     lattice::Lattice,
     rules::{Rules, SlotTime, gates},
     stakes::VoteAccount,
     status_cache::Status,
+    svm::cost,
 };
 use solana_account::{AccountSharedData, ReadableAccount};
 use solana_clock::Clock;
 use solana_epoch_schedule::EpochSchedule;
 use solana_rent::Rent;
 use solana_slot_history::{Check, SlotHistory};
+use solana_transaction::versioned::VersionedTransaction;
 use solana_transaction_error::TransactionError;
 use std::{
     collections::BTreeMap,
@@ -27,11 +31,43 @@ use std::{
 };
 use sundog_cheats::State;
 use sundog_types::{
-    ConsensusKind, Epoch, Hash, Pubkey, Signature, Slot, TickHeight, alpenglow::Ranks, executed::Reward, shred::Gates,
-    stakes::EpochStakes,
+    ConsensusKind, Epoch, Hash, LAMPORTS_PER_SOL, Pubkey, Signature, Slot, TickHeight, alpenglow::Ranks, cost::Cost,
+    executed::Reward, shred::Gates, stakes::EpochStakes,
 };
 
 impl Bank {
+    /// The rooted accounts, which all forks share.
+    #[must_use]
+    pub fn rooted_accounts(&self) -> &Arc<RootedAccounts> {
+        &self.state.rooted_accounts
+    }
+
+    /// The fees of this block.
+    #[must_use]
+    pub fn fees(&self) -> Fees {
+        self.fees
+    }
+
+    /// The lamports per signature registered with this block's blockhash.
+    #[must_use]
+    pub fn lamports_per_signature(&self) -> u64 {
+        self.state.position.lamports_per_signature
+    }
+
+    /// The most that a transaction can cost of a block.
+    ///
+    /// # Errors
+    /// If it is malformed.
+    pub fn cost_before(&self, transaction: &VersionedTransaction) -> Result<Cost, TransactionError> {
+        Ok(cost::before(&self.sanitize(transaction)?, &self.state.features))
+    }
+
+    /// The shred version that the votes and the block of a slot have, which later restarts do not change.
+    #[must_use]
+    pub fn shred_version_at(&self, of: Slot) -> u16 {
+        markers::shred_version_at(&self.state, of)
+    }
+
     /// Its slot.
     #[must_use]
     pub fn slot(&self) -> Slot {
@@ -352,7 +388,7 @@ impl Bank {
             Rules::V3_1 => gates::stake_raise_minimum_delegation_to_1_sol::ID,
             Rules::V4_4 => gates::upgrade_bpf_stake_program_to_v5::ID,
         };
-        if self.state.features.has(&gate) { 1_000_000_000 } else { 1 }
+        if self.state.features.has(&gate) { LAMPORTS_PER_SOL } else { 1 }
     }
 
     /// The key that may vote for a vote account in this bank's epoch.

@@ -2,7 +2,7 @@
 
 pub use super::capture::retained as of;
 pub use crate::{
-    retained::{BYTES_MAX, Execution, Kind, LANDED_MAX, Retained, SIMULATED_MAX},
+    retained::{BYTES_MAX, Execution, Kind, LANDED_MAX, SIMULATED_MAX},
     svm::{
         recording::{Recording, Trace, Verdict},
         replayer::Replayer,

@@ -25,7 +25,7 @@ use sundog_types::{ConsensusKind, Pubkey, compact::CompactCollect};
 /// Default number of slots in an epoch: 55 minutes at 400 ms.
 pub const DEFAULT_SLOTS_PER_EPOCH: u64 = 8_192;
 /// Default balance of the faucet: 500,000,000 SOL.
-pub const DEFAULT_FAUCET_LAMPORTS: u64 = 500_000_000_000_000_000;
+pub(crate) const DEFAULT_FAUCET_LAMPORTS: u64 = 500_000_000_000_000_000;
 /// The length of a vote account's data as Agave's tools create it, whatever its version
 /// (protocol/votes.md#vote-account).
 const VOTE_ACCOUNT_BYTES: usize = 3_762;
@@ -147,19 +147,12 @@ impl LocalnetGenesis {
         }
     }
 
-    /// Makes a genesis with the 3.1 rules. The same arguments give the same bytes.
-    ///
-    /// # Errors
-    /// If there are no validators, one has no stake, a key is named twice, or no chain can run with a setting.
-    pub fn build(&self) -> Result<GenesisConfig, BuildError> {
-        self.build_under(&GenesisRules::new(Rules::V3_1))
-    }
-
     /// Makes a genesis with the given rules. The same arguments give the same bytes.
     ///
     /// # Errors
-    /// As for [`Self::build`], and if a gate is not supported or a BLS key is missing.
-    pub fn build_under(&self, rules: &GenesisRules) -> Result<GenesisConfig, BuildError> {
+    /// If there are no validators, one has no stake or no BLS key, a key is named twice, a gate is not supported, or no
+    /// chain can run with a setting.
+    pub fn build(&self, rules: &GenesisRules) -> Result<GenesisConfig, BuildError> {
         self.check()?;
         let rent = rules.lamports_per_byte.map_or_else(genesis_rent, |lamports| rent(lamports, 1.0));
         let mut config = GenesisConfig {

@@ -13,11 +13,10 @@ pub const MAINNET_RENT_DATE: &str = "2026-12";
 pub const MAINNET_RENT_GATE: Pubkey = gates::set_lamports_per_byte_to_2575::ID;
 
 /// A compressed BLS12-381 public key.
-pub type BlsKey = [u8; 48];
+pub(crate) type BlsKey = [u8; 48];
 
-/// The rules and gates of a new chain. See [`LocalnetGenesis::build_under`](super::LocalnetGenesis::build_under).
+/// The rules and gates of a new chain. See [`LocalnetGenesis::build`](super::LocalnetGenesis::build).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct GenesisRules {
     pub rules: Rules,
     /// Gates to activate in addition to the default ones.

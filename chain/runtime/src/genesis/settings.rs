@@ -22,7 +22,6 @@ const BLOCKHASH_BLOCKS: u8 = b'B';
 
 /// The ways in which a chain departs from Solana's rules. The default changes nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ChainSettings {
     /// Whether the Clock sysvar jumps to the voters' time after a pause, regardless of Solana's drift bound.
     pub clock_catches_up: bool,

@@ -19,7 +19,6 @@ const COPIED_BYTES_MAX: usize = 2_048;
 /// Why a transaction was executed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Kind {
     /// It is in a block, on any fork.
     Block,

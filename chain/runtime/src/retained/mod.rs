@@ -15,11 +15,11 @@ use solana_account::{AccountSharedData, ReadableAccount as _};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc, Mutex, MutexGuard,
         atomic::{AtomicBool, Ordering},
     },
 };
-use sundog_types::{Signature, compact::CompactSort};
+use sundog_types::{Signature, compact::CompactSort, lock};
 
 /// Executions in blocks: 10,000 transactions, a fifth of which ran on two forks. When full, the oldest is evicted.
 pub const LANDED_MAX: usize = 12_000;
@@ -68,7 +68,7 @@ impl Retained {
     }
 
     fn queues(&self) -> MutexGuard<'_, Queues> {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.queues)
     }
 
     pub(crate) fn push(&self, execution: Arc<Execution>) {

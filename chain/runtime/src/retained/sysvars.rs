@@ -4,11 +4,8 @@
 //! often sends one transaction per slot, so whole copies would take twenty times as much memory as its transactions.
 
 use solana_account::{AccountSharedData, ReadableAccount as _};
-use std::{
-    collections::BTreeMap,
-    sync::{Mutex, PoisonError},
-};
-use sundog_types::Pubkey;
+use std::{collections::BTreeMap, sync::Mutex};
+use sundog_types::{Pubkey, lock};
 
 /// Both lists start with their length, and have entries of the same size.
 const LENGTH_BYTES: usize = 8;
@@ -38,7 +35,7 @@ impl Keyframes {
             return PackedSysvar { address, head: data.into(), keyframe: None, length };
         }
 
-        let mut keyframes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut keyframes = lock(&self.0);
         let keyframe = keyframes.entry(address).or_insert_with(|| account.clone());
         let mut splits = (LENGTH_BYTES..length).step_by(ENTRY_BYTES).take(NEW_ENTRIES_MAX);
         let split = splits.find(|split| keyframe.data()[LENGTH_BYTES..].starts_with(&data[*split..]));

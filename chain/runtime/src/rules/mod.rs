@@ -24,7 +24,6 @@ pub(crate) type Active = BTreeMap<Pubkey, u64>;
 
 /// The Agave release whose rules a chain follows. The genesis decides, and they never change afterwards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Rules {
     /// Agave 3.1.12.
     #[serde(rename = "3.1")]
@@ -69,7 +68,7 @@ impl Rules {
     #[must_use]
     pub const fn feature_set(self) -> u32 {
         match self {
-            Self::V3_1 => FEATURE_SET,
+            Self::V3_1 => 0xf6c5_0aa3,
             Self::V4_4 => 3_722_100_051,
         }
     }
@@ -104,9 +103,6 @@ pub fn gate_address(text: &str, rules: Rules) -> Result<Pubkey, String> {
         format!("`{text}` is not a feature gate; did you mean {}?", near.map_or("none", |gate| gate.name))
     })
 }
-
-/// The `feature-set` number of Agave 3.1.12. [`Rules::feature_set`] gives that of any chain.
-pub const FEATURE_SET: u32 = 0xf6c5_0aa3;
 
 impl fmt::Display for Rules {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -39,7 +39,6 @@ pub fn slot_time_gates() -> impl Iterator<Item = (Pubkey, Duration)> {
 
 /// How fast the chain runs at some slot.
 #[derive(Clone, Copy, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct SlotTime {
     pub duration: Duration,
     /// Hashes between two ticks, or `None` if time passes by sleeping.

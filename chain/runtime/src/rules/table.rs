@@ -23,7 +23,6 @@ pub enum Support {
 
 /// A feature gate that an Agave release knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct KnownGate {
     /// The address of its account.
     pub id: Pubkey,

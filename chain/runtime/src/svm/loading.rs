@@ -30,19 +30,11 @@ pub enum LoadError {
     Rejected(String),
 }
 
-/// Like [`check_program_for`], on a chain with the 3.1 rules and all of their gates.
-///
-/// # Errors
-/// If calls to the program would fail with "Program is not deployed".
-pub fn check_program(elf: &[u8]) -> Result<(), LoadError> {
-    check_program_for(elf, &|id| *id != Rules::MARKER)
-}
-
 /// Loads and verifies a program as its first call would, on a chain whose genesis activates these gates.
 ///
 /// # Errors
 /// If calls to the program would fail with "Program is not deployed".
-pub fn check_program_for(elf: &[u8], is_active: &dyn Fn(&Pubkey) -> bool) -> Result<(), LoadError> {
+pub fn check_program(elf: &[u8], is_active: &dyn Fn(&Pubkey) -> bool) -> Result<(), LoadError> {
     let features = Features::read(&|id| is_active(id).then_some(0));
     let is_v3 = elf.get(MACHINE) == Some(&BPF) && elf.get(FLAGS) == Some(&3_u32.to_le_bytes());
     let is_too_new = is_v3 && features.rules == Rules::V3_1;
@@ -84,23 +76,28 @@ mod tests {
         bundled().into_iter().min_by_key(Vec::len).expect("a program")
     }
 
+    /// Every gate of a chain with the 3.1 rules.
+    fn is_v3_1(gate: &Pubkey) -> bool {
+        *gate != Rules::MARKER
+    }
+
     #[test]
     fn the_bundled_programs_load() {
         let programs = bundled();
         assert!(programs.len() >= 4);
         for elf in programs {
-            assert_eq!(check_program(&elf), Ok(()));
-            assert_eq!(check_program_for(&elf, &is_default), Ok(()));
+            assert_eq!(check_program(&elf, &is_v3_1), Ok(()));
+            assert_eq!(check_program(&elf, &is_default), Ok(()));
         }
     }
 
     #[test]
     fn an_sbpf_v3_program_is_told_from_a_truncated_one() {
         let mut elf = smallest();
-        assert!(matches!(check_program(&elf[..elf.len() / 2]), Err(LoadError::Rejected(_))));
+        assert!(matches!(check_program(&elf[..elf.len() / 2], &is_v3_1), Err(LoadError::Rejected(_))));
         elf[MACHINE].copy_from_slice(&BPF);
         elf[FLAGS].copy_from_slice(&3_u32.to_le_bytes());
-        assert_eq!(check_program(&elf), Err(LoadError::SbpfV3));
+        assert_eq!(check_program(&elf, &is_v3_1), Err(LoadError::SbpfV3));
     }
 
     #[test]
@@ -108,7 +105,7 @@ mod tests {
         let mut elf = smallest();
         let entry = u64::from_le_bytes(*elf[24..].first_chunk().expect("a header"));
         elf[usize::try_from(entry).expect("a small file")] = 0xff;
-        assert!(matches!(check_program(&elf), Err(LoadError::Rejected(why)) if why.contains("opcode")));
+        assert!(matches!(check_program(&elf, &is_v3_1), Err(LoadError::Rejected(why)) if why.contains("opcode")));
     }
 
     proptest! {
@@ -117,7 +114,7 @@ mod tests {
         #[test]
         fn a_header_without_a_body_is_rejected(rest in proptest::collection::vec(any::<u8>(), 0..200)) {
             let elf = [b"\x7fELF\x02\x01\x01".as_slice(), &rest].concat();
-            prop_assert!(check_program(&elf).is_err() && check_program_for(&elf, &is_default).is_err());
+            prop_assert!(check_program(&elf, &is_v3_1).is_err() && check_program(&elf, &is_default).is_err());
         }
     }
 }

@@ -24,8 +24,10 @@ pub(crate) use fast_transfer::{FastPath, FastTransfer};
 pub(crate) use features::Features;
 pub use fees::Quote;
 pub(crate) use fees::{check, quote};
+#[cfg(test)]
+pub(crate) use loading::LoadError;
+pub use loading::check_program;
 pub(crate) use loading::elf_in;
-pub use loading::{LoadError, check_program, check_program_for};
 pub(crate) use outcome::Outcome;
 pub(crate) use sundog_types::cost::{Cost, LAMPORTS_PER_SIGNATURE};
 pub(crate) use view::{TransactionView, is_costed_as_vote};

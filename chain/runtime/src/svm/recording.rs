@@ -52,7 +52,6 @@ pub struct Verdict {
 
 /// The result of a traced execution.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Trace {
     /// In the order in which they began. Precompiles use no compute units, and are not listed.
     pub invocations: Vec<Invocation>,

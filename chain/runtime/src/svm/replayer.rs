@@ -18,7 +18,6 @@ const ACCOUNTS_MAX: usize = 128;
 
 /// Gives the same results as [`Recording::trace`], for recordings of any chains in any order.
 #[derive(Default)]
-#[non_exhaustive]
 pub struct Replayer {
     /// The most recently used first.
     caches: VecDeque<Cache>,

@@ -11,7 +11,6 @@ pub(crate) type Sink = Box<dyn FnMut(usize, &Invocation, &[Registers])>;
 
 /// One call of a program, by the transaction or by another program.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Invocation {
     pub program: Pubkey,
     /// The index of the transaction's instruction that it is part of.
@@ -37,7 +36,6 @@ pub struct Invocation {
 
 /// One call of a syscall.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Syscall {
     pub name: Arc<str>,
     /// The index of the call instruction in [`Invocation::counters`].

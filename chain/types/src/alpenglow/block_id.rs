@@ -8,7 +8,7 @@ use crate::{
 use sha2::{Digest as _, Sha256};
 
 /// The length of one step of a proof.
-pub const PROOF_ENTRY_BYTES: usize = 20;
+pub(crate) const PROOF_ENTRY_BYTES: usize = 20;
 
 /// The part of an FEC set's Merkle root that a block id commits to.
 pub type RootPrefix = [u8; PROOF_ENTRY_BYTES];

@@ -2,7 +2,7 @@
 //! (protocol/alpenglow.md#blocks).
 
 use super::{BlockRef, Certificate, Claim, DecodeError, Scheme, Signers};
-use crate::{Hash, Slot, kernel::bls::Compressed, read::Reader};
+use crate::{Hash, Slot, bls::Compressed, read::Reader};
 
 /// A marker begins like a batch without entries.
 const NO_ENTRIES: [u8; 8] = [0; 8];

@@ -6,9 +6,10 @@ mod message;
 mod ranks;
 mod signers;
 
-pub use crate::kernel::bls::{Key, Keypair, Scheme, Signature};
-pub use crate::kernel::bls_cache::BlsCache;
-pub use block_id::{Outline, PROOF_ENTRY_BYTES, RootPrefix, prefix, proves_parent, proves_set};
+pub use crate::bls::{BlsCache, Key, Keypair, Scheme, Signature};
+#[cfg(test)]
+pub(crate) use block_id::PROOF_ENTRY_BYTES;
+pub use block_id::{Outline, RootPrefix, prefix, proves_parent, proves_set};
 pub use marker::{Aggregate, Finality, Footer, Marker};
 pub use message::{Certificate, Claim, Message, Vote};
 pub use ranks::{CertificateError, Member, Ranks};

@@ -118,25 +118,15 @@ impl Ranks {
         if !self.reaches(self.stake_of(signers.all()), claim.percent()) {
             return Err(CertificateError::Stake);
         }
-        self.verify_votes_cached(claim.votes(), (signers, signature), bls, shred_version)
+        self.verify_votes(claim.votes(), (signers, signature), bls, shred_version)
     }
 
-    /// Checks that some ranks cast a vote, or its fallback, whatever their stake.
+    /// Checks that some ranks cast a vote, or its fallback, whatever their stake. It skips work for votes that the node
+    /// already knows.
     ///
     /// # Errors
     /// The first check that fails.
     pub fn verify_votes(
-        &self,
-        votes: (Vote, Option<Vote>),
-        signed: (&Signers, &Signature),
-        scheme: Scheme,
-        shred_version: u16,
-    ) -> Result<(), CertificateError> {
-        self.verify_votes_cached(votes, signed, &BlsCache::new(scheme), shred_version)
-    }
-
-    /// As [`Self::verify_votes`], with the votes that a node already knows.
-    pub fn verify_votes_cached(
         &self,
         votes: (Vote, Option<Vote>),
         signed: (&Signers, &Signature),

@@ -7,9 +7,6 @@ use crate::{
 };
 use sha2::{Digest as _, Sha256};
 
-#[doc(hidden)]
-pub use crate::compat::leaf;
-
 const LEAF: &[u8] = b"\x00SOLANA_MERKLE_SHREDS_LEAF";
 const NODE: &[u8] = b"\x01SOLANA_MERKLE_SHREDS_NODE";
 
@@ -73,7 +70,7 @@ pub fn root_of(shred: View<'_>) -> Option<Hash> {
 
 /// Like [`root_of`] for many shreds, hashed side by side where the processor can.
 #[must_use]
-pub fn roots_of(shreds: &[View<'_>]) -> Vec<Option<Hash>> {
+pub(crate) fn roots_of(shreds: &[View<'_>]) -> Vec<Option<Hash>> {
     let mut roots = vec![None; shreds.len()];
     let placed = |(at, shred): (usize, &View<'_>)| Some((at, place(*shred)?));
     let mut climbing: Vec<(usize, usize)> = shreds.iter().enumerate().filter_map(placed).collect();

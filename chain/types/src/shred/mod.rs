@@ -38,9 +38,6 @@ use std::{
 use variant::DATA_HEADERS;
 use wire::{DATA_COMPLETE, LAST_IN_SLOT};
 
-#[doc(hidden)]
-pub use crate::compat::shred::*;
-
 /// The most code shreds in a set (protocol/shreds.md#limits).
 const MAX_CODE_PER_SET: u16 = 256;
 

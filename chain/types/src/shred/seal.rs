@@ -144,12 +144,12 @@ pub(super) mod tests {
     use solana_keypair::Keypair;
 
     /// An identity whose key is made from one byte.
-    pub fn leader(byte: u8) -> Identity {
+    pub(crate) fn leader(byte: u8) -> Identity {
         Identity::new(Keypair::new_from_array([byte; 32]))
     }
 
     /// The unsigned shreds of set 32 in slot 9, each body filled with `fill`.
-    pub fn unsigned(resigned: bool, fill: u8) -> Vec<BytesMut> {
+    pub(crate) fn unsigned(resigned: bool, fill: u8) -> Vec<BytesMut> {
         let shred = |index: usize| {
             let (kind, position) = match index.checked_sub(SHREDS_PER_KIND) {
                 None => (Kind::Data, index),

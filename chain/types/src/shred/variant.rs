@@ -14,11 +14,11 @@ pub const CODE_SHRED_SIZE: usize = 1_228;
 /// Bytes before the body of a data shred.
 pub const DATA_HEADERS: usize = 88;
 /// Bytes before the body of a code shred.
-pub const CODE_HEADERS: usize = 89;
+pub(crate) const CODE_HEADERS: usize = 89;
 /// Proof entries of a shred in a set of 32 data and 32 code shreds: log2 of 64 leaves.
 pub const PROOF_ENTRIES: u8 = 6;
 /// Bytes of a proof entry: a truncated hash.
-pub const PROOF_ENTRY_SIZE: usize = 20;
+pub(crate) const PROOF_ENTRY_SIZE: usize = 20;
 
 pub(super) const SIGNATURE_SIZE: usize = 64;
 const ROOT_SIZE: usize = 32;
@@ -40,16 +40,6 @@ impl Kind {
         match self {
             Self::Data => 0xa5,
             Self::Code => 0x5a,
-        }
-    }
-
-    /// The kind that a byte represents.
-    #[must_use]
-    pub const fn of_byte(byte: u8) -> Option<Self> {
-        match byte {
-            0xa5 => Some(Self::Data),
-            0x5a => Some(Self::Code),
-            _ => None,
         }
     }
 }
@@ -89,7 +79,7 @@ impl Variant {
 
     /// Reads a variant byte. `None` for a variant that is not in use.
     #[must_use]
-    pub const fn of_byte(byte: u8) -> Option<Self> {
+    pub(crate) const fn of_byte(byte: u8) -> Option<Self> {
         let (kind, resigned) = match byte & 0xf0 {
             0x60 => (Kind::Code, false),
             0x70 => (Kind::Code, true),
@@ -181,7 +171,7 @@ impl Variant {
 
     /// The range that the Merkle leaf covers: all but the leader's signature, the proof and what follows.
     #[must_use]
-    pub const fn leaf_range(&self) -> Range<usize> {
+    pub(crate) const fn leaf_range(&self) -> Range<usize> {
         SIGNATURE_SIZE..self.proof_range().start
     }
 

@@ -18,9 +18,6 @@ use solana_message::{
 };
 use solana_transaction::versioned::VersionedTransaction;
 
-#[doc(hidden)]
-pub use crate::compat::transaction::{TransactionError, decode_compact_u16};
-
 /// A legacy or version 0 transaction must fit one packet: IPv6 MTU minus headers (protocol/transactions.md#size).
 pub const TRANSACTION_BYTES_MAX: usize = 1_232;
 

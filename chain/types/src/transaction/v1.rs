@@ -18,7 +18,6 @@ const DEFAULT_HEAP_BYTES: u32 = 32 << 10;
 
 /// The limits and priority fee of a version 1 message, with defaults and caps applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Requested {
     /// In lamports, for the whole transaction.
     pub priority_fee: u64,

@@ -14,12 +14,12 @@ use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 
 /// Instruction data longer than a packet is not decoded.
-pub const MAX_VOTE_DATA_BYTES: usize = 1_232;
+pub(crate) const MAX_VOTE_DATA_BYTES: usize = 1_232;
 
 /// Why bytes are not a vote, or a vote cannot be encoded. The vote is dropped; there is nothing to repair.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VoteError {
-    /// The data is longer than [`MAX_VOTE_DATA_BYTES`].
+    /// The data is longer than `MAX_VOTE_DATA_BYTES`.
     #[error("vote instruction data of {0} bytes is longer than a packet; drop it")]
     TooLong(usize),
     /// The data ends before the vote does, or a number or a flag in it is not in its only valid form.

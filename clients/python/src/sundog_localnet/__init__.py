@@ -25,7 +25,6 @@ from types import TracebackType
 from typing import Any
 
 from ._cheats import Account, Cheatcodes, EpochInfo
-from ._compat import is_old_and_ready
 from ._error import LocalnetError, LocalnetWarning, coded
 from ._events import Events, Tail
 from ._faults import FaultCommands, Settings, setup_flags, to_flags
@@ -277,7 +276,7 @@ class Localnet(Cheatcodes, FaultCommands):
 
     def _wait_until_ready(self) -> None:
         deadline = time.monotonic() + self._timeout_s
-        while not self._events.of("ready") and not is_old_and_ready(self._events, self._log.text()):
+        while not self._events.of("ready"):
             if self._keeper.poll() is not None:
                 raise self._failed("the localnet did not start")
             if time.monotonic() > deadline:

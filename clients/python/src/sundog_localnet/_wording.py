@@ -41,7 +41,7 @@ FAULT_OPTIONS = {
 }
 # The method for each command that messages suggest.
 METHODS = {name: name for name in ("restart", "resume", "heal", "save", "restore", "status")}
-METHODS |= {"stop": "stop_node", "down": "stop"}
+METHODS |= {"stop": "stop_node"}
 
 
 class Worded(NamedTuple):
@@ -76,6 +76,9 @@ def _name_of(argument: Mapping[str, Any], options: Mapping[str, str]) -> str | N
         return None
 
     verb, *values = argument["command"]
+    # Without a node, the command stops the whole localnet.
+    if verb == "stop" and not values:
+        return "stop()"
     quoted = [f'"{word}"' for word in argument["command"]]
     if verb not in METHODS:
         return f"order({', '.join(quoted)})"

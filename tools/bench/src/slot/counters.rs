@@ -7,11 +7,9 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::{
-    client::{Client, Commitment},
-    scrape,
-};
+use sundog_net::{client::Client, scrape};
 use sundog_platform::usage;
+use sundog_rpc::Commitment;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct ThreadUsage {
@@ -36,7 +34,7 @@ pub(super) struct Counters {
 }
 
 impl Counters {
-    pub fn read(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Self> {
+    pub(crate) fn read(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Self> {
         let mut sums = Self { disk_bytes: usage::disk_bytes(&layout.dir), ..Self::default() };
         for node in &cluster.nodes {
             let running = node.pid.and_then(|pid| Some((pid, usage::cpu_seconds(pid)?)));
@@ -65,13 +63,13 @@ impl Counters {
     }
 
     /// The CPU time of one block on one node. `None` if no node has a new block.
-    pub fn cpu_us_per_block(&self, before: &Self) -> Option<f64> {
+    pub(crate) fn cpu_us_per_block(&self, before: &Self) -> Option<f64> {
         let blocks = self.blocks.checked_sub(before.blocks).filter(|blocks| *blocks > 0)?;
         Some((self.cpu_seconds - before.cpu_seconds) * 1e6 / blocks as f64)
     }
 
     /// What the threads of each name have used. Those that have ended count only toward the process's CPU time.
-    pub fn threads_since(&self, before: &Self) -> BTreeMap<String, ThreadUsage> {
+    pub(crate) fn threads_since(&self, before: &Self) -> BTreeMap<String, ThreadUsage> {
         let mut sums = BTreeMap::<String, ThreadUsage>::new();
         for (thread, (name, now)) in &self.threads {
             let earlier = before.threads.get(thread).map(|(_, used)| *used).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Pins what each stage allocates for a transaction of the realistic load. Counts show a small regression that timing hides.
 //!
-//! Ed25519 and erasure coding run outside the counts, because what they allocate depends on the CPU.
+//! Ed25519 and erasure coding run outside the counts.
 
 use super::load::{Load, Users};
 use crate::execute::{Scene, child, keypair, one_core, ticked};
@@ -148,7 +148,8 @@ fn each_stage_allocates_what_is_pinned_for_a_transaction() {
     one_core().unwrap().install(|| {
         let (root, transactions) = warm_chain();
         let verifier = Verifier::default();
-        assert_eq!(verifier.first_unsigned(&transactions), None);
+        let messages = Vec::from_iter(transactions.iter().map(|transaction| transaction.message.serialize()));
+        assert_eq!(verifier.first_unsigned(&transactions, &messages), None);
         lead(&root, &transactions, &verifier, &mut counts);
         follow(&root, &transactions, &verifier, &mut counts);
     });
@@ -158,7 +159,7 @@ fn each_stage_allocates_what_is_pinned_for_a_transaction() {
     for (stage, allocations, bytes) in PINNED {
         let counted = counts.0[stage];
         let is_pinned = if is_exact {
-            // The margins cover the scratch buffers of the SIMD backends, which depend on the CPU.
+            // The margins cover the scratch buffers of the SHA-256 backends, which depend on the CPU.
             (counted.0 - allocations).abs() < 0.5 && (counted.1 - bytes).abs() < 256.0 + bytes / 50.0
         } else {
             counted.0 > 0.0 && counted.0 < 0.5 + 1.5 * allocations && counted.1 < 256.0 + 1.5 * bytes

@@ -7,33 +7,38 @@ const MS_MAX: usize = 600_000;
 
 /// How many transactions took each whole number of milliseconds.
 #[derive(Clone, Default)]
-pub(super) struct Latencies(Vec<usize>);
+pub(crate) struct Latencies(Vec<usize>);
 
 impl Latencies {
-    pub(super) fn add(&mut self, latency: Duration) {
+    pub(crate) fn add(&mut self, latency: Duration) {
         let ms = latency.as_millis().min(MS_MAX as u128) as usize;
         self.0.resize(self.0.len().max(ms + 1), 0);
         self.0[ms] += 1;
     }
 
-    pub(super) fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.0.iter().sum()
     }
 
     /// A percentile below 100, or 0 if there are no times.
-    pub(super) fn percentile_ms(&self, percent: usize) -> u64 {
-        let (rank, mut seen) = (self.count() * percent / 100, 0);
+    pub(crate) fn percentile_ms(&self, percent: usize) -> u64 {
+        self.ms_at_rank(self.count() * percent / 100).unwrap_or(0)
+    }
+
+    /// The time that has this many shorter ones before it, if there are enough.
+    pub(crate) fn ms_at_rank(&self, rank: usize) -> Option<u64> {
+        let mut seen = 0;
         for (ms, count) in (0..).zip(&self.0) {
             seen += count;
             if seen > rank {
-                return ms;
+                return Some(ms);
             }
         }
-        0
+        None
     }
 
     /// The times that were added after an earlier copy was taken.
-    pub(super) fn since(&self, earlier: &Self) -> Self {
+    pub(crate) fn since(&self, earlier: &Self) -> Self {
         let mut added = self.clone();
         for (count, before) in added.0.iter_mut().zip(&earlier.0) {
             *count -= before;

@@ -65,7 +65,7 @@ impl Load {
 
 /// What one transaction does.
 #[derive(Clone, Copy)]
-enum Deed {
+enum Operation {
     Transfer,
     Tokens,
     Swap,
@@ -152,22 +152,22 @@ impl Users {
 
         // Each round shifts the mix by one, so that every payer does everything.
         let turn = self.made + self.made / self.payers.len() as u64;
-        let deed = match (self.load, self.made % 3, turn % 10) {
-            (Load::Transfers, ..) | (Load::Mixed, 0, _) | (Load::Realistic, _, 0 | 3 | 6 | 9) => Deed::Transfer,
-            (Load::Tokens, ..) | (Load::Mixed, 1, _) | (Load::Realistic, _, 1 | 4 | 7) => Deed::Tokens,
-            (Load::Realistic, _, 5) => Deed::FirstTokens,
-            _ => Deed::Swap,
+        let operation = match (self.load, self.made % 3, turn % 10) {
+            (Load::Transfers, ..) | (Load::Mixed, 0, _) | (Load::Realistic, _, 0 | 3 | 6 | 9) => Operation::Transfer,
+            (Load::Tokens, ..) | (Load::Mixed, 1, _) | (Load::Realistic, _, 1 | 4 | 7) => Operation::Tokens,
+            (Load::Realistic, _, 5) => Operation::FirstTokens,
+            _ => Operation::Swap,
         };
-        let instructions = self.instructions(user, deed);
+        let instructions = self.instructions(user, operation);
         if self.load != Load::Realistic {
             return signed(&self.payers[user], &instructions, blockhash);
         }
-        let units = if matches!(deed, Deed::FirstTokens) { 100_000 } else { 20_000 };
+        let units = if matches!(operation, Operation::FirstTokens) { 100_000 } else { 20_000 };
         let sign = if (turn / 10).is_multiple_of(2) { budgeted::version_0 } else { budgeted::version_1 };
         sign(&self.payers[user], &instructions, units, blockhash)
     }
 
-    fn instructions(&self, user: usize, deed: Deed) -> Vec<Instruction> {
+    fn instructions(&self, user: usize, operation: Operation) -> Vec<Instruction> {
         let number = self.made;
         let amount = AMOUNT + number % AMOUNT;
         let payer = self.payers[user].pubkey();
@@ -176,8 +176,8 @@ impl Users {
                 token::transfer_checked(&TOKEN, &self.holders[user].tokens, &self.mint, &to, &payer, &[], amount, 0);
             paid.expect("it is the token program")
         };
-        match deed {
-            Deed::Transfer => {
+        match operation {
+            Operation::Transfer => {
                 // A prime step reaches every recipient, although only some numbers are transfers.
                 let recipient = match self.load {
                     Load::Realistic => number * 7_919 / 10 % RECIPIENTS_REALISTIC,
@@ -185,13 +185,13 @@ impl Users {
                 };
                 vec![transfer(&payer, &wallet(recipient), amount)]
             }
-            Deed::Tokens => vec![pay(self.holders[user ^ 1].tokens, amount)],
-            Deed::Swap => {
+            Operation::Tokens => vec![pay(self.holders[user ^ 1].tokens, amount)],
+            Operation::Swap => {
                 let pool = self.holders[self.payers.len() + user % POOLS];
                 let swap = swap::swap(self.program, pool.state, self.holders[user].state, SWAPPED, number);
                 vec![pay(pool.tokens, SWAPPED), swap]
             }
-            Deed::FirstTokens => {
+            Operation::FirstTokens => {
                 let (tokens, create) = associated_account(payer, wallet(number), self.mint);
                 vec![create, pay(tokens, amount)]
             }

@@ -8,7 +8,7 @@ mod carrier;
 mod confirmations;
 mod heavy;
 mod knee;
-mod latencies;
+pub(crate) mod latencies;
 mod load;
 mod memory;
 mod minutes;
@@ -37,7 +37,8 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_localnet::{Cluster, ClusterNode, Layout, OwnLocalnet};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_storage::files;
 use sundog_terminal::{say, say_json};
 use sundog_types::compact::CompactCollect;
@@ -59,7 +60,7 @@ const SECONDS_MAX: u64 = 3_600;
 
 /// Arguments of `sundog bench tps`.
 #[derive(Args)]
-pub struct TpsArgs {
+pub(crate) struct TpsArgs {
     /// JSON-RPC URL of a running cluster. Default: start a localnet and stop it afterward.
     #[arg(long, requires = "faucet")]
     url: Option<String>,
@@ -103,7 +104,7 @@ pub struct TpsArgs {
     validators: u8,
 }
 
-pub fn run(args: &TpsArgs, json: bool) -> anyhow::Result<()> {
+pub(crate) fn run(args: &TpsArgs, json: bool) -> anyhow::Result<()> {
     // This comes first, so that the localnet takes no CPU time from it.
     let limit = (args.load == Load::Heavy).then(Limit::measure).transpose()?;
     if let (Some(url), Some(faucet)) = (&args.url, &args.faucet) {

@@ -6,7 +6,8 @@ use solana_instruction::Instruction;
 use solana_keypair::Keypair;
 use std::fmt::Display;
 use std::time::{Duration, Instant};
-use sundog_net::client::{Client, Commitment, PREFLIGHT_FAILURE, Preflight};
+use sundog_net::client::{Client, Preflight};
+use sundog_rpc::{Commitment, error::PREFLIGHT_FAILURE};
 use sundog_types::payments::signed;
 
 /// How long the transactions that are sent together may take.

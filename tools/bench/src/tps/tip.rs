@@ -1,7 +1,8 @@
 //! What a sender must know of the chain: a blockhash, and the leaders.
 
 use std::net::SocketAddr;
-use sundog_net::client::{Client, Commitment, LatestBlockhash};
+use sundog_net::client::{Client, LatestBlockhash};
+use sundog_rpc::Commitment;
 use sundog_types::{Hash, Pubkey};
 
 /// Number of slots to whose leaders transactions are sent.

@@ -6,26 +6,21 @@ use clap::Args;
 use serde_json::json;
 use solana_address::Address;
 use std::{path::PathBuf, time::Duration};
-use sundog_localnet::{
-    Cluster, Layout,
-    genesis::{LAMPORTS_PER_SOL, accounts},
-    ports::RPC_PORT,
-    transfer,
-};
-use sundog_net::client::{Client, Commitment};
+use sundog_localnet::{Cluster, Layout, genesis::accounts, ports::RPC_PORT, transfer};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_terminal::{progress, say, say_json};
+use sundog_types::{Sol, SolError};
 
-/// Digits of a SOL amount after the point.
-const DECIMALS: usize = 9;
 /// About as long as a blockhash is valid.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Arguments of `sundog airdrop`, in the order of `solana airdrop`.
 #[derive(Args)]
-pub struct AirdropArgs {
+pub(crate) struct AirdropArgs {
     /// The amount in SOL, such as 10 or 0.5.
-    #[arg(value_name = "AMOUNT", value_parser = lamports)]
-    lamports: u64,
+    #[arg(value_name = "AMOUNT", value_parser = amount)]
+    amount: Sol,
     /// An address or a keypair file. Default: the Solana CLI's wallet.
     #[arg(conflicts_with_all = ["keypair", "config"])]
     recipient: Option<String>,
@@ -43,27 +38,16 @@ pub struct AirdropArgs {
     json: bool,
 }
 
-/// Parses SOL without floating point, which would lose lamports of large amounts.
-fn lamports(text: &str) -> Result<u64, &'static str> {
-    let text = text.trim();
-    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
-    let digits = format!("{whole}{fraction:0<DECIMALS$}");
-    if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
-        return Err("expected an amount in SOL; the amount comes first, as in `sundog airdrop 10 ADDRESS`");
+fn amount(text: &str) -> Result<Sol, String> {
+    match text.parse::<Sol>() {
+        // The text is not repeated, because it may be a secret key that was meant as the recipient.
+        Err(SolError::NotANumber(_)) => {
+            Err("expected an amount in SOL; the amount comes first, as in `sundog airdrop 10 ADDRESS`".to_owned())
+        }
+        Err(error) => Err(error.to_string()),
+        Ok(amount) if amount.lamports() == 0 => Err("the amount must be more than 0".to_owned()),
+        Ok(amount) => Ok(amount),
     }
-    if fraction.len() > DECIMALS {
-        return Err("SOL has 9 decimal places");
-    }
-    match digits.parse() {
-        Ok(0) => Err("the amount must be more than 0"),
-        Ok(lamports) => Ok(lamports),
-        Err(_) => Err("that is more SOL than an account can hold"),
-    }
-}
-
-fn sol(lamports: u64) -> String {
-    let text = format!("{}.{:0DECIMALS$}", lamports / LAMPORTS_PER_SOL, lamports % LAMPORTS_PER_SOL);
-    format!("{} SOL", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
 impl AirdropArgs {
@@ -90,28 +74,30 @@ impl AirdropArgs {
 }
 
 /// Requests the airdrop, and returns once it is confirmed.
-pub fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
+pub(crate) fn run(layout: &Layout, args: &AirdropArgs) -> anyhow::Result<()> {
     let recipient = args.recipient()?;
     let address = recipient.to_string();
     let client = Client::with_timeout(&args.rpc_url(layout)?, CONFIRM_TIMEOUT).as_app();
     let minimum = client.rent_minimum(0)?;
     ensure!(
-        args.lamports >= minimum || client.balance(&address, Commitment::Confirmed)? > 0,
-        "a new account needs at least {} to be rent-exempt; ask for that much or more",
-        sol(minimum)
+        args.amount.lamports() >= minimum || client.balance(&address, Commitment::Confirmed)? > 0,
+        "a new account needs at least {} SOL to be rent-exempt; ask for that much or more",
+        Sol::from_lamports(minimum)
     );
     let signature = progress::during("waiting for the airdrop to be confirmed", || {
         let signature = match args.url {
-            Some(_) => client.request_airdrop(&address, args.lamports)?,
-            None => transfer::airdrop(&Cluster::read(&layout.cluster())?, &client, &recipient, args.lamports)?,
+            Some(_) => client.request_airdrop(&address, args.amount.lamports())?,
+            None => transfer::airdrop(&Cluster::read(&layout.cluster())?, &client, &recipient, args.amount.lamports())?,
         };
         confirm(&client, &signature).map(|()| signature)
     })?;
     let balance = client.balance(&address, Commitment::Confirmed)?;
     if args.json {
-        say_json(&json!({"address": address, "lamports": args.lamports, "balance": balance, "signature": signature}));
+        say_json(
+            &json!({"address": address, "lamports": args.amount.lamports(), "balance": balance, "signature": signature}),
+        );
     } else {
-        say(format_args!("sent {} to {address}, which now has {}", sol(args.lamports), sol(balance)));
+        say(format_args!("sent {} SOL to {address}, which now has {} SOL", args.amount, Sol::from_lamports(balance)));
         say(format_args!("signature {signature}"));
     }
     Ok(())
@@ -136,28 +122,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_amount_is_exact_to_the_lamport() {
-        let amounts = [("10", 10_000_000_000), ("0.5", 500_000_000), ("18446744073.709551615", u64::MAX)];
-        for (text, expected) in amounts.into_iter().chain([("0.000000001", 1)]) {
-            assert_eq!(lamports(text), Ok(expected));
-            assert_eq!(sol(expected), format!("{text} SOL"));
-        }
-        assert_eq!(lamports(" .5\r\n"), Ok(500_000_000));
-    }
-
-    #[test]
     fn a_wrong_amount_is_refused_with_its_reason() {
         for (text, why) in [
             ("9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY", "amount comes first"),
             ("1,5", "expected an amount"),
             ("1.2.3", "expected an amount"),
             ("+1", "expected an amount"),
-            ("", "more than 0"),
+            ("", "expected an amount"),
             ("0.0", "more than 0"),
             ("0.0000000001", "9 decimal places"),
             ("18446744074", "more SOL than"),
         ] {
-            assert!(lamports(text).is_err_and(|error| error.contains(why)), "{text}");
+            assert!(amount(text).is_err_and(|error| error.contains(why)), "{text}");
         }
     }
 }

@@ -14,21 +14,23 @@ use sundog_terminal::invocation;
 #[command(after_help = "Examples:
   sundog anchor test
   sundog anchor test --skip-build")]
-pub struct AnchorArgs {
+pub(crate) struct AnchorArgs {
     /// The arguments for `anchor`, such as `test`.
     #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<OsString>,
 }
 
 /// Becomes `anchor`, with this program first on its `PATH` under the names of both validators that it can start.
-pub fn run(args: &AnchorArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &AnchorArgs) -> anyhow::Result<()> {
     let root = workspace::root();
     ensure!(root.join(MANIFEST).exists(), "there is no {MANIFEST} here or above; run this in an Anchor workspace");
     let links = root.join(".anchor/sundog-bin");
     sundog_storage::files::make_directory(&links)?;
     for name in stand_in::PROGRAMS {
         // The link of an earlier run may point to another build.
-        let _ = std::fs::remove_file(links.join(name));
+        if links.join(name).is_symlink() {
+            let _ = std::fs::remove_file(links.join(name));
+        }
         std::os::unix::fs::symlink(env::current_exe()?, links.join(name))
             .with_context(|| format!("cannot create links in {}", links.display()))?;
     }

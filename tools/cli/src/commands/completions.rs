@@ -10,12 +10,12 @@ use sundog_terminal::say;
   source <(sundog completions bash)    (in ~/.bashrc)
   source <(sundog completions zsh)    (in ~/.zshrc, after compinit)
   sundog completions fish > ~/.config/fish/completions/sundog.fish")]
-pub struct CompletionsArgs {
+pub(crate) struct CompletionsArgs {
     /// The shell to complete in.
     shell: Shell,
 }
 
-pub fn run(args: &CompletionsArgs, command: Command) {
+pub(crate) fn run(args: &CompletionsArgs, command: Command) {
     say(script(args.shell, command).trim_end());
 }
 

@@ -15,8 +15,8 @@ use sundog_localnet::{
     console::remote::{self, ConsoleSpec, Contact, GossipView},
     directory::search::USUAL_DIR,
 };
-use sundog_platform::lock;
 use sundog_terminal::invocation::{Invocation, meant};
+use sundog_types::lock;
 
 /// How often the nodes in gossip are passed on.
 const PUBLISH_EVERY: Duration = Duration::from_millis(500);
@@ -36,7 +36,7 @@ localnet. Those that need the nodes' processes, such as `kill`, are left to the 
 Examples:
   sundog console --entrypoint HOST:8000    (only watch)
   sundog console --entrypoint HOST:8000 --operator-key operator.json --faucet faucet.json")]
-pub struct ConsoleArgs {
+pub(crate) struct ConsoleArgs {
     /// Gossip addresses of the cluster's nodes. Repeat the flag, or separate with commas. A host name stands for all of
     /// its addresses, and is resolved again while the console runs.
     #[arg(long = "entrypoint", required = true, value_delimiter = ',', value_name = "HOST:PORT")]
@@ -63,7 +63,7 @@ pub struct ConsoleArgs {
 }
 
 /// Runs `sundog console` until it is told to stop.
-pub fn run(args: ConsoleArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: ConsoleArgs) -> anyhow::Result<()> {
     let layout = Layout::new(&meant(&args.dir));
     let elsewhere = (layout.dir.as_os_str() != USUAL_DIR).then_some(layout.dir.as_path());
     let spec = ConsoleSpec {
@@ -135,7 +135,6 @@ impl GossipListener {
                     Ok(found) => addresses.extend(found),
                     Err(error) => failures.push(format!("{name} ({error})")),
                 },
-                _ => {}
             }
         }
         ensure!(!addresses.is_empty(), "no entrypoint resolves: {}; check --entrypoint", failures.join(", "));

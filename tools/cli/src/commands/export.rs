@@ -3,7 +3,7 @@
 use crate::query::asked::Asked;
 use anyhow::ensure;
 use clap::Args;
-use sundog_export::{Destination, Export, ExportError, Exported, Unfinished};
+use sundog_export::{Destination, Export, ExportError, Exported};
 use sundog_net::client::host_of;
 use sundog_platform::signals::Signals;
 use sundog_terminal::{invocation::meant, say, say_json};
@@ -18,7 +18,7 @@ Examples:
   sundog export nats://localhost:4222 --grpc-url http://127.0.0.1:8903
   sundog export ./parquet --from-slot 100 --to-slot 500")]
 #[command(mut_arg("url", |url| url.long("grpc-url").alias("url").help("Stream from the node at this gRPC URL instead")))]
-pub struct ExportArgs {
+pub(crate) struct ExportArgs {
     /// postgres://USER:PASSWORD@HOST/DATABASE or libpq settings, nats://HOST, or a directory for Parquet files.
     #[arg(env = "SUNDOG_EXPORT_TO", hide_env_values = true)]
     destination: String,
@@ -38,7 +38,9 @@ pub struct ExportArgs {
     json: bool,
 }
 
-pub fn run(ExportArgs { destination, unquoted, from_slot, to_slot, asked, json }: ExportArgs) -> anyhow::Result<()> {
+pub(crate) fn run(
+    ExportArgs { destination, unquoted, from_slot, to_slot, asked, json }: ExportArgs,
+) -> anyhow::Result<()> {
     ensure!(unquoted.is_empty(), "the destination must be one argument; put it in quotes");
     ensure!(to_slot.is_none() || from_slot <= to_slot, "--to-slot is before --from-slot; swap them");
     // Not by clap, whose errors would repeat a password.
@@ -51,8 +53,8 @@ pub fn run(ExportArgs { destination, unquoted, from_slot, to_slot, asked, json }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let mut signals = runtime.block_on(async { Signals::listen() })?;
     let node = host_of(&export.node).to_owned();
-    let done = match runtime.block_on(export.run_until(Box::pin(signals.next()))) {
-        Err(Unfinished::Failed(error @ ExportError::Unavailable { .. })) => {
+    let done = match runtime.block_on(export.run(Box::pin(signals.next()))) {
+        Err(error @ ExportError::Unavailable { .. }) => {
             anyhow::bail!("cannot export from {node}: {error}")
         }
         done => done?,

@@ -29,7 +29,7 @@ Examples:
   sundog features --genesis localnet/genesis.bin
   sundog localnet --reset --activate-feature enable_sha512_syscall
   sundog localnet activate-feature enable_sha512_syscall --travel")]
-pub struct FeaturesArgs {
+pub(crate) struct FeaturesArgs {
     /// Show only these gates: addresses, names or parts of names.
     #[arg(value_name = "GATE")]
     wanted: Vec<String>,
@@ -60,7 +60,7 @@ struct Row {
     slot_time: Option<SlotTimeChange>,
 }
 
-pub fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &FeaturesArgs) -> anyhow::Result<()> {
     let genesis = args.genesis.as_deref().map(files::read_genesis).transpose()?;
     let running = args.running_chain()?;
     let rules = match (&running, &genesis) {

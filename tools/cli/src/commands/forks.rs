@@ -3,8 +3,8 @@
 use crate::query::votes::{Names, View, running, stopped};
 use clap::Args;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _};
-use sundog_rpc::votes::{ForkBlock, ForksFacts};
 use sundog_terminal::{say, screen::Room};
+use sundog_types::consensus_report::{ForkBlock, ForksFacts};
 
 /// Characters in the bar that shows how much of the stake is behind a block.
 const BAR: u64 = 20;
@@ -33,7 +33,7 @@ Examples:
   sundog forks --node 2 --watch
   sundog forks --dot | dot -Tsvg > forks.svg
   sundog forks --ledger localnet/node-0/ledger  (a stopped node)")]
-pub struct ForksArgs {
+pub(crate) struct ForksArgs {
     #[command(flatten)]
     view: View,
     /// Print the tree in Graphviz's DOT language.
@@ -44,7 +44,7 @@ pub struct ForksArgs {
     all: bool,
 }
 
-pub fn run(args: &ForksArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &ForksArgs) -> anyhow::Result<()> {
     let cluster = args.view.member.cluster();
     let names = Names(cluster.as_ref());
     let facts = || args.view.facts(running::forks, stopped::forks);

@@ -15,14 +15,15 @@ use sundog_localnet::{
         feature_choice::FeatureArgs,
     },
     genesis::{
-        AuthorizedVoter, Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL,
+        AuthorizedVoter, Founder, GenesisPlan, InflationKind,
         accounts::{self, AccountArgs, Console},
-        epoch_slots, lamports, outside_stake, pace, stake_authority,
+        epoch_slots, outside_stake, pace, stake_authority,
     },
 };
 use sundog_runtime::{Rules, genesis::GenesisConfig};
 use sundog_storage::files;
 use sundog_terminal::{say, say_json, tell};
+use sundog_types::{LAMPORTS_PER_SOL, Sol};
 
 /// Arguments of `sundog genesis`.
 #[derive(Args)]
@@ -32,7 +33,7 @@ for existing ledgers. Any other file is replaced only with --force.
 
 Examples:
   sundog genesis --validator id.json,vote.json,1000 --faucet faucet.json")]
-pub struct GenesisArgs {
+pub(crate) struct GenesisArgs {
     /// A validator: its identity keypair file, its vote account keypair file, and its stake in SOL. Can be repeated.
     #[arg(long = "validator", value_name = "IDENTITY,VOTE,SOL", required = true)]
     validators: Vec<String>,
@@ -85,7 +86,7 @@ struct Facts {
 }
 
 /// Runs `sundog genesis`.
-pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     // A script that is run again keeps its genesis, whatever the default rules have become.
     let existing = || files::read_genesis(&args.out).ok().filter(|_| !args.force).map(|genesis| Rules::of(&genesis));
     let features = args.features.choice(args.features.rules.or_else(existing).unwrap_or_default(), None)?;
@@ -105,7 +106,7 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
         slots_per_epoch: args.slots_per_epoch,
         inflation: args.inflation,
         hashes_per_tick,
-        brought: args.accounts.read_and_clone(&features, &Console::default())?,
+        brought: args.accounts.read_and_clone(&features, None, None, &Console::default())?,
         features,
     };
     if args.settings.cheatcodes {
@@ -128,7 +129,7 @@ pub fn run(args: &GenesisArgs) -> anyhow::Result<()> {
     let genesis = match kept(args, &plan, authority)? {
         Some(genesis) => genesis,
         None => {
-            let mut genesis = plan.build_for(args.authorized_voter)?;
+            let mut genesis = plan.build(args.authorized_voter)?;
             stake_authority::set(&mut genesis, &plan.founders, authority);
             if let Some(directory) = args.out.parent() {
                 files::make_directory(directory)?;
@@ -169,7 +170,7 @@ fn kept(args: &GenesisArgs, plan: &GenesisPlan, authority: Option<Address>) -> a
         let mut plain = genesis.clone();
         let had_other_authority = stake_authority::set(&mut plain, &plan.founders, authority);
         stake_authority::set(&mut plain, &plan.founders, None);
-        !had_other_authority && plan.made_for(&plain, args.hashes_per_tick.is_some(), args.authorized_voter)
+        !had_other_authority && plan.made(&plain, args.hashes_per_tick.is_some(), args.authorized_voter)
     };
     match files::read_genesis(&args.out) {
         Ok(genesis) if is_same(&genesis) => {
@@ -193,7 +194,7 @@ pub(super) fn founder(text: &str) -> anyhow::Result<Founder> {
              commas"
         );
     };
-    let stake = lamports(sol).map_err(|why| anyhow!("--validator {text}: {why}"))?;
+    let stake = sol.parse::<Sol>().map_err(|why| anyhow!("--validator {text}: {why}"))?.lamports();
     Ok(Founder {
         identity: files::read_keypair(Path::new(identity))?,
         vote: files::read_keypair(Path::new(vote))?,

@@ -9,13 +9,13 @@ use sundog_queries::{
     Reply,
     gulfstream::{Forwards, GulfStreamReport, Totals, Window},
     query,
+    text::grouped,
 };
 use sundog_terminal::{
     say_json,
     screen::Screen,
     table::{Column, Table},
 };
-use sundog_watch::trace::grouped;
 
 /// The most senders that are named in one row.
 const SENDERS_MAX: usize = 3;
@@ -25,7 +25,7 @@ const SENDERS_MAX: usize = 3;
 #[command(after_help = "Examples:
   sundog gulfstream
   sundog gulfstream --json")]
-pub struct GulfstreamArgs {
+pub(crate) struct GulfstreamArgs {
     #[command(flatten)]
     target: Target,
 }
@@ -33,7 +33,7 @@ pub struct GulfstreamArgs {
 type Report = Reply<GulfStreamReport>;
 
 /// Runs `sundog gulfstream`.
-pub fn run(args: &GulfstreamArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &GulfstreamArgs) -> anyhow::Result<()> {
     args.target.show(|nodes| show(args, nodes))
 }
 

@@ -20,7 +20,7 @@ const SEED_BYTES_MAX: u64 = 4_096;
 #[command(
     after_help = "Examples:\n  sundog keygen identity.json\n  sundog keygen --show identity.json\n  sundog keygen identity-0.json --seed-file seed --label identity-0"
 )]
-pub struct KeygenArgs {
+pub(crate) struct KeygenArgs {
     /// The keypair file.
     file: PathBuf,
     /// Show the public key of an existing file instead of generating a keypair.
@@ -58,7 +58,7 @@ fn derive(seed_file: &Path, label: &str) -> anyhow::Result<Keypair> {
     Ok(Keypair::new_from_array(hmac_sha256(&Sha256::digest(seed), label.as_bytes())))
 }
 
-pub fn run(args: &KeygenArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &KeygenArgs) -> anyhow::Result<()> {
     let derived =
         args.seed_file.as_deref().zip(args.label.as_deref()).map(|(seed, label)| derive(seed, label)).transpose()?;
     let is_written =

@@ -8,11 +8,12 @@ use sundog_localnet::{
     Layout, console::control, ports::RPC_PORT, recording::ASK_EVERY, supervisor::interrupt::Interrupt,
 };
 use sundog_net::{
-    client::{Client, Commitment},
+    client::Client,
     page::{FOREIGN_HOST, Remote, Source, Stock},
 };
+use sundog_rpc::Commitment;
+use sundog_telemetry::Glance;
 use sundog_terminal::{live, say, screen::Screen};
-use sundog_watch::Glance;
 
 /// How often a cluster is asked before it is printed once: rates need more than a second.
 const ROUNDS: usize = 4;
@@ -23,7 +24,7 @@ const ROUNDS: usize = 4;
   sundog monitor
   sundog monitor --dir OTHER
   sundog monitor http://10.0.0.5:8899")]
-pub struct MonitorArgs {
+pub(crate) struct MonitorArgs {
     /// The JSON-RPC URL of any Solana node, or the dashboard URL of a Sundog node or localnet. Default: the localnet in
     /// DIR, or the node at 127.0.0.1:8899 if there has never been one.
     url: Option<String>,
@@ -36,7 +37,7 @@ pub struct MonitorArgs {
 }
 
 /// Runs `sundog monitor`.
-pub fn run(args: &MonitorArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &MonitorArgs) -> anyhow::Result<()> {
     let layout = Layout::new(&member::directory(args.dir.as_deref()));
     let is_localnet = args.url.is_none() && member::is_meant(args.dir.as_deref(), &layout);
     let source = match &args.url {

@@ -5,14 +5,19 @@ use crate::{
     query::{blocks, nodes::Target},
 };
 use clap::Args;
-use sundog_queries::{forks::Standing, poh::PohBlock};
+use sundog_queries::{
+    entries::PohEntry,
+    forks::Standing,
+    poh::{Invalid, PohBlock},
+    text::grouped,
+};
+use sundog_telemetry::trace::{Names, counted};
 use sundog_terminal::{
     say_json,
     screen::Screen,
     table::{Column, Table},
 };
 use sundog_types::RpcSlot;
-use sundog_watch::trace::{Invalid, Names, PohEntry, counted, grouped};
 
 /// The most rows of the table, so that a busy block fits on a screen.
 const ROWS_MAX: usize = 16;
@@ -24,7 +29,7 @@ const TICKS_DRAWN: usize = 64;
 #[command(after_help = "Examples:
   sundog poh    (the newest block)
   sundog poh 120 --json")]
-pub struct PohArgs {
+pub(crate) struct PohArgs {
     /// The slot to show. Default: the newest block.
     slot: Option<u64>,
     #[command(flatten)]
@@ -32,7 +37,7 @@ pub struct PohArgs {
 }
 
 /// Runs `sundog poh`.
-pub fn run(args: &PohArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &PohArgs) -> anyhow::Result<()> {
     args.target.show(|nodes| {
         let block = blocks::find(nodes, args.slot.map(RpcSlot::new), blocks::entries)?;
         if args.target.json {

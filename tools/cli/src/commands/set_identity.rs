@@ -21,7 +21,7 @@ const STDIN_BYTES_MAX: u64 = 64 << 10;
 
 /// Arguments of `set-identity`.
 #[derive(Args)]
-pub struct SetIdentityArgs {
+pub(crate) struct SetIdentityArgs {
     /// The identity's keypair file. Default: read the keypair from standard input.
     keypair: Option<PathBuf>,
     /// Refuse unless the node's ledger directory has the identity's latest tower file.
@@ -34,7 +34,7 @@ pub struct SetIdentityArgs {
 
 impl SetIdentityArgs {
     /// Changes the identity of the validator that runs in a ledger directory, and returns its report.
-    pub fn apply_to_ledger(&self, ledger: &Path) -> anyhow::Result<String> {
+    pub(crate) fn apply_to_ledger(&self, ledger: &Path) -> anyhow::Result<String> {
         let request = self.request()?;
         let client = AdminClient::connect(ledger)?;
         if let Some((layout, node)) = supervisor_of(ledger, client.pid) {

@@ -5,10 +5,11 @@ use crate::query::servers::with_scheme;
 use clap::Args;
 use solana_signer::Signer as _;
 use std::{path::PathBuf, time::Duration};
-use sundog_localnet::{genesis::LAMPORTS_PER_SOL, staking::Adjustment};
+use sundog_localnet::staking::Adjustment;
 use sundog_net::client::Client;
 use sundog_storage::files;
 use sundog_terminal::say;
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// Arguments of `sundog stake`.
 #[derive(Args)]
@@ -20,7 +21,7 @@ still be warming up or cooling down then. Running it again is safe.
 Examples:
   sundog stake --url http://node:8899 --faucet faucet.json --validator id.json,vote.json,1000
   sundog stake --url http://node:8899 --faucet faucet.json --validator id.json,vote.json,0")]
-pub struct StakeArgs {
+pub(crate) struct StakeArgs {
     /// A validator: its identity keypair file, its vote account keypair file, and the stake in SOL that it is to have.
     /// Can be repeated.
     #[arg(long = "validator", value_name = "IDENTITY,VOTE,SOL", required = true)]
@@ -40,7 +41,7 @@ pub struct StakeArgs {
 }
 
 /// Runs `sundog stake`.
-pub fn run(args: &StakeArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &StakeArgs) -> anyhow::Result<()> {
     let adjustment = Adjustment {
         client: Client::new(&with_scheme(&args.url)),
         faucet: files::read_keypair(&args.faucet)?,

@@ -4,11 +4,11 @@ use crate::query::votes::{Names, View, running, stopped};
 use clap::Args;
 use std::fmt::Write as _;
 use sundog_platform::clock::unix_ms;
-use sundog_rpc::votes::{LastDecision, TowerFacts, TowerVote};
 use sundog_terminal::{
     screen::{Room, folded},
     table::{Column, Table},
 };
+use sundog_types::consensus_report::{LastDecision, TowerFacts, TowerVote};
 
 /// Number of votes in a full tower.
 const FULL: usize = 31;
@@ -30,12 +30,12 @@ Examples:
   sundog tower                                        (node 0 of the running localnet)
   sundog tower --node node-2 --watch
   sundog tower --ledger localnet/node-0/ledger --json (a stopped node)")]
-pub struct TowerArgs {
+pub(crate) struct TowerArgs {
     #[command(flatten)]
     view: View,
 }
 
-pub fn run(args: &TowerArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &TowerArgs) -> anyhow::Result<()> {
     let cluster = args.view.member.cluster();
     let names = Names(cluster.as_ref());
     args.view.show(|| args.view.facts(running::tower, stopped::tower), |facts, room| page(facts, &names, now(), room))
@@ -179,7 +179,7 @@ fn age(seconds: i64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_rpc::votes::Abstention;
+    use sundog_types::consensus_report::Abstention;
 
     fn vote(slot: u64, depth: u32) -> TowerVote {
         TowerVote { slot, confirmation_count: depth, expires: slot + (1 << depth) }

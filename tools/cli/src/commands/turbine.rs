@@ -9,16 +9,19 @@ use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_localnet::nodes::Nodes;
 use sundog_queries::{
-    Unanswered, query,
+    Unanswered,
+    poh::Invalid,
+    query,
     shreds::{Arrival, ArrivalPath, ShredKind},
+    text::grouped,
 };
+use sundog_telemetry::trace::counted;
 use sundog_terminal::{
     say_json,
     screen::Screen,
     table::{Column, Table},
 };
 use sundog_types::{RpcSlot, Slot, shred::SHREDS_PER_KIND};
-use sundog_watch::trace::{Invalid, counted, grouped};
 
 /// The most hops that are drawn, the busiest.
 const HOPS_MAX: usize = 8;
@@ -29,7 +32,7 @@ const BAR_WIDTH: u64 = 24;
 #[command(after_help = "Examples:
   sundog turbine    (the newest block)
   sundog turbine 120 --json")]
-pub struct TurbineArgs {
+pub(crate) struct TurbineArgs {
     /// The slot to show. Default: the newest block.
     slot: Option<u64>,
     #[command(flatten)]
@@ -74,7 +77,7 @@ struct Hop {
 }
 
 /// Runs `sundog turbine`.
-pub fn run(args: &TurbineArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &TurbineArgs) -> anyhow::Result<()> {
     args.target.show(|nodes| show(args, nodes))
 }
 

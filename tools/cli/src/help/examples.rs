@@ -6,7 +6,7 @@ use sundog_terminal::text::wrapped;
 
 /// A line such as `sundog tower --watch    (redraws on every vote)`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Example {
+pub(crate) struct Example {
     pub command: String,
     /// With its parentheses; empty if there is none.
     remark: String,
@@ -26,7 +26,7 @@ impl Example {
 }
 
 /// The examples that any command without its own can inherit.
-pub fn shared() -> Vec<Example> {
+pub(crate) fn shared() -> Vec<Example> {
     pages::EXAMPLES.lines().map(Example::read).collect()
 }
 
@@ -40,7 +40,7 @@ fn example_lines(paragraph: &str) -> Option<&str> {
 }
 
 /// The command's own examples, or else the inherited ones that run it. `path` is its full name, such as `sundog sim`.
-pub fn of(command: &Command, path: &str, inherited: &[Example]) -> Vec<Example> {
+pub(crate) fn of(command: &Command, path: &str, inherited: &[Example]) -> Vec<Example> {
     let mut examples = Vec::new();
     for paragraph in paragraphs(command) {
         examples.extend(example_lines(&paragraph).unwrap_or_default().lines().map(Example::read));
@@ -59,7 +59,7 @@ pub fn of(command: &Command, path: &str, inherited: &[Example]) -> Vec<Example> 
 }
 
 /// The other paragraphs. Prose loses the line breaks of its source, because clap wraps it again.
-pub fn notes(command: &Command) -> Vec<String> {
+pub(crate) fn notes(command: &Command) -> Vec<String> {
     let mut notes = paragraphs(command);
     notes.retain(|paragraph| example_lines(paragraph).is_none());
     for note in notes.iter_mut().filter(|note| !note.contains("\n ")) {
@@ -69,7 +69,7 @@ pub fn notes(command: &Command) -> Vec<String> {
 }
 
 /// The examples as indented lines. A remark that does not fit is left out, and a long command continues after a `\`.
-pub fn lines(examples: &[Example], columns: usize) -> Vec<String> {
+pub(crate) fn lines(examples: &[Example], columns: usize) -> Vec<String> {
     let with_remark = examples.iter().filter(|example| !example.remark.is_empty());
     let aligned = with_remark.map(|example| example.command.len()).max().unwrap_or_default();
     let mut lines = Vec::new();
@@ -79,7 +79,7 @@ pub fn lines(examples: &[Example], columns: usize) -> Vec<String> {
         match forms.iter().map(|form| form.trim_end()).find(|form| form.chars().count() <= columns) {
             Some(form) => lines.push(form.to_owned()),
             None => {
-                let continued = format!("  {}", wrapped(command, columns - 6).join(" \\\n    "));
+                let continued = format!("  {}", wrapped(command, columns - 6, "").join(" \\\n    "));
                 lines.extend(continued.lines().map(str::to_owned));
             }
         }

@@ -19,7 +19,7 @@ use sundog_terminal::screen::Screen;
 const COLUMNS: (usize, usize) = (40, 100);
 
 /// Parses arguments that ask for help again, with our texts. Clap then picks the command, the stream and the exit code.
-pub fn for_arguments(mut command: Command, arguments: &[OsString]) -> Option<clap::Error> {
+pub(crate) fn for_arguments(mut command: Command, arguments: &[OsString]) -> Option<clap::Error> {
     let has = |word: &str| arguments.iter().skip(1).any(|argument| argument == word);
     let is_long = !has("-h") && (has("--help") || has("help"));
     let command = if is_long {

@@ -1,7 +1,7 @@
 //! What `-h` shows of the largest commands, and the examples of commands that bring none.
 
 /// Subcommands and options that serve one task.
-pub struct Group {
+pub(crate) struct Group {
     pub heading: &'static str,
     /// These each get a row with their first sentence.
     pub rows: &'static str,
@@ -10,10 +10,10 @@ pub struct Group {
 }
 
 /// In a list, this stands for the subcommands that the page names nowhere else.
-pub const REST: &str = "*";
+pub(crate) const REST: &str = "*";
 
 impl Group {
-    pub fn names(&self) -> impl Iterator<Item = &'static str> {
+    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
         let lists = self.lists.iter().map(|(_, names)| *names);
         lists.chain([self.rows]).flat_map(str::split_whitespace).filter(|name| *name != REST)
     }
@@ -28,7 +28,7 @@ const fn lists(heading: &'static str, lists: &'static [(&'static str, &'static s
 }
 
 /// The pages that are grouped by hand. What a page does not name is left to `--help`.
-pub const GROUPED: &[(&str, &[Group])] = &[
+pub(crate) const GROUPED: &[(&str, &[Group])] = &[
     ("sundog", SUNDOG),
     ("sundog localnet", LOCALNET),
     ("sundog test", TEST),
@@ -42,7 +42,7 @@ pub const GROUPED: &[(&str, &[Group])] = &[
     ("sundog bench", BENCH),
 ];
 
-pub const SUNDOG: &[Group] = &[
+pub(crate) const SUNDOG: &[Group] = &[
     rows("Build and test an app", "localnet status airdrop explain test coverage compare anchor"),
     rows("Rehearse failures", "scenario sim"),
     rows("Watch the mechanisms", "trace gulfstream poh turbine gossip tower forks monitor"),
@@ -75,7 +75,7 @@ const LOCALNET: &[Group] = &[
 ];
 
 /// The commands in `sundog localnet --help`.
-pub const LOCALNET_COMMANDS: &[Group] = &[
+pub(crate) const LOCALNET_COMMANDS: &[Group] = &[
     rows("Everyday commands", "start stop status airdrop dashboard logs"),
     rows("Nodes", "kill restart pause resume add set-identity"),
     rows("Faults", REST),
@@ -156,7 +156,7 @@ const BENCH: &[Group] = &[
 ];
 
 /// Examples of subcommands that would be too many for their parent's help, or that scenario files share.
-pub const EXAMPLES: &str = "\
+pub(crate) const EXAMPLES: &str = "\
 sundog status
 sundog status --json
 sundog airdrop 0.5 ADDRESS

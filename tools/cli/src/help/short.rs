@@ -8,7 +8,7 @@ use clap::{Arg, Command};
 use sundog_terminal::text::wrapped;
 
 /// The most lines of a page, at 80 columns or more.
-pub const LINES_MAX: usize = 40;
+pub(crate) const LINES_MAX: usize = 40;
 const EXAMPLES_MAX: usize = 3;
 /// A longer label gets a line of its own.
 const LABEL_MAX: usize = 26;
@@ -27,7 +27,7 @@ struct Section {
 }
 
 /// The page of a command that clap has built.
-pub fn page(command: &Command, examples: &[Example], columns: usize) -> String {
+pub(crate) fn page(command: &Command, examples: &[Example], columns: usize) -> String {
     let path = command.get_bin_name().unwrap_or("sundog");
     let head = head(command, examples, columns);
     let lay_out = |sections: &[Section]| {
@@ -37,7 +37,7 @@ pub fn page(command: &Command, examples: &[Example], columns: usize) -> String {
             lines.extend(section.lines(columns));
         }
         lines.push(String::new());
-        lines.extend(wrapped(&format!("`{path} --help` has the rest."), columns));
+        lines.extend(wrapped(&format!("`{path} --help` has the rest."), columns, ""));
         lines
     };
     if let Some((_, groups)) = pages::GROUPED.iter().find(|(grouped, _)| *grouped == path) {
@@ -57,7 +57,7 @@ pub fn page(command: &Command, examples: &[Example], columns: usize) -> String {
 }
 
 /// A row for every subcommand, under its task. Each list of `-h` becomes a section of its own.
-pub fn all_subcommands(command: &Command, groups: &[Group], columns: usize) -> String {
+pub(crate) fn all_subcommands(command: &Command, groups: &[Group], columns: usize) -> String {
     let mut sections = Vec::new();
     for group in groups {
         for &(task, names) in [(group.heading, group.rows)].iter().chain(group.lists) {
@@ -82,7 +82,7 @@ fn expanded<'a>(command: &'a Command, names: &'a str, groups: &[Group]) -> Vec<&
 
 /// The summary, the examples and the usage.
 fn head(command: &Command, examples: &[Example], columns: usize) -> Vec<String> {
-    let mut lines = wrapped(&command.get_about().map(ToString::to_string).unwrap_or_default(), columns);
+    let mut lines = wrapped(&command.get_about().map(ToString::to_string).unwrap_or_default(), columns, "");
     if !examples.is_empty() {
         lines.extend([String::new(), heading(command, "Examples")]);
         lines.extend(examples::lines(&examples[..examples.len().min(EXAMPLES_MAX)], columns));
@@ -90,14 +90,14 @@ fn head(command: &Command, examples: &[Example], columns: usize) -> Vec<String> 
     lines.push(String::new());
     let usage = command.clone().render_usage().to_string();
     let forms = usage.trim_start_matches("Usage:").lines();
-    for (index, line) in forms.flat_map(|form| wrapped(form, columns - "Usage: ".len())).enumerate() {
+    for (index, line) in forms.flat_map(|form| wrapped(form, columns - "Usage: ".len(), "")).enumerate() {
         let label = if index == 0 { heading(command, "Usage") } else { " ".repeat("Usage:".len()) };
         lines.push(format!("{label} {line}"));
     }
     lines
 }
 
-pub fn heading(command: &Command, text: &str) -> String {
+pub(crate) fn heading(command: &Command, text: &str) -> String {
     let style = command.get_styles().get_header();
     format!("{style}{text}:{style:#}")
 }
@@ -135,7 +135,7 @@ impl Section {
             if label.len() > width || text.is_empty() {
                 lines.push(format!("  {}", std::mem::take(&mut label)));
             }
-            for line in wrapped(text, columns - width - 4) {
+            for line in wrapped(text, columns - width - 4, "") {
                 lines.push(format!("  {:width$}  {line}", std::mem::take(&mut label)));
             }
         }
@@ -143,16 +143,16 @@ impl Section {
     }
 }
 
-pub fn visible_subcommands(command: &Command) -> impl Iterator<Item = &Command> {
+pub(crate) fn visible_subcommands(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|child| !child.is_hide_set() && child.get_name() != "help")
 }
 
-pub fn visible_args(command: &Command) -> impl Iterator<Item = &Arg> {
+pub(crate) fn visible_args(command: &Command) -> impl Iterator<Item = &Arg> {
     command.get_arguments().filter(|arg| !arg.is_hide_set() && !matches!(arg.get_long(), Some("help" | "version")))
 }
 
 /// The row of a subcommand, of a `--flag`, or of a positional argument by its id.
-pub fn row(command: &Command, name: &str) -> Option<(String, String)> {
+pub(crate) fn row(command: &Command, name: &str) -> Option<(String, String)> {
     if let Some(child) = command.find_subcommand(name) {
         return Some(subcommand_row(child));
     }

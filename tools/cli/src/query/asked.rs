@@ -9,7 +9,7 @@ use sundog_terminal::tell;
 
 /// A localnet node, or any node by URL.
 #[derive(Args)]
-pub struct Asked {
+pub(crate) struct Asked {
     /// The localnet's directory. Default: the nearest localnet, here or above.
     #[arg(long, global = true, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -23,7 +23,7 @@ pub struct Asked {
 
 impl Asked {
     /// The localnet, unless a URL is given. A console's directory has no genesis or checkpoints, so it does not count.
-    pub fn localnet(&self) -> Option<Layout> {
+    pub(crate) fn localnet(&self) -> Option<Layout> {
         self.url
             .is_none()
             .then(|| Layout::new(&directory(self.dir.as_deref())))
@@ -31,7 +31,7 @@ impl Asked {
     }
 
     /// The URL at which the node serves something.
-    pub fn url(&self, service: fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
+    pub(crate) fn url(&self, service: fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
         if let Some(url) = &self.url {
             if self.dir.is_some() {
                 tell("--dir has no effect with --url");

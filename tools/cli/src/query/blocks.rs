@@ -13,14 +13,14 @@ use sundog_types::RpcSlot;
 const SEARCHED_SLOTS: u64 = 64;
 
 /// The best-informed node's report on the entries of a block, and on whether it is valid.
-pub fn entries(nodes: &Nodes, slot: RpcSlot) -> Result<Option<PohBlock>, Unanswered> {
+pub(crate) fn entries(nodes: &Nodes, slot: RpcSlot) -> Result<Option<PohBlock>, Unanswered> {
     let mut reports = Vec::from_iter(query::poh(slot).ask(nodes)?.into_iter().map(|reply| (reply.node, reply.facts)));
     poh::rank(&mut reports);
     Ok(reports.into_iter().next().map(|(_, report)| report.block))
 }
 
 /// What `read` finds about the block of a slot. Without a slot, it reads the newest block that has had time to spread.
-pub fn find<T>(
+pub(crate) fn find<T>(
     nodes: &Nodes,
     slot: Option<RpcSlot>,
     read: fn(&Nodes, RpcSlot) -> Result<Option<T>, Unanswered>,
@@ -33,7 +33,7 @@ pub fn find<T>(
         .context("the nodes are starting; try again")?;
 
     let Some(slot) = slot else {
-        let last = clock.current_slot().get().saturating_sub(1);
+        let last = clock.ledger_slot.get().saturating_sub(1);
         let recent = (last.saturating_sub(SEARCHED_SLOTS)..last).rev().chain([last]);
         for number in recent.filter_map(|slot| clock.numbering.reachable(slot)) {
             if let Some(found) = read(nodes, RpcSlot::new(number))? {

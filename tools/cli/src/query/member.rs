@@ -13,7 +13,7 @@ use sundog_terminal::invocation::{meant, quoted};
 
 /// The node to inspect.
 #[derive(Args)]
-pub struct Member {
+pub(crate) struct Member {
     /// The localnet's directory. Default: the nearest localnet, here or above.
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
@@ -29,7 +29,7 @@ pub struct Member {
 }
 
 /// The directory that `--dir` names. Without it, the nearest localnet in the current directory or above.
-pub fn directory(given: Option<&Path>) -> PathBuf {
+pub(crate) fn directory(given: Option<&Path>) -> PathBuf {
     given.map_or_else(search::nearest, meant)
 }
 
@@ -45,14 +45,14 @@ impl Member {
     }
 
     /// The localnet, if there is one: for a ledger, it is two directories above.
-    pub fn cluster(&self) -> Option<Cluster> {
+    pub(crate) fn cluster(&self) -> Option<Cluster> {
         let of = |dir: &Path| Cluster::read(&Layout::new(dir).cluster()).ok();
         self.ledger.as_deref().and_then(|ledger| ledger.ancestors().nth(2)).and_then(of).or_else(|| of(&self.dir()))
     }
 
     /// The URL at which the node serves something. The localnet is looked up each time, so that a live view survives
     /// pauses and restarts.
-    pub fn url(&self, service: impl Fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
+    pub(crate) fn url(&self, service: impl Fn(&ClusterNode) -> &String) -> anyhow::Result<String> {
         let Some(url) = &self.url else {
             let cluster = self.cluster().ok_or_else(|| self.absent())?;
             return awake(&cluster, &self.dir(), &self.node).map(|node| service(node).clone());
@@ -75,12 +75,12 @@ impl Member {
 }
 
 /// The flag that names this directory on a command line; empty for the usual one.
-pub fn dir_flag(dir: &Path) -> String {
+pub(crate) fn dir_flag(dir: &Path) -> String {
     if dir == Path::new(USUAL_DIR) { String::new() } else { format!(" --dir {}", quoted(&dir.to_string_lossy())) }
 }
 
 /// The node with this name or number, if it can answer.
-pub fn awake<'a>(cluster: &'a Cluster, dir: &Path, node: &str) -> anyhow::Result<&'a ClusterNode> {
+pub(crate) fn awake<'a>(cluster: &'a Cluster, dir: &Path, node: &str) -> anyhow::Result<&'a ClusterNode> {
     let number: Option<usize> = node.parse().ok();
     let mut nodes = cluster.nodes.iter().enumerate();
     let Some((at, found)) = nodes.find(|(at, found)| found.name == node || Some(*at) == number) else {
@@ -110,7 +110,7 @@ pub(crate) fn any_rpc(layout: &Layout) -> anyhow::Result<String> {
 }
 
 /// Checks that the node that serves this URL can answer, as far as the localnet knows it.
-pub fn awake_at(cluster: &Cluster, dir: &Path, url: &str) -> anyhow::Result<()> {
+pub(crate) fn awake_at(cluster: &Cluster, dir: &Path, url: &str) -> anyhow::Result<()> {
     let url = url.trim_end_matches('/').trim_end_matches("/metrics");
     let serves = |node: &ClusterNode| node.rpc == url || node.metrics.trim_end_matches("/metrics") == url;
     match cluster.nodes.iter().position(serves) {
@@ -128,11 +128,11 @@ fn is_awake(cluster: &Cluster, dir: &Path, at: usize) -> anyhow::Result<()> {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
 
     /// A localnet of four nodes: the third is paused, and the last is not running.
-    pub fn cluster() -> Cluster {
+    pub(crate) fn cluster() -> Cluster {
         let node = |number: u16| {
             let (rpc, metrics) = (8_899 + 10 * number, 8_902 + 10 * number);
             serde_json::json!({

@@ -2,7 +2,7 @@
 
 pub(crate) mod asked;
 pub(crate) mod blocks;
-pub mod member;
+pub(crate) mod member;
 pub(crate) mod nodes;
 pub(crate) mod servers;
 pub(crate) mod slots;

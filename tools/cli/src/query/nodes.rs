@@ -1,19 +1,17 @@
 //! Finds the nodes that a view asks, and tells the user which of them were silent.
 
-use crate::{
-    printer::printable,
-    query::{member, servers},
-};
+use crate::query::{member, servers};
 use anyhow::bail;
 use clap::Args;
 use std::path::PathBuf;
 use sundog_localnet::{Layout, nodes::Nodes};
 use sundog_queries::{Silence, Unanswered};
 use sundog_terminal::tell;
+use sundog_types::quote::printable;
 
 /// The options that all these commands share.
 #[derive(Args)]
-pub struct Target {
+pub(crate) struct Target {
     /// The localnet's directory. Default: the nearest localnet, here or above.
     #[arg(long, value_name = "DIR")]
     pub dir: Option<PathBuf>,
@@ -26,18 +24,18 @@ pub struct Target {
 }
 
 impl Target {
-    pub fn layout(&self) -> Layout {
+    pub(crate) fn layout(&self) -> Layout {
         Layout::new(&member::directory(self.dir.as_deref()))
     }
 
     /// A `sundog` command for the same cluster. A URL is not repeated, because it may hold a token.
-    pub fn command(&self, words: &str) -> String {
+    pub(crate) fn command(&self, words: &str) -> String {
         let dir = self.dir.as_deref().map(member::dir_flag).unwrap_or_default();
         format!("`sundog {words}{dir}{}`", if self.url.is_some() { " --url URL" } else { "" })
     }
 
     /// Shows a view of the nodes behind the URL, or else of the localnet.
-    pub fn show(&self, view: impl FnOnce(&Nodes) -> anyhow::Result<()>) -> anyhow::Result<()> {
+    pub(crate) fn show(&self, view: impl FnOnce(&Nodes) -> anyhow::Result<()>) -> anyhow::Result<()> {
         let nodes = match &self.url {
             Some(url) => servers::behind(url)?,
             None => Nodes::read(&self.layout())?,
@@ -59,7 +57,7 @@ impl Target {
 }
 
 /// Says which nodes a view leaves out. It goes to standard error, so JSON stays valid.
-pub fn warn_of(silent: &[Silence]) {
+pub(crate) fn warn_of(silent: &[Silence]) {
     for Silence { name, why } in silent {
         tell(printable(&format!("warning: this leaves out {name}, which {why}")));
     }

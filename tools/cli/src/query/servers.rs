@@ -2,12 +2,14 @@
 
 use anyhow::{Context as _, anyhow};
 use serde_json::json;
+use solana_rpc_client_types::response::RpcContactInfo;
 use sundog_localnet::nodes::{Nodes, Server, why_silent};
 use sundog_net::{
-    client::{Client, METHOD_NOT_FOUND, RequestError, RpcContactInfo},
+    client::{Client, RequestError},
     page::Remote,
 };
 use sundog_queries::{Silence, Source as _};
+use sundog_rpc::error::METHOD_NOT_FOUND;
 
 /// The most nodes that are asked: as many as a localnet has.
 const NODES_MAX: usize = 64;

@@ -4,27 +4,28 @@
 
 use std::sync::Arc;
 use sundog_ledger::Ledger;
-use sundog_net::client::{Client, Commitment, RequestError};
+use sundog_net::client::{Client, RequestError};
 use sundog_queries::Numbering;
+use sundog_rpc::Commitment;
 use sundog_runtime::RootedAccounts;
 use sundog_terminal::tell;
 use sundog_types::{RpcSlot, Slot, store::Store};
 
 /// How one node numbers its slots.
 #[derive(Default)]
-pub struct SlotReader {
+pub(crate) struct SlotReader {
     pub numbering: Numbering,
     /// Its newest slot.
     pub tip: Slot,
 }
 
 impl SlotReader {
-    pub fn of_node(client: &Client) -> Result<Self, RequestError> {
+    pub(crate) fn of_node(client: &Client) -> Result<Self, RequestError> {
         Ok(Self { numbering: client.numbering()?, tip: client.ledger_slot(Commitment::Processed)? })
     }
 
     /// A stopped node knows the time travels up to its root.
-    pub fn of_store(store: &Arc<dyn Store>) -> anyhow::Result<Self> {
+    pub(crate) fn of_store(store: &Arc<dyn Store>) -> anyhow::Result<Self> {
         let Some((account, _)) = RootedAccounts::new(Arc::clone(store)).get(&sundog_cheats::TIMELINE) else {
             return Ok(Self::default());
         };
@@ -40,7 +41,7 @@ impl SlotReader {
 
     /// A number that the ledger has reached is a ledger slot, and a higher one is RPC's. A note tells the user whenever the
     /// two readings differ.
-    pub fn read(&self, number: u64) -> Slot {
+    pub(crate) fn read(&self, number: u64) -> Slot {
         let literal = Slot::new(number);
         match self.numbering.slot_of(RpcSlot::new(number)).filter(|slot| *slot != literal && *slot <= self.tip) {
             None => literal,

@@ -10,7 +10,6 @@ mod programs;
 pub mod report;
 
 pub use programs::Build;
-pub use sundog_types::Pubkey;
 
 use crate::{Workspace, nodes};
 use execution::Execution;
@@ -32,7 +31,6 @@ const TRANSACTIONS_MAX: usize = 100_000;
 const LOCATIONS_MAX: usize = 50;
 
 /// Compares the executions of any number of nodes and clusters.
-#[non_exhaustive]
 pub struct Comparer {
     workspace: Workspace,
     change: Change,

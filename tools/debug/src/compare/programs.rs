@@ -1,10 +1,10 @@
 //! Names the programs that a suite ran, and decides which of them another build stands for.
 
 use super::{execution::Execution, report::Program};
-use crate::{Workspace, elf, fields::Idls, traced::stock_name};
-use std::{collections::BTreeMap, fs, path::PathBuf};
+use crate::{Workspace, elf, fields::Idls, project_files, traced::stock_name};
+use std::{collections::BTreeMap, path::PathBuf};
 use sundog_idl::stock;
-use sundog_runtime::{Rules, bank::retained::Invocation, genesis::check_program_for};
+use sundog_runtime::{Rules, bank::retained::Invocation, genesis::check_program};
 use sundog_types::Pubkey;
 
 /// The programs whose library is remembered. When full, all are forgotten.
@@ -47,7 +47,7 @@ impl Programs {
             return known.clone();
         }
         let (_, code) = elf::code(execution.recording.elf(program)?).ok()?;
-        let has_code = |file| elf::code(&fs::read(file).unwrap_or_default()).is_ok_and(|(_, built)| built == code);
+        let has_code = |file| elf::code(&project_files::read(file)).is_ok_and(|(_, built)| built == code);
         let library = self.built().into_iter().find_map(|(name, file)| has_code(file).then_some(name));
 
         if self.libraries.len() == LIBRARIES_MAX {
@@ -71,7 +71,6 @@ impl Programs {
 
 /// Another build of a program.
 #[derive(Clone)]
-#[non_exhaustive]
 pub struct Build {
     pub(super) elf: Vec<u8>,
     /// The file's name without its extension.
@@ -101,7 +100,7 @@ impl Build {
     /// If the SVM cannot load it. The text follows the file's name.
     pub fn new(elf: Vec<u8>, stem: &str, address: Option<Pubkey>) -> Result<Self, String> {
         let is_active = |id: &Pubkey| Rules::V4_4.gate(id).is_some_and(|gate| gate.is_default);
-        check_program_for(&elf, &is_active).map_err(|error| format!("is not a usable program: {error}"))?;
+        check_program(&elf, &is_active).map_err(|error| format!("is not a usable program: {error}"))?;
         Ok(Self { elf, stem: stem.replace('-', "_"), address, best: Vec::new(), fit: Fit::None, seen: Vec::new() })
     }
 

@@ -2,12 +2,11 @@
 //!
 //! "Before" is the suite's gates, or the build in the file. "After" is the upcoming gates, or the build that the suite ran.
 
-pub use crate::fields::{Changes, FieldChange};
+pub(crate) use crate::fields::Changes;
 use serde::Serialize;
 
 /// The result of executing a suite's transactions with one change.
 #[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Comparison {
     /// How many transactions were compared.
     pub transactions: usize,
@@ -27,7 +26,6 @@ pub struct Comparison {
 
 /// The gates that mainnet has not activated.
 #[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Gates {
     /// The day on which mainnet's gates were read.
     pub mainnet_date: &'static str,
@@ -37,7 +35,6 @@ pub struct Gates {
 
 /// Gates that were left out for one reason.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Untried {
     pub gates: Vec<&'static str>,
     pub reason: &'static str,
@@ -45,7 +42,6 @@ pub struct Untried {
 
 /// The program whose code was replaced.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Program {
     pub address: String,
     /// Its address again, if it has no name.
@@ -54,7 +50,6 @@ pub struct Program {
 
 /// Transactions that differ in the same way.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Cause {
     /// The gates that give the new result, none of which can be left out.
     pub gates: Vec<&'static str>,
@@ -68,7 +63,6 @@ pub struct Cause {
 
 /// A point in a program.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct Location {
     pub program: String,
     pub function: Option<String>,
@@ -84,7 +78,6 @@ pub struct Location {
 
 /// How one transaction's result differs.
 #[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Difference {
     /// `None` for a simulation that was not signed.
     pub signature: Option<String>,
@@ -100,7 +93,6 @@ pub struct Difference {
 
 /// Two values that differ.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
-#[non_exhaustive]
 pub struct Values {
     pub before: Option<String>,
     pub after: Option<String>,
@@ -108,7 +100,6 @@ pub struct Values {
 
 /// An account that a transaction leaves in another state.
 #[derive(Debug, Serialize)]
-#[non_exhaustive]
 pub struct AccountDifference {
     pub address: String,
     #[serde(flatten)]
@@ -117,7 +108,6 @@ pub struct AccountDifference {
 
 /// The compute units of an instruction, including its calls, in transactions whose error did not change.
 #[derive(Debug, Default, Serialize)]
-#[non_exhaustive]
 pub struct Units {
     pub instruction: String,
     pub calls: u64,

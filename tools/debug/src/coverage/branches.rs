@@ -30,7 +30,7 @@ struct Counted {
 
 impl Branches {
     /// Adds a build's decisions, and fills in the directions of each program counter. Returns whether they all fit.
-    pub fn add(&mut self, code: &[u8], forks: &[Fork], directions: &mut [Directions]) -> bool {
+    pub(crate) fn add(&mut self, code: &[u8], forks: &[Fork], directions: &mut [Directions]) -> bool {
         let hash = Sha256::digest(code).into();
         for fork in forks {
             let key = (hash, fork.counter, fork.branches.len());
@@ -53,7 +53,7 @@ impl Branches {
     }
 
     /// Each decision's line, the call that it was inlined into, and the hits of its branches.
-    pub fn decisions(&self) -> impl Iterator<Item = (LineId, Option<LineId>, &[u64])> {
+    pub(crate) fn decisions(&self) -> impl Iterator<Item = (LineId, Option<LineId>, &[u64])> {
         self.decisions.values().map(|counted| (counted.line, counted.caller, &self.hits[counted.branches.clone()]))
     }
 }

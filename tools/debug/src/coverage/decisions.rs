@@ -73,7 +73,7 @@ struct Program<'a> {
 }
 
 impl Role {
-    pub fn of(text: &str) -> Self {
+    pub(crate) fn of(text: &str) -> Self {
         let code = text.split("//").next().unwrap_or_default().trim();
         if ["assert!", "assert_eq!", "assert_ne!", "panic!"].iter().any(|name| code.contains(name)) {
             Self::Assertion

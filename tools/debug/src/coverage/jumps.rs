@@ -44,7 +44,7 @@ pub(super) struct Jumps {
 
 impl Jumps {
     /// `starts` has the functions that the symbols know. Those that are called directly are added.
-    pub fn new(code: &[u8], is_v2: bool, starts: &[usize]) -> Self {
+    pub(crate) fn new(code: &[u8], is_v2: bool, starts: &[usize]) -> Self {
         let mut steps = Vec::new();
         for (counter, instruction) in code.as_chunks().0.iter().enumerate() {
             steps.push(decode(counter, *instruction, is_v2));
@@ -79,19 +79,19 @@ impl Jumps {
         has_spread
     }
 
-    pub fn can_return(&self, counter: usize) -> bool {
+    pub(crate) fn can_return(&self, counter: usize) -> bool {
         self.can_return.get(counter) == Some(&true)
     }
 
     /// Whether this is a call that never comes back. Nothing follows `abort` in its function, which gives it away
     /// without the relocations that name a syscall before v3.
-    pub fn is_dead_end(&self, counter: usize) -> bool {
+    pub(crate) fn is_dead_end(&self, counter: usize) -> bool {
         let Step::Call(callee) = self.steps[counter] else { return false };
         self.is_start.get(counter + 1) != Some(&false) || callee.is_some_and(|callee| !self.can_return(callee))
     }
 
     /// The instructions that run from `start` up to and including the next test or exit, without unconditional jumps.
-    pub fn path(&self, start: usize) -> impl Iterator<Item = usize> {
+    pub(crate) fn path(&self, start: usize) -> impl Iterator<Item = usize> {
         let next = |counter: &usize| match self.steps.get(*counter)? {
             Step::Goto(target) => Some(*target),
             Step::Next(_) | Step::Call(_) => Some(counter + 1),

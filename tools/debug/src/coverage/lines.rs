@@ -5,12 +5,9 @@ use super::{
     branches::{BRANCHES_MAX, BranchId, Branches, Directions},
     decisions::{self, LineId, Role, Site},
 };
-use crate::{Found, Frame, Symbols, Workspace, elf};
+use crate::{Found, Frame, Symbols, Workspace, elf, project_files};
 use indexmap::IndexMap;
-use std::{
-    collections::{BTreeMap, VecDeque},
-    fs,
-};
+use std::collections::{BTreeMap, VecDeque};
 use sundog_types::{Pubkey, compact::CompactSort};
 
 /// Builds whose tables are kept. The oldest is evicted, and read again if it runs again.
@@ -56,7 +53,7 @@ pub(super) struct Reached {
 }
 
 impl Lines {
-    pub fn new(workspace: Workspace) -> Self {
+    pub(crate) fn new(workspace: Workspace) -> Self {
         Self {
             workspace,
             measurable: Vec::new(),
@@ -70,7 +67,7 @@ impl Lines {
     }
 
     /// Counts the lines and branches of one invocation, except those in `reached`, to which it adds them.
-    pub fn count(&mut self, elf: &[u8], program: &Pubkey, counters: &[u32], reached: &mut Reached) {
+    pub(crate) fn count(&mut self, elf: &[u8], program: &Pubkey, counters: &[u32], reached: &mut Reached) {
         let Some(index) = self.build_of(elf, program) else { return };
         let build = &self.builds[index];
 
@@ -130,7 +127,7 @@ impl Lines {
         // A fixture, such as a program dumped from mainnet, has no place in the total.
         self.has_gap |= !own_builds.is_empty();
 
-        let has_this_code = |file| elf::code(&fs::read(file).unwrap_or_default()).is_ok_and(|(_, own)| own == code);
+        let has_this_code = |file| elf::code(&project_files::read(file)).is_ok_and(|(_, own)| own == code);
         let is_rebuilt = self.measurable.iter().any(|known| known == name) && own_builds.iter().any(has_this_code);
         let why = if found.has_lines() {
             "its sources are not in this workspace".to_owned()
@@ -178,14 +175,14 @@ impl Lines {
     }
 
     /// What went wrong since the last call.
-    pub fn take_notes(&mut self) -> Vec<String> {
+    pub(crate) fn take_notes(&mut self) -> Vec<String> {
         std::mem::take(&mut self.notes)
     }
 
     /// Every file with code, in order of path.
-    pub fn files(&mut self) -> Vec<FileCoverage> {
+    pub(crate) fn files(&mut self) -> Vec<FileCoverage> {
         for file in self.workspace.deployed() {
-            let elf = fs::read(&file).unwrap_or_default();
+            let elf = project_files::read(&file);
             if self.build_of(&elf, &Pubkey::default()).is_none() {
                 self.notes.push(format!("{} is not a valid program, so it is not measured", file.display()));
                 self.has_gap = true;

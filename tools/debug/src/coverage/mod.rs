@@ -16,13 +16,14 @@ mod survey;
 mod tests;
 mod trace_files;
 
-pub use summary::{BranchShare, Coverage, Decision, FileCoverage, Share};
+pub(crate) use summary::Decision;
+pub use summary::{BranchShare, Coverage, FileCoverage, Share};
 pub use survey::Survey;
 
 use crate::{
     Workspace,
     nodes::{UNSUPPORTED, recording, run_of},
-    report::{Kind, Run},
+    report::Run,
 };
 use lines::{Lines, Reached};
 use retrying::Retrying;
@@ -33,7 +34,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 use sundog_queries::{Reply, Source, Unanswered, executions::Executions, query};
-use sundog_runtime::bank::retained::{LANDED_MAX, SIMULATED_MAX};
+use sundog_runtime::bank::retained::{Kind, LANDED_MAX, SIMULATED_MAX};
 use sundog_types::Pubkey;
 
 /// Transactions that are remembered: as many as a node can still list. The oldest is forgotten.

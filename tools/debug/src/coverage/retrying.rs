@@ -15,7 +15,7 @@ pub(super) struct Retrying<'a> {
 }
 
 impl<'a> Retrying<'a> {
-    pub fn new(node: &'a dyn Source) -> Self {
+    pub(crate) fn new(node: &'a dyn Source) -> Self {
         Self { node, is_silent: Cell::new(false) }
     }
 }

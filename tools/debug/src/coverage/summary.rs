@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, fmt};
 
 /// Which lines and branches of a workspace's programs ran.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Coverage {
     /// The distinct transactions that called a deployed program.
     pub transactions: u64,
@@ -17,7 +16,6 @@ pub struct Coverage {
 
 /// One source file.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct FileCoverage {
     /// Relative to the workspace.
     pub path: String,
@@ -30,7 +28,6 @@ pub struct FileCoverage {
 
 /// A place where the code takes one of several branches, such as an `if`, a `?` or a `match`.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Decision {
     /// For each branch, the number of transactions that took it. The compiler chooses their order.
     pub hits: Vec<u64>,
@@ -40,7 +37,6 @@ pub struct Decision {
 
 /// How many lines ran. It displays as a percentage, rounded down so that only full coverage reads 100%.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Share {
     pub covered: usize,
     pub lines: usize,
@@ -48,7 +44,6 @@ pub struct Share {
 
 /// How many branches were taken. It displays like a [`Share`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct BranchShare {
     pub covered: usize,
     pub branches: usize,

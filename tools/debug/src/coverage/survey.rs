@@ -1,12 +1,11 @@
 //! Says before the tests run which of a workspace's programs can be measured.
 
 use crate::Workspace;
-use std::fs;
+use crate::project_files;
 use sundog_types::Pubkey;
 
 /// The state of the builds in `target/deploy`. Each list has at most one entry for each of them.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Survey {
     /// The names of the programs that have line tables.
     pub measurable: Vec<String>,
@@ -20,7 +19,7 @@ impl Survey {
     pub fn of(workspace: &Workspace) -> Self {
         let mut survey = Self::default();
         for file in workspace.deployed() {
-            let mut found = workspace.symbols(&fs::read(&file).unwrap_or_default(), &Pubkey::default());
+            let mut found = workspace.symbols(&project_files::read(&file), &Pubkey::default());
             // A file without a name is no program, which the run itself reports.
             let Some(name) = found.name.take() else { continue };
             if found.has_lines() {

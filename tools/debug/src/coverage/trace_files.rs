@@ -1,6 +1,6 @@
 //! Writes register traces as LiteSVM does, for `anchor coverage` and `sbpf-coverage`, and reads those of LiteSVM.
 
-use crate::{Workspace, steps::INSTRUCTION_BYTES};
+use crate::{Workspace, project_files, steps::INSTRUCTION_BYTES};
 use sha2::{Digest as _, Sha256};
 use std::{
     cell::Cell,
@@ -76,7 +76,7 @@ pub(super) fn read_all(directory: &Path, workspace: &Workspace, visit: &mut Visi
     let unreadable = |path: &Path, error: io::Error| format!("cannot read {} ({error})", path.display());
     let mut builds = Vec::new();
     for file in workspace.candidates() {
-        builds.push((hex::encode(Sha256::digest(fs::read(&file).unwrap_or_default())), file));
+        builds.push((hex::encode(Sha256::digest(project_files::read(&file))), file));
     }
 
     let mut result = Ok(());

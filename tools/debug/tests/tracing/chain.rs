@@ -12,46 +12,47 @@ use std::{
 };
 use sundog_debug::{Report, Workspace, report::Place};
 use sundog_ledger::MemoryStore;
+use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
 use sundog_runtime::{
     Bank, RootedAccounts, Rules,
     bank::retained,
     genesis::{GenesisRules, GenesisValidator, LocalnetGenesis, program_accounts},
 };
-use sundog_types::{Hash, Pubkey, Signature, executed::StatusMeta};
+use sundog_types::{Hash, Pubkey, RpcSlot, Signature, executed::StatusMeta};
 use tempfile::TempDir;
 
-pub const ELF: &[u8] = include_bytes!("../../../../docs/examples/vault/vault.so");
-pub const BUILD: &str = "target/sbpfv3-solana-solana/release/vault.so";
-pub const PAYER: Pubkey = address(1);
-pub const LEADER: Pubkey = address(2);
-pub const VAULT: Pubkey = address(10);
-pub const ROUTER: Pubkey = address(11);
-pub const BALANCE: Pubkey = address(12);
+pub(crate) const ELF: &[u8] = include_bytes!("../../../../docs/examples/vault/vault.so");
+pub(crate) const BUILD: &str = "target/sbpfv3-solana-solana/release/vault.so";
+pub(crate) const PAYER: Pubkey = address(1);
+pub(crate) const LEADER: Pubkey = address(2);
+pub(crate) const VAULT: Pubkey = address(10);
+pub(crate) const ROUTER: Pubkey = address(11);
+pub(crate) const BALANCE: Pubkey = address(12);
 
-pub const DEPOSIT: u8 = 0;
-pub const WITHDRAW: u8 = 1;
-pub const CHARGE_FEE: u8 = 2;
-pub const RESTORE: u8 = 3;
-pub const ACCRUE: u8 = 4;
-pub const AUDIT: u8 = 6;
-pub const CHECK_DEADLINE: u8 = 7;
+pub(crate) const DEPOSIT: u8 = 0;
+pub(crate) const WITHDRAW: u8 = 1;
+pub(crate) const CHARGE_FEE: u8 = 2;
+pub(crate) const RESTORE: u8 = 3;
+pub(crate) const ACCRUE: u8 = 4;
+pub(crate) const AUDIT: u8 = 6;
+pub(crate) const CHECK_DEADLINE: u8 = 7;
 
-pub const fn address(byte: u8) -> Pubkey {
+pub(crate) const fn address(byte: u8) -> Pubkey {
     Pubkey::new_from_array([byte; 32])
 }
 
-pub fn call(tag: u8, amount: u64) -> Instruction {
+pub(crate) fn call(tag: u8, amount: u64) -> Instruction {
     let accounts = vec![AccountMeta::new(BALANCE, false), AccountMeta::new_readonly(VAULT, false)];
     Instruction::new_with_bytes(VAULT, &[&[tag][..], &amount.to_le_bytes()].concat(), accounts)
 }
 
 /// The same call, made by another program.
-pub fn through(program_id: Pubkey, inner: Instruction) -> Instruction {
+pub(crate) fn through(program_id: Pubkey, inner: Instruction) -> Instruction {
     Instruction { program_id, data: [call(5, 0).data, inner.data].concat(), accounts: inner.accounts }
 }
 
 /// The vault without its sections, and so without symbols.
-pub fn stripped() -> Vec<u8> {
+pub(crate) fn stripped() -> Vec<u8> {
     // The offset and the size of the second segment, which is the code.
     let end = [128, 152].map(|at| usize::from_le_bytes(*ELF[at..].first_chunk().unwrap())).iter().sum();
     let mut elf = ELF[..end].to_vec();
@@ -61,7 +62,7 @@ pub fn stripped() -> Vec<u8> {
 }
 
 /// Replaces every occurrence with as many other bytes.
-pub fn patched(elf: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
+pub(crate) fn patched(elf: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     let mut patched = elf.to_vec();
     for at in (0..elf.len()).filter(|at| elf[*at..].starts_with(from)) {
         patched[at..at + from.len()].copy_from_slice(to);
@@ -71,23 +72,23 @@ pub fn patched(elf: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
 }
 
 /// The text of the line that a place points at.
-pub fn line(place: &Place) -> &str {
+pub(crate) fn line(place: &Place) -> &str {
     let source = place.source.as_ref().unwrap_or_else(|| panic!("no source: {place:#?}"));
     source.lines[(source.line - source.first_line) as usize].trim()
 }
 
-pub struct Chain {
+pub(crate) struct Chain {
     pub bank: Bank,
     pub workspace: TempDir,
 }
 
 impl Chain {
-    pub fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self::with(&[stripped(), vec![0; 999]].concat(), &[(BALANCE, VAULT, 8)])
     }
 
     /// `accounts` has the address, the owner and the size of each.
-    pub fn with(elf: &[u8], accounts: &[(Pubkey, Pubkey, usize)]) -> Self {
+    pub(crate) fn with(elf: &[u8], accounts: &[(Pubkey, Pubkey, usize)]) -> Self {
         let vote = address(3);
         let validator = GenesisValidator {
             identity: LEADER,
@@ -109,7 +110,7 @@ impl Chain {
         let mut rules = GenesisRules::new(Rules::V4_4);
         rules.bls_keys.insert(vote, [7; 48]);
         let store = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
-        let root = Bank::genesis_block(&genesis.build_under(&rules).unwrap(), store).unwrap();
+        let root = Bank::genesis_block(&genesis.build(&rules).unwrap(), store).unwrap();
         retained::of(&root).enable();
 
         let chain =
@@ -122,16 +123,16 @@ impl Chain {
         chain
     }
 
-    pub fn path(&self, file: impl AsRef<Path>) -> PathBuf {
+    pub(crate) fn path(&self, file: impl AsRef<Path>) -> PathBuf {
         self.workspace.path().join(file)
     }
 
-    pub fn write(&self, file: &str, bytes: &[u8]) {
+    pub(crate) fn write(&self, file: &str, bytes: &[u8]) {
         fs::create_dir_all(self.path(file).parent().unwrap()).unwrap();
         fs::write(self.path(file), bytes).unwrap();
     }
 
-    pub fn next_slot(mut self) -> Self {
+    pub(crate) fn next_slot(mut self) -> Self {
         while !self.bank.is_complete() {
             let mut hash = [1; 32];
             hash[..8].copy_from_slice(&self.bank.tick_height().get().to_le_bytes());
@@ -143,41 +144,36 @@ impl Chain {
     }
 
     /// Banks verify no signature, so the message's hash stands in for one.
-    pub fn transaction(&self, instructions: &[Instruction]) -> VersionedTransaction {
+    pub(crate) fn transaction(&self, instructions: &[Instruction]) -> VersionedTransaction {
         let mut transaction = Transaction::new_with_payer(instructions, Some(&PAYER));
         transaction.message.recent_blockhash = self.bank.last_blockhash();
         transaction.signatures[0] = transaction.message.hash().as_ref().repeat(2).try_into().unwrap();
         transaction.into()
     }
 
-    pub fn land(&mut self, transactions: &[VersionedTransaction]) -> Vec<StatusMeta> {
+    pub(crate) fn land(&mut self, transactions: &[VersionedTransaction]) -> Vec<StatusMeta> {
         let executed = self.bank.execute(transactions);
         assert_eq!(executed.first_rejected(), None);
         self.bank.commit(executed).into_iter().map(|executed| executed.meta).collect()
     }
 
-    pub fn run(&mut self, instructions: &[Instruction]) -> Report {
+    pub(crate) fn run(&mut self, instructions: &[Instruction]) -> Report {
         self.send(&self.transaction(instructions))
     }
 
-    pub fn send(&mut self, transaction: &VersionedTransaction) -> Report {
+    pub(crate) fn send(&mut self, transaction: &VersionedTransaction) -> Report {
         self.land(std::slice::from_ref(transaction));
         let report = self.explain(&transaction.signatures[0], None);
         assert!(report.mismatches.is_empty(), "{:?}", report.mismatches);
         report
     }
 
-    pub fn explain(&self, signature: &Signature, slot: Option<u64>) -> Report {
-        sundog_debug::explain(
-            &|path| vec![(0, self.respond(path))],
-            &Workspace::new(self.workspace.path()),
-            signature,
-            slot,
-        )
+    pub(crate) fn explain(&self, signature: &Signature, slot: Option<u64>) -> Report {
+        sundog_debug::trace(self, &Workspace::new(self.workspace.path()), signature, slot.map(RpcSlot::new))
     }
 
     /// Responds like a node without a ledger.
-    pub fn respond(&self, path: &str) -> Value {
+    pub(crate) fn respond(&self, path: &str) -> Value {
         let retained = retained::of(&self.bank);
         match path.split(['/', '?']).collect::<Vec<_>>()[..] {
             ["executions", which] => {
@@ -201,4 +197,16 @@ impl Chain {
             _ => Value::Null,
         }
     }
+}
+
+impl Source for Chain {
+    fn get(&self, path: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
+        let facts = self.respond(path.trim_start_matches("explore/"));
+        if facts.is_null() {
+            return Ok(Vec::new());
+        }
+        Ok(vec![Reply { node: NodeId(0), name: "node-0".to_owned(), facts }])
+    }
+
+    fn miss(&self, _: Silence) {}
 }

@@ -6,19 +6,34 @@ use sundog_debug::{
     Workspace,
     coverage::{Collector, Coverage},
 };
+use sundog_queries::{NodeId, Reply, Silence, Source, Unanswered};
 use sundog_runtime::bank::retained;
+
+struct Node<'a> {
+    id: NodeId,
+    chain: &'a Chain,
+    alter: &'a dyn Fn(&mut Value),
+}
+
+impl Source for Node<'_> {
+    fn get(&self, path: &str, _: Option<NodeId>) -> Result<Vec<Reply<Value>>, Unanswered> {
+        let mut facts = self.chain.respond(path.trim_start_matches("explore/"));
+        (self.alter)(&mut facts);
+        if facts.is_null() {
+            return Ok(Vec::new());
+        }
+        Ok(vec![Reply { node: self.id, name: "the node".to_owned(), facts }])
+    }
+
+    fn miss(&self, _: Silence) {}
+}
 
 /// Collects from three nodes that have the same executions. `alter` changes their responses.
 fn collect(chain: &Chain, trace_dir: Option<&str>, alter: impl Fn(&mut Value)) -> Coverage {
     let workspace = Workspace::new(chain.workspace.path());
     let mut collector = Collector::new(Some(workspace), trace_dir.map(|name| chain.path(name)));
     for node in 0..3 {
-        let explore = |path: &str| {
-            let mut facts = chain.respond(path);
-            alter(&mut facts);
-            vec![(node, facts)]
-        };
-        collector.poll(&explore, 0).unwrap();
+        collector.read_page(&Node { id: NodeId(node), chain, alter: &alter }, 0).unwrap();
     }
     collector.finish()
 }

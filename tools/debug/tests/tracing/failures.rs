@@ -2,8 +2,8 @@
 
 use crate::chain::*;
 use solana_instruction::{AccountMeta, Instruction};
-use sundog_debug::report::{Failure, FailureKind, Kind};
-use sundog_runtime::bank::retained;
+use sundog_debug::report::{Failure, FailureKind};
+use sundog_runtime::bank::retained::{self, Kind};
 use sundog_types::payments::budget;
 
 #[track_caller]

@@ -14,7 +14,7 @@ struct Recorded {
 }
 
 /// The chain that the recording starts from, and each instruction with the hashes of its traces.
-pub fn recorded() -> (Chain, Vec<(Instruction, BTreeSet<String>)>) {
+pub(crate) fn recorded() -> (Chain, Vec<(Instruction, BTreeSet<String>)>) {
     let Recorded { accounts, transactions } = serde_json::from_str(include_str!("../litesvm/traces.json")).unwrap();
     let accounts = accounts.iter().map(|(at, owner, size)| (at.parse().unwrap(), owner.parse().unwrap(), *size));
     let meta = |pubkey| AccountMeta { pubkey, is_signer: pubkey == address(9), is_writable: pubkey != VAULT };

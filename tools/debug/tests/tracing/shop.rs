@@ -204,8 +204,7 @@ fn an_included_project_gives_its_symbols_with_paths_from_the_top() {
         assert!(chain.send(&transaction).failure.unwrap().place.source.is_none());
 
         let workspace = Workspace::new(chain.workspace.path()).including(Workspace::new(&chain.path("my program")));
-        let explore = |path: &str| vec![(0, chain.respond(path))];
-        let report = sundog_debug::explain(&explore, &workspace, &transaction.signatures[0], None);
+        let report = sundog_debug::trace(&chain, &workspace, &transaction.signatures[0], None);
         let place = report.failure.unwrap().place;
         assert!(line(&place).starts_with("*total -= code"));
         assert_eq!(place.source.unwrap().file, format!("my program/{FILE}"));

@@ -101,12 +101,12 @@ fn truncated_and_mutated_files_never_panic() {
     let root = tempfile::tempdir().unwrap();
     let mut random = ChaCha8Rng::seed_from_u64(1);
     for _ in 0..500 {
-        assert!(Symbols::parse(&ELF[..random.gen_range(0..ELF.len())], root.path()).is_err());
+        assert!(Symbols::parse(&ELF[..random.gen_range(0..ELF.len())], root.path(), root.path()).is_err());
         let mut elf = ELF.to_vec();
         for _ in 0..random.gen_range(1..20) {
             elf[random.gen_range(0..ELF.len())] = random.r#gen();
         }
-        let Ok(symbols) = Symbols::parse(&elf, root.path()) else { continue };
+        let Ok(symbols) = Symbols::parse(&elf, root.path(), root.path()) else { continue };
         (0..symbols.instructions()).step_by(16).for_each(|counter| drop(symbols.frames(counter)));
     }
 }

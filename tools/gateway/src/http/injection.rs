@@ -32,7 +32,7 @@ pub(super) struct Injection<'a> {
 
 impl<'a> Injection<'a> {
     /// Serves a call. Its fault is noted in the exchange only if it happens.
-    pub async fn serve(relay: &'a mut Relay, call: &'a Call, fault: Option<Fault>) -> Response {
+    pub(crate) async fn serve(relay: &'a mut Relay, call: &'a Call, fault: Option<Fault>) -> Response {
         let barred_by = if relay.needs_rooted_tables() { relay.unrooted_table(call).await } else { None };
         let shared = Arc::clone(&relay.shared);
         let mut injection = Self { shared: Arc::clone(&shared), relay, call, barred_by };

@@ -32,6 +32,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::connection_limit::ConnectionPermit;
+use sundog_types::lock;
 use tokio::sync::watch;
 
 /// How long a request body may take to arrive.
@@ -225,7 +226,7 @@ impl Parsed {
     /// Starts the next transaction's congestion early, so that an app which asks for fees first learns the price.
     async fn reveal_congestion(&mut self, call: &Call) -> Option<()> {
         let origin = self.relay.exchange.origin.as_deref();
-        let next = crate::lock(&self.shared.positions).next_send(origin)?;
+        let next = lock(&self.shared.positions).next_send(origin)?;
         let fault =
             self.shared.plan.for_origin(origin).fault_at(&next).filter(|fault| fault.kind == Kind::Congestion)?;
         self.relay.hold()?;

@@ -30,7 +30,7 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub fn new(shared: Arc<Shared>, mut head: Parts, mut exchange: Exchange, app: watch::Sender<()>) -> Self {
+    pub(crate) fn new(shared: Arc<Shared>, mut head: Parts, mut exchange: Exchange, app: watch::Sender<()>) -> Self {
         // The node may get another body than the app sent.
         head.headers.remove(header::CONTENT_LENGTH);
         exchange.is_bundle_only =
@@ -39,16 +39,16 @@ impl Relay {
     }
 
     /// A relay for one member of this batch. It is not recorded by itself.
-    pub fn of_member(&self, request: Bytes) -> Self {
+    pub(crate) fn of_member(&self, request: Bytes) -> Self {
         let exchange = Exchange { origin: self.exchange.origin.clone(), ..Exchange::new(self.exchange.began, request) };
         Self::new(Arc::clone(&self.shared), self.head.clone(), exchange, self.app.clone())
     }
 
-    pub fn is_batch(&self) -> bool {
+    pub(crate) fn is_batch(&self) -> bool {
         self.exchange.request.trim_ascii_start().starts_with(b"[")
     }
 
-    pub fn is_for_block_engine(&self, call: &Call) -> bool {
+    pub(crate) fn is_for_block_engine(&self, call: &Call) -> bool {
         BLOCK_ENGINE.contains(&call.method.as_str()) || self.has_engine_path()
     }
 
@@ -57,20 +57,20 @@ impl Relay {
     }
 
     /// Lets a fault hold the request. `None` if too many are held already.
-    pub fn hold(&mut self) -> Option<()> {
+    pub(crate) fn hold(&mut self) -> Option<()> {
         self.held = Some(self.held.take().or_else(|| self.shared.hold())?);
         Some(())
     }
 
     /// Returns when the app hangs up or ends.
-    pub async fn abandoned(&self) {
+    pub(crate) async fn abandoned(&self) {
         tokio::select! {
             () = self.app.closed() => {}
             () = self.shared.clock.released() => {}
         }
     }
 
-    pub async fn record(mut self) {
+    pub(crate) async fn record(mut self) {
         if self.held.is_some() && (self.app.is_closed() || self.shared.clock.is_released()) {
             self.exchange.withhold(Outcome::Abandoned);
         }
@@ -79,39 +79,39 @@ impl Relay {
     }
 
     /// Whether leaders resolve this request's lookup tables in their root bank.
-    pub fn needs_rooted_tables(&self) -> bool {
+    pub(crate) fn needs_rooted_tables(&self) -> bool {
         self.shared.root_bank.is_enforced() && self.shared.plan.scope.covers(self.exchange.origin.as_deref())
     }
 
     /// A table that a send needs and that is not rooted yet.
-    pub async fn unrooted_table(&self, call: &Call) -> Option<String> {
+    pub(crate) async fn unrooted_table(&self, call: &Call) -> Option<String> {
         let message = call.decode()?.message;
         message.address_table_lookups()?.first()?;
         self.shared.blocking(move |shared| landing::unrooted_table(&shared.pool, &message)).await?
     }
 
     /// Tells the app that its transaction was accepted.
-    pub fn acknowledge(&mut self, call: &Call, signature: &str) -> Response {
+    pub(crate) fn acknowledge(&mut self, call: &Call, signature: &str) -> Response {
         self.answer(json!({"jsonrpc": "2.0", "result": signature, "id": call.id}).to_string().into())
     }
 
-    pub fn answer(&mut self, body: Bytes) -> Response {
+    pub(crate) fn answer(&mut self, body: Bytes) -> Response {
         self.exchange.outcome =
             if body.len() > RECORDED_BYTES_MAX { Outcome::TooLong } else { Outcome::Body(body.clone()) };
         provider::json_body(body)
     }
 
-    pub fn refuse(&mut self, status: StatusCode) -> Response {
+    pub(crate) fn refuse(&mut self, status: StatusCode) -> Response {
         self.exchange.outcome = Outcome::Status(status.as_u16());
         provider::refusal(status)
     }
 
-    pub async fn forward(&mut self, node: usize) -> Response {
+    pub(crate) async fn forward(&mut self, node: usize) -> Response {
         self.forward_as(node, self.exchange.request.clone()).await
     }
 
     /// Has a node respond to another body in place of the app's.
-    pub async fn forward_as(&mut self, node: usize, request: Bytes) -> Response {
+    pub(crate) async fn forward_as(&mut self, node: usize, request: Bytes) -> Response {
         self.exchange.node = Some(node);
         let Some(response) = self.shared.pool.forward(node, &self.head, Body::from(request)).await else {
             return self.refuse(StatusCode::BAD_GATEWAY);

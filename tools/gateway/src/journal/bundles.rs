@@ -18,13 +18,13 @@ impl Default for Bundles {
 }
 
 impl Bundles {
-    pub fn add(&mut self, id: String, signatures: Vec<String>) {
+    pub(crate) fn add(&mut self, id: String, signatures: Vec<String>) {
         // Only the order of the entries matters here, not their time.
         self.0.note(Now::default(), id, signatures);
     }
 
     /// What `getBundleStatuses` or `getInflightBundleStatuses` told the app.
-    pub fn facts_of(&self, call: &Call, reply: &Value) -> Vec<Fact> {
+    pub(crate) fn facts_of(&self, call: &Call, reply: &Value) -> Vec<Fact> {
         let statuses = reply["result"]["value"].as_array().map_or(&[][..], Vec::as_slice);
         let mut facts = Vec::new();
         for id in call.subjects() {

@@ -38,12 +38,12 @@ pub(super) struct Follower {
 }
 
 impl Follower {
-    pub fn new(pool: Arc<Pool>, clock: Arc<Clock>) -> Self {
+    pub(crate) fn new(pool: Arc<Pool>, clock: Arc<Clock>) -> Self {
         let (pending, unconfirmed, landed, abandoned) = Default::default();
         Self { pool, clock, pending, unconfirmed, landed, abandoned, has_gap: false }
     }
 
-    pub fn watch(&mut self, event: &Event) {
+    pub(crate) fn watch(&mut self, event: &Event) {
         for fact in &event.facts {
             match fact {
                 Fact::Sent { transaction, is_acknowledged } if !self.landed.contains_key(&transaction.signature) => {
@@ -65,12 +65,12 @@ impl Follower {
     }
 
     /// Asks the chain about everything that is open. `None` if the node does not respond.
-    pub fn poll(&mut self) -> Option<()> {
+    pub(crate) fn poll(&mut self) -> Option<()> {
         self.look_up_landings().and(self.look_up_forks())
     }
 
     /// Lets transactions in flight land, because the chain is about to end or lose its history.
-    pub fn settle(&mut self) {
+    pub(crate) fn settle(&mut self) {
         let (height, deadline) = (self.clock.height() + SETTLE_BLOCKS, Instant::now() + SETTLE_WAIT);
         let mut is_read = self.poll().is_some();
         while is_read && self.has_in_flight() && self.clock.height() < height && Instant::now() < deadline {

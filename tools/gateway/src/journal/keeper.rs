@@ -35,7 +35,7 @@ pub(super) struct Keeper {
 
 impl Keeper {
     /// Returns the event if it was kept.
-    pub fn add(&mut self, mut event: Event) -> Option<&Event> {
+    pub(crate) fn add(&mut self, mut event: Event) -> Option<&Event> {
         let is_thinning = self.bytes > VERBATIM_BYTES_MAX;
         if is_thinning && event.fault.is_none() {
             event.facts.retain(|fact| self.key(fact).is_some_and(|key| !self.seen.contains(&key)));

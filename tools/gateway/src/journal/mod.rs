@@ -61,7 +61,6 @@ pub enum Fact {
 
 /// A request with its response, a notification, a dropped WebSocket, or a gRPC connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Event {
     pub began: Stamp,
     pub ended: Stamp,
@@ -120,7 +119,6 @@ pub struct Landing {
 
 /// Everything that is known about a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Record {
     /// In the order in which they began.
     pub events: Vec<Event>,
@@ -214,7 +212,7 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    pub const fn new(began: Stamp, request: Bytes) -> Self {
+    pub(crate) const fn new(began: Stamp, request: Bytes) -> Self {
         Self {
             began,
             ended: began,
@@ -233,7 +231,7 @@ impl Exchange {
         }
     }
 
-    pub fn calls(&self) -> Vec<Call> {
+    pub(crate) fn calls(&self) -> Vec<Call> {
         let mut calls = Call::parse_all(&self.request);
         if self.is_bundle_only {
             calls.iter_mut().for_each(Call::wrap_in_bundle);
@@ -242,7 +240,7 @@ impl Exchange {
     }
 
     /// Notes that the app got something else than the node's response.
-    pub fn withhold(&mut self, instead: Outcome) {
+    pub(crate) fn withhold(&mut self, instead: Outcome) {
         let response = std::mem::replace(&mut self.outcome, instead);
         self.unseen.get_or_insert(response);
     }
@@ -250,7 +248,7 @@ impl Exchange {
 
 impl Outcome {
     /// The JSON-RPC response to each call, or null.
-    pub fn replies(&self, calls: &[Call]) -> Vec<Value> {
+    pub(crate) fn replies(&self, calls: &[Call]) -> Vec<Value> {
         match self.json() {
             Value::Array(replies) => {
                 let reply_to = |call: &Call| replies.iter().find(|reply| reply["id"] == call.id).cloned();
@@ -298,7 +296,7 @@ pub(crate) struct Journal(mpsc::Sender<Work>);
 
 impl Journal {
     /// Needs the context of a runtime.
-    pub fn start(output: Output, pool: Arc<Pool>, clock: Arc<Clock>) -> std::io::Result<Self> {
+    pub(crate) fn start(output: Output, pool: Arc<Pool>, clock: Arc<Clock>) -> std::io::Result<Self> {
         let (sender, queue) = mpsc::channel(QUEUE_MAX);
         std::thread::Builder::new().name("gateway-journal".into()).spawn(move || match output {
             Output::Record => record(queue, &pool, clock),
@@ -314,20 +312,20 @@ impl Journal {
         Ok(Self(sender))
     }
 
-    pub async fn add(&self, traffic: Traffic) {
+    pub(crate) async fn add(&self, traffic: Traffic) {
         // Traffic after the end is of no interest.
         let _ = self.0.send(Work::Read(traffic)).await;
     }
 
     /// Returns once the record no longer needs the chain's history so far.
-    pub async fn settle(&self) {
+    pub(crate) async fn settle(&self) {
         let (done, is_done) = oneshot::channel();
         let _ = self.0.send(Work::Settle(done)).await;
         let _ = is_done.await;
     }
 
     /// Ends the journal. This blocks.
-    pub fn conclude(&self, ended: Stamp) -> Record {
+    pub(crate) fn conclude(&self, ended: Stamp) -> Record {
         let (reply, received) = oneshot::channel();
         let _ = self.0.blocking_send(Work::End(reply));
         Record { ended, ..received.blocking_recv().unwrap_or_default() }

@@ -10,7 +10,10 @@ use crate::{
 };
 use serde_json::Value;
 use std::{collections::VecDeque, time::Duration};
-use sundog_types::bounded::{BoundedMap, Evict};
+use sundog_types::{
+    bounded::{BoundedMap, Evict},
+    quote::printable,
+};
 
 /// Subscriptions that are followed. When it is full, those of the oldest WebSocket are forgotten.
 const SUBSCRIPTIONS_MAX: usize = 16_384;
@@ -67,7 +70,7 @@ impl Default for Reader {
 }
 
 impl Reader {
-    pub fn read(&mut self, traffic: Traffic) -> Vec<Event> {
+    pub(crate) fn read(&mut self, traffic: Traffic) -> Vec<Event> {
         match traffic {
             Traffic::Http(exchange) => http_events(*exchange, &mut self.blockhashes, &mut self.bundles),
             Traffic::FromApp { socket, request } => Vec::from_iter(self.request(socket, *request)),
@@ -281,7 +284,7 @@ fn summarize_result(result: &Value) -> String {
 
 /// The start of a text, on one line.
 fn shorten(text: &str) -> String {
-    let mut short: String = text.chars().take(TEXT_CHARS_MAX).map(|c| if c.is_control() { ' ' } else { c }).collect();
+    let mut short = printable(&String::from_iter(text.chars().take(TEXT_CHARS_MAX)));
     if text.chars().nth(TEXT_CHARS_MAX).is_some() {
         short.push('…');
     }

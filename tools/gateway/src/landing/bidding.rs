@@ -7,7 +7,7 @@ use super::{
     fund, latest_blockhash,
     market::{Congestion, PRICE},
 };
-use crate::{Commitment, clock::POLL_INTERVAL, fault::FEES, lock, pool::Pool, shared::Shared};
+use crate::{Commitment, clock::POLL_INTERVAL, fault::FEES, pool::Pool, shared::Shared};
 use serde_json::{Value, json};
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
@@ -19,7 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::client::Preflight;
-use sundog_types::{Hash, Pubkey, transaction::encode_transaction};
+use sundog_types::{Hash, Pubkey, lock, transaction::encode_transaction};
 
 /// Bids that wait for a block. One block without a bid lets a cheap transaction in, so every leader must hold enough of
 /// them to outlast a stall of the gateway on a busy machine.

@@ -21,7 +21,7 @@ pub(crate) struct Leaders {
 }
 
 impl Leaders {
-    pub fn new(pool: &Pool) -> Self {
+    pub(crate) fn new(pool: &Pool) -> Self {
         let total: u128 = pool.nodes.iter().map(|node| u128::from(node.stake)).sum();
         let is_dispensable = |index: &usize| {
             let node = &pool.nodes[*index];
@@ -41,12 +41,12 @@ impl Leaders {
     }
 
     /// The node whose blocks a fork abandons, if the stakes allow one.
-    pub const fn minority(&self) -> Option<usize> {
+    pub(crate) const fn minority(&self) -> Option<usize> {
         self.minority
     }
 
     /// The node that is on a minority fork now.
-    pub fn forked_node(&self) -> Option<usize> {
+    pub(crate) fn forked_node(&self) -> Option<usize> {
         self.minority.filter(|_| self.is_forked.load(Ordering::Relaxed))
     }
 
@@ -57,7 +57,7 @@ impl Leaders {
     }
 
     /// Waits until a `skip` fault has made its gap, so that a reader which times out and asks again still meets the gap.
-    pub async fn await_gap(&self) {
+    pub(crate) async fn await_gap(&self) {
         drop(self.gap.lock().await);
     }
 

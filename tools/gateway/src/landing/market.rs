@@ -1,13 +1,13 @@
 //! The state of the local fee market: which accounts the gateway's bids congest, and what it costs to outbid them.
 
-use crate::{fault::QUICKNODE_FEES, lock};
+use crate::fault::QUICKNODE_FEES;
 use serde_json::Value;
 use solana_sdk_ids::secp256k1_program;
 use std::sync::{
     Mutex,
     atomic::{AtomicUsize, Ordering},
 };
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, lock};
 
 /// What a bid pays per compute unit, in micro-lamports. Leaders rank by the whole fee, so at a lower price the base fee
 /// would decide, and paying the reported price would not be enough.
@@ -28,7 +28,7 @@ pub(super) struct Congestion {
 
 impl Market {
     /// Ends the congestion if it would hold up a cheat or an airdrop to one of these accounts.
-    pub fn spare(&self, accounts: &[&str]) {
+    pub(crate) fn spare(&self, accounts: &[&str]) {
         if let Some(congestion) = lock(&self.congestion).as_mut()
             && congestion.accounts.iter().any(|account| accounts.contains(&account.as_str()))
         {
@@ -40,7 +40,7 @@ impl Market {
     ///
     /// QuickNode samples only the transactions that use `account`, which is usually a program. Real competitors would
     /// call it, but the bids begin before the app has named it, so the node is asked about a program that they do call.
-    pub fn redirect_queries(&self, request: &[u8]) -> Option<String> {
+    pub(crate) fn redirect_queries(&self, request: &[u8]) -> Option<String> {
         if self.bidders.load(Ordering::Relaxed) == 0 {
             return None;
         }

@@ -10,7 +10,8 @@ use serde_json::{Value, json};
 use solana_message::VersionedMessage;
 use solana_sdk_ids::{bpf_loader_upgradeable, stake, system_program, vote};
 use std::sync::Arc;
-use sundog_net::client::{Commitment, WithContext};
+use sundog_net::client::WithContext;
+use sundog_rpc::Commitment;
 use sundog_types::Pubkey;
 
 /// The most accounts that change their owner. Further ones stay as they are.

@@ -1,7 +1,7 @@
 //! Somebody else on the chain, who spams and front-runs an app.
 
 use super::{Market, balance, fund, latest_blockhash, submit};
-use crate::{clock::Clock, lock, pool::Pool};
+use crate::{clock::Clock, pool::Pool};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::json;
 use solana_instruction::Instruction;
@@ -14,7 +14,7 @@ use std::sync::{
     Mutex,
     atomic::{AtomicU16, Ordering},
 };
-use sundog_types::{Pubkey, transaction::encode_transaction};
+use sundog_types::{Pubkey, lock, transaction::encode_transaction};
 
 /// What the stranger is given whenever it has less than half of it.
 pub(super) const FUNDS_LAMPORTS: u64 = 1_000_000_000;

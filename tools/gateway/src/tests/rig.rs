@@ -1,6 +1,6 @@
 //! A gateway with two mock nodes.
 
-use crate::{Control, Listeners, Node, Output, call::Call, lock, plan::Plan, scope::Scope, server::Gateway};
+use crate::{Control, Listeners, Node, Output, call::Call, plan::Plan, scope::Scope, server::Gateway};
 use axum::{
     Router,
     body::Bytes,
@@ -16,7 +16,7 @@ use std::{
 };
 use sundog_faults::{Diversion, DiversionStep};
 use sundog_net::{capped::Capped, client::Client};
-use sundog_types::Hash;
+use sundog_types::{Hash, lock};
 use tokio::{net::TcpListener, runtime::Runtime};
 
 /// What the nodes share. A block passes with every look at the clock.
@@ -182,11 +182,11 @@ pub(super) struct Rig {
 }
 
 impl Rig {
-    pub fn new(faults: &[&str]) -> Self {
+    pub(crate) fn new(faults: &[&str]) -> Self {
         Self::within(Scope::Everything, faults)
     }
 
-    pub fn within(scope: Scope, faults: &[&str]) -> Self {
+    pub(crate) fn within(scope: Scope, faults: &[&str]) -> Self {
         let (runtime, chain) = (Runtime::new().expect("a runtime"), Arc::<Mutex<Chain>>::default());
         let mut nodes = Vec::new();
         for (number, lag) in [0, 9].into_iter().enumerate() {
@@ -213,12 +213,12 @@ impl Rig {
         Self { gateway, url, grpc_url, chain, _nodes: runtime }
     }
 
-    pub fn call(&self, method: &str, params: &Value) -> Option<Value> {
+    pub(crate) fn call(&self, method: &str, params: &Value) -> Option<Value> {
         Client::with_timeout(&self.url, Duration::from_secs(120)).call(method, params).ok()
     }
 
     /// Sends a body, and does not wait for the response.
-    pub fn begin(&self, body: &str) -> TcpStream {
+    pub(crate) fn begin(&self, body: &str) -> TcpStream {
         self.begin_at("/", body)
     }
 
@@ -231,26 +231,26 @@ impl Rig {
     }
 
     /// The whole HTTP response to a body.
-    pub fn post(&self, body: &str) -> String {
+    pub(crate) fn post(&self, body: &str) -> String {
         self.post_at("/", body)
     }
 
-    pub fn post_at(&self, path: &str, body: &str) -> String {
+    pub(crate) fn post_at(&self, path: &str, body: &str) -> String {
         let mut response = String::new();
         self.begin_at(path, body).read_to_string(&mut response).expect("read");
         response
     }
 
-    pub fn chain(&self) -> MutexGuard<'_, Chain> {
+    pub(crate) fn chain(&self) -> MutexGuard<'_, Chain> {
         lock(&self.chain)
     }
 
-    pub fn take_log(&self) -> Vec<Option<DiversionStep>> {
+    pub(crate) fn take_log(&self) -> Vec<Option<DiversionStep>> {
         std::mem::take(&mut self.chain().log)
     }
 
     #[track_caller]
-    pub fn until(&self, holds: impl FnMut() -> bool) {
+    pub(crate) fn until(&self, holds: impl FnMut() -> bool) {
         assert!(self.gateway.shared.clock.wait_until(400, holds));
     }
 }

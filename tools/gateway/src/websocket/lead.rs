@@ -34,12 +34,12 @@ pub(super) fn key(id: &Value) -> u64 {
 }
 
 impl LeadLimit {
-    pub fn note_subscribe(&mut self, call: &Call) {
+    pub(crate) fn note_subscribe(&mut self, call: &Call) {
         self.requested.insert(key(&call.id), call.commitment());
     }
 
     /// Waits until the primary node has the slot that a message from the WebSocket's node is about.
-    pub async fn admit(&mut self, shared: &Arc<Shared>, text: &[u8]) {
+    pub(crate) async fn admit(&mut self, shared: &Arc<Shared>, text: &[u8]) {
         let Some((commitment, slot)) = self.subject(text) else { return };
         let reached = &mut self.reached[commitment as usize];
         if slot <= *reached {

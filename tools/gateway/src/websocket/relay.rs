@@ -39,7 +39,7 @@ pub(super) struct SocketRelay {
 }
 
 impl SocketRelay {
-    pub fn new(
+    pub(crate) fn new(
         shared: Arc<Shared>,
         app: AppSocket,
         node: NodeSocket,
@@ -52,7 +52,7 @@ impl SocketRelay {
     }
 
     /// Relays until either end closes, or a fault disconnects it.
-    pub async fn run(mut self) -> Option<()> {
+    pub(crate) async fn run(mut self) -> Option<()> {
         loop {
             let next = async {
                 tokio::select! {

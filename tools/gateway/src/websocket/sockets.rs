@@ -17,12 +17,12 @@ pub(crate) struct Sockets {
 
 impl Sockets {
     /// Whether there is a WebSocket that a fault may break: the product uses it, and it is not silent yet.
-    pub fn has_exposed(&self) -> bool {
+    pub(crate) fn has_exposed(&self) -> bool {
         !self.breakage.is_closed()
     }
 
     /// Disconnects or silences the exposed WebSockets. Returns whether there was one.
-    pub fn break_all(&self, kind: Kind, reopen_height: u64) -> bool {
+    pub(crate) fn break_all(&self, kind: Kind, reopen_height: u64) -> bool {
         if self.has_exposed() {
             self.reopen_height.fetch_max(reopen_height, Ordering::Relaxed);
         }

@@ -24,12 +24,12 @@ impl Default for Spared {
 }
 
 impl Spared {
-    pub fn add(&mut self, call: &Call) {
+    pub(crate) fn add(&mut self, call: &Call) {
         self.calls.insert(key(&call.id), ());
     }
 
     /// Whether a message from the node is for one of them. It must see every message.
-    pub fn claims(&mut self, text: &[u8]) -> bool {
+    pub(crate) fn claims(&mut self, text: &[u8]) -> bool {
         if self.calls.is_empty() && self.subscriptions.is_empty() {
             return false;
         }

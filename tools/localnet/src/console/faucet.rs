@@ -1,12 +1,12 @@
 //! Agave's faucet protocol, for `--faucet-port`. The faucet only signs a transfer, and its client sends it.
 
-use crate::{genesis::LAMPORTS_PER_SOL, ports::server};
+use crate::ports::server;
 use solana_address::Address;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_transaction::Transaction;
 use std::{io, net::TcpListener, sync::Arc, time::Duration};
-use sundog_types::Hash;
+use sundog_types::{Hash, LAMPORTS_PER_SOL};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -15,13 +15,13 @@ use tokio::{
 /// A request is a tag of zero, the lamports, the recipient and a blockhash.
 const REQUEST_BYTES: usize = 4 + 8 + 32 + 32;
 /// The same limit as for `requestAirdrop`.
-pub const LAMPORTS_MAX: u64 = 1_000_000 * LAMPORTS_PER_SOL;
+pub(crate) const LAMPORTS_MAX: u64 = 1_000_000 * LAMPORTS_PER_SOL;
 /// Clients connect for one request, so few are open at a time.
 const CONNECTIONS_MAX: usize = 64;
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Serves the faucet until the process ends.
-pub fn serve(listener: TcpListener, faucet: Keypair, lamports_max: u64) -> io::Result<()> {
+pub(crate) fn serve(listener: TcpListener, faucet: Keypair, lamports_max: u64) -> io::Result<()> {
     let faucet = Arc::new(faucet);
     let serve = move |stream| respond(stream, Arc::clone(&faucet), lamports_max);
     server::spawn(listener, CONNECTIONS_MAX, serve, std::future::pending::<()>())

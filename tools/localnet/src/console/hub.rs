@@ -1,9 +1,14 @@
 //! Gathers the notes of all nodes of a cluster, and serves the page that shows them and gives orders.
 
-use super::{airdrop_button::Airdrop, control, relay::Relay, saturation::SaturationWatch};
+use super::{
+    airdrop_button::Airdrop,
+    control::{self, Request},
+    relay::Relay,
+    saturation::SaturationWatch,
+};
 use crate::{
     Cluster, Layout, clock_shift,
-    directory::{gateway::GatewayInfo, hosts::ConsoleInfo, roster::Roster, urls::Urls},
+    directory::{roster::Roster, urls::Urls},
     nodes::Nodes,
     supervisor::lagging,
     transfer,
@@ -16,19 +21,15 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
-use sundog_net::page::{Control, Lookup, Outcome, Remote, Site, Source, Stock, Subject};
+use sundog_net::page::{Control, Lookup, Outcome, Remote, Site, Source, Stock};
 use sundog_platform::{
     clock::unix_ms,
-    lock,
     usage::{Gauge, load_average},
 };
-use sundog_queries::{Facts as _, Unanswered, pages::Abilities};
+use sundog_queries::{Answer, Facts as _, NodeId, Numbering, Question, Unanswered, pages::Abilities, subject::Subject};
+use sundog_telemetry::{About, Batch, Cause, Hold, Journal, Member, Note, NoteKind, OverloadWatch, State};
 use sundog_terminal::invocation::Invocation;
-use sundog_types::Pubkey;
-use sundog_watch::{
-    About, Answer, Batch, Cause, Hold, Journal, Member, NodeId, Note, NoteKind, Numbering, OverloadWatch, Question,
-    State,
-};
+use sundog_types::{Pubkey, lock};
 
 /// Notes that are kept: ten minutes of three nodes, in 5 MB.
 const NOTES_MAX: usize = 32_768;
@@ -40,7 +41,7 @@ const UNWATCHED_EVERY: Duration = Duration::from_secs(3);
 const LOAD_EVERY: Duration = Duration::from_secs(5);
 
 /// The notes of a cluster.
-pub struct Hub {
+pub(crate) struct Hub {
     layout: Layout,
     called: Invocation,
     token: String,
@@ -51,9 +52,6 @@ pub struct Hub {
 struct Gathered {
     journal: Journal,
     cluster: Cluster,
-    gateway: Option<GatewayInfo>,
-    /// `None` for a localnet.
-    console: Option<ConsoleInfo>,
     /// Whether the nodes accept injected faults.
     has_faults: bool,
     /// The validators that a failover has left without a node.
@@ -67,13 +65,12 @@ struct Gathered {
 }
 
 impl Gathered {
-    fn new(title: &str, began: u64, console: Option<ConsoleInfo>, has_faults: bool) -> Self {
-        let about = About { title: title.to_owned(), began, members: Vec::new(), acts: true };
+    fn new(began: u64, engine_owns_processes: bool, has_faults: bool) -> Self {
+        let title = kind(engine_owns_processes).to_owned();
+        let about = About { title, began, members: Vec::new(), acts: true, engine_owns_processes };
         Self {
             journal: Journal::new(about, NOTES_MAX),
             cluster: Cluster::default(),
-            gateway: None,
-            console,
             has_faults,
             vacant: Vec::new(),
             numberings: BTreeMap::new(),
@@ -86,10 +83,11 @@ impl Gathered {
     fn merge(&mut self, place: usize, notes: Vec<Note>) {
         let is_first = (0..place).all(|other| self.cluster.awake(other).is_none());
         let vacant = if is_first { &self.vacant[..] } else { &[] };
-        let lags_on_purpose = self.gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&place));
+        let lags_on_purpose = self.cluster.lags_on_purpose(place);
         for mut note in notes {
             // A console finds nodes that have long been running, and its timeline has no place for their earlier events.
-            if self.console.is_some() && note.at < self.journal.about.began && matches!(note.what, NoteKind::Event(_)) {
+            let About { began, engine_owns_processes, .. } = self.journal.about;
+            if engine_owns_processes && note.at < began && matches!(note.what, NoteKind::Event(_)) {
                 continue;
             }
             self.saturation.iter_mut().for_each(|watch| watch.note(place, is_first, &note));
@@ -107,20 +105,20 @@ impl Gathered {
     }
 }
 
+/// The first word of the page's title.
+const fn kind(engine_owns_processes: bool) -> &'static str {
+    if engine_owns_processes { "cluster" } else { "localnet" }
+}
+
 /// Adds what only the supervisor knows about stake to a node's report.
 fn amend_holds(state: &mut State, stake: u64, vacant: &[(usize, Pubkey)]) {
     // An added validator has nothing to vote with until its stake is active.
-    let mut holds = Vec::from_iter(state.holds().filter(|hold| stake > 0 || hold.cause != Cause::VoteAccount));
-    if vacant.is_empty() && holds.len() == state.holds().count() {
-        return;
-    }
+    state.holds.retain(|hold| stake > 0 || hold.cause != Cause::VoteAccount);
     for (_, identity) in vacant {
-        holds.push(Hold {
-            cause: Cause::StakeOffline,
-            text: format!("gets no votes from {identity}, which runs on no node"),
-        });
+        state
+            .holds
+            .push(Hold::new(Cause::StakeOffline, format!("gets no votes from {identity}, which runs on no node")));
     }
-    state.why = Hold::lines(&holds);
 }
 
 impl Hub {
@@ -130,23 +128,18 @@ impl Hub {
     }
 
     /// A hub for nodes on other hosts. It gathers notes until the process ends.
-    pub fn for_console(token: String, layout: &Layout, called: &Invocation) -> Arc<Self> {
-        Self::new(
-            token,
-            layout,
-            called,
-            Gathered::new(About::CONSOLE_TITLE, unix_ms(), Some(ConsoleInfo::default()), false),
-        )
+    pub(crate) fn for_console(token: String, layout: &Layout, called: &Invocation) -> Arc<Self> {
+        Self::new(token, layout, called, Gathered::new(unix_ms(), true, false))
     }
 
     /// A hub for nodes on this machine, whose load it notes too.
-    pub fn for_localnet(
+    pub(crate) fn for_localnet(
         token: String,
         layout: &Layout,
         called: &Invocation,
         has_faults: bool,
     ) -> std::io::Result<Arc<Self>> {
-        let hub = Self::new(token, layout, called, Gathered::new("localnet", unix_ms(), None, has_faults));
+        let hub = Self::new(token, layout, called, Gathered::new(unix_ms(), false, has_faults));
         let watcher = Arc::clone(&hub);
         thread::Builder::new().name("load".into()).spawn(move || watcher.watch_load())?;
         Ok(hub)
@@ -155,8 +148,8 @@ impl Hub {
     fn watch_load(&self) {
         let mut watch = OverloadWatch::default();
         while let Some((load, cpus)) = load_average() {
-            if let Some(event) = watch.update(unix_ms(), load, cpus) {
-                let note = Note { at: unix_ms(), node: NodeId::ALL, what: watch.code().event(event) };
+            if let Some(what) = watch.update(unix_ms(), load, cpus) {
+                let note = Note { at: unix_ms(), node: NodeId::ALL, what };
                 lock(&self.gathered).journal.push(note);
             }
             thread::sleep(LOAD_EVERY);
@@ -176,39 +169,34 @@ impl Hub {
     }
 
     /// Adds an event.
-    pub fn event(&self, words: String) {
+    pub(crate) fn event(&self, words: String) {
         lock(&self.gathered).journal.event(unix_ms(), words);
     }
 
     /// Forgets all nodes and notes, because the nodes have other numbers now. Readers notice that the journal is new.
-    pub fn start_over(&self) {
+    pub(crate) fn start_over(&self) {
         let gathered = &mut *lock(&self.gathered);
-        let About { title, began, .. } = &gathered.journal.about;
-        *gathered = Gathered::new(title, unix_ms().max(began + 1), gathered.console.take(), gathered.has_faults);
-    }
-
-    /// [`Self::show`] for nodes on other hosts.
-    pub fn show_remote(self: &Arc<Self>, cluster: &Cluster, console: &ConsoleInfo) -> anyhow::Result<()> {
-        let mut gathered = lock(&self.gathered);
-        gathered.has_faults = console.hosts.iter().any(|host| host.refuses_faults.is_none());
-        let earlier = gathered.console.replace(console.clone()).unwrap_or_default().hosts;
-        for (place, (before, host)) in earlier.iter().zip(&console.hosts).enumerate().take(gathered.cluster.nodes.len())
-        {
-            if before.started_unix_ms.zip(host.started_unix_ms).is_some_and(|(old, new)| old != new) {
-                gathered.journal.event(unix_ms(), format!("node-{place} was restarted"));
-            }
-        }
-        drop(gathered);
-        self.show(cluster, None)
+        let About { began, engine_owns_processes, .. } = gathered.journal.about;
+        *gathered = Gathered::new(unix_ms().max(began + 1), engine_owns_processes, gathered.has_faults);
     }
 
     /// Takes the cluster as it is now. Each node is followed by a thread of its own, so a silent one holds up no other.
-    pub fn show(self: &Arc<Self>, cluster: &Cluster, gateway: Option<&GatewayInfo>) -> anyhow::Result<()> {
-        lock(&self.gathered).gateway = gateway.cloned();
-        let Gathered { journal, cluster: known, vacant, console, saturation, .. } = &mut *lock(&self.gathered);
+    pub(crate) fn show(self: &Arc<Self>, cluster: &Cluster) -> anyhow::Result<()> {
+        let Gathered { journal, cluster: known, vacant, has_faults, saturation, .. } = &mut *lock(&self.gathered);
         if known == cluster {
             return Ok(());
         }
+
+        if let Some(console) = &cluster.console {
+            *has_faults = console.hosts.iter().any(|host| host.refuses_faults.is_none());
+            let earlier = known.console.iter().flat_map(|console| &console.hosts);
+            for (place, (before, host)) in earlier.zip(&console.hosts).enumerate() {
+                if before.started_unix_ms.zip(host.started_unix_ms).is_some_and(|(old, new)| old != new) {
+                    journal.event(unix_ms(), format!("node-{place} was restarted"));
+                }
+            }
+        }
+
         for (place, node) in cluster.nodes.iter().enumerate().skip(known.nodes.len()) {
             journal.about.members.push(Member::new(&node.identity.parse()?, node.stake).numbered(place));
             let (hub, began) = (Arc::clone(self), journal.about.began);
@@ -224,10 +212,11 @@ impl Hub {
             }
         }
         *vacant = Roster::read(&self.layout, cluster.nodes.len()).map(|roster| roster.vacant()).unwrap_or_default();
-        let kind = if console.is_some() { About::CONSOLE_TITLE } else { "localnet" };
-        journal.about.title = format!("{kind} at {}", Urls::new(cluster, gateway).rpc);
+        journal.about.title = format!("{} at {}", kind(journal.about.engine_owns_processes), Urls::new(cluster).rpc);
         let down = (0..cluster.nodes.len()).filter(|node| !cluster.nodes[*node].is_running()).collect();
-        journal.set_network(unix_ms(), cluster.network.shown(cluster.nodes.len(), down));
+        let mut network = cluster.network.shown(cluster.nodes.len(), down);
+        network.locations = sundog_faults::Region::shown(&cluster.regions());
+        journal.set_network(unix_ms(), network);
         saturation.iter_mut().for_each(|watch| watch.retain(|node| cluster.awake(node).is_some()));
         known.clone_from(cluster);
         Ok(())
@@ -246,7 +235,14 @@ impl Hub {
             let (signature, node) = transfer::send(&self.layout, &cluster, None)?;
             return Ok(format!("sent a transfer to {node}: {signature}"));
         }
-        control::ask(&self.layout, &serde_json::from_value(order).map_err(invalid)?)
+
+        // A setup names a program to run, and the dashboard may be open to other machines.
+        let request: Request = serde_json::from_value(order).map_err(invalid)?;
+        anyhow::ensure!(
+            !request.changes_setup(),
+            "invalid command: the dashboard cannot change a node's build or settings"
+        );
+        control::ask(&self.layout, &request)
     }
 
     /// Follows a node for as long as the journal is the one that `began` then.
@@ -267,7 +263,7 @@ impl Hub {
             let Some(node) = gathered.cluster.awake(place).filter(|_| is_due).cloned() else { continue };
             let id = gathered.journal.about.members[place].id;
             let is_heard = gathered.cluster.own_awake().next().is_some();
-            let offset_ms = gathered.console.as_ref().map_or(0, |console| console.clock_offset_ms(place));
+            let offset_ms = gathered.cluster.console.as_ref().map_or(0, |console| console.clock_offset_ms(place));
             drop(gathered);
             asked = Instant::now();
             // A restarted node has moved if another program took its port.
@@ -314,8 +310,7 @@ impl Hub {
     }
 
     fn nodes(&self) -> Nodes {
-        let Gathered { cluster, console, .. } = &*lock(&self.gathered);
-        Nodes::of(cluster).expect("the hub has parsed these identities").on_hosts(console.as_ref())
+        Nodes::of(&lock(&self.gathered).cluster).expect("the hub has parsed these identities")
     }
 }
 
@@ -334,21 +329,16 @@ impl Site for Hub {
         best.map(|(_, (_, numbering))| numbering.clone()).unwrap_or_default()
     }
 
-    fn ask(&self, question: Question) -> Vec<Answer> {
-        self.try_ask(question).unwrap_or_default().answers
-    }
-
-    fn try_ask(&self, question: Question) -> Result<sundog_queries::Gathered, Unanswered> {
+    fn ask(&self, question: Question) -> Result<sundog_queries::Gathered, Unanswered> {
         self.relay.ask(&self.nodes(), question)
     }
 
-    fn try_explore(&self, lookup: &Lookup) -> Result<sundog_queries::Gathered, Unanswered> {
+    fn explore(&self, lookup: &Lookup) -> Result<sundog_queries::Gathered, Unanswered> {
         if lookup.subject == Subject::Abilities {
             let command = self.called.reworded("`sundog localnet VERB`").trim_matches('`').to_owned();
-            let Gathered { has_faults, console, .. } = &*lock(&self.gathered);
-            let mut facts = Abilities { faults: *has_faults, command }.to_json();
-            // The released struct cannot gain a field.
-            facts["engine_owns_processes"] = console.is_some().into();
+            let Gathered { has_faults, journal, .. } = &*lock(&self.gathered);
+            let engine_owns_processes = journal.about.engine_owns_processes;
+            let facts = Abilities { faults: *has_faults, engine_owns_processes, command }.to_json();
             return Ok([Answer { node: NodeId::ALL, facts }].into_iter().collect());
         }
         self.relay.explore(&self.layout, &self.nodes(), lookup)

@@ -11,7 +11,7 @@ use sundog_platform::clock::unix_ms;
 /// Whether only the owner of a node's process or files can carry out a verb.
 pub fn needs_processes(verb: &FaultCommand) -> bool {
     match verb {
-        FaultCommand::Act(..) | FaultCommand::Add | FaultCommand::HardFork(_) => true,
+        FaultCommand::Act(..) | FaultCommand::Add(_) | FaultCommand::HardFork(_) => true,
         FaultCommand::Fault(NodeFault { fault, .. }) => {
             matches!(fault, Fault::FullDisk | Fault::Corrupt | Fault::Foreign)
         }

@@ -6,11 +6,14 @@ use std::{
     sync::Mutex,
     time::{Duration, Instant},
 };
-use sundog_net::page::{Lookup, Subject, WorkspaceIdls};
-use sundog_platform::lock;
-use sundog_queries::decodable::{self, Part};
-use sundog_queries::{Answer, Gathered, NodeId, Question, Reply, Source as _, Unanswered, query::amend};
-use sundog_types::RpcSlot;
+use sundog_net::page::{Lookup, WorkspaceIdls};
+use sundog_queries::{
+    Answer, Gathered, NodeId, Question, Reply, Source as _, Unanswered,
+    decodable::{self, Part},
+    query::amend,
+    subject::Subject,
+};
+use sundog_types::{RpcSlot, lock};
 
 /// How long IDLs are used before they are read again, since a build rewrites them.
 const IDLS_FRESH: Duration = Duration::from_secs(5);
@@ -35,7 +38,7 @@ impl Relay {
     pub(super) fn explore(&self, layout: &Layout, nodes: &Nodes, lookup: &Lookup) -> Result<Gathered, Unanswered> {
         if let Subject::Debug { signature, slot } = &lookup.subject {
             let _turn = lock(&self.tracing);
-            let facts = json!(debugging::trace_on(Some(layout), nodes, signature, slot.map(RpcSlot::new)));
+            let facts = json!(debugging::trace(Some(layout), nodes, signature, slot.map(RpcSlot::new)));
             return Ok(Gathered { answers: vec![Answer { node: NodeId::ALL, facts }], silent: nodes.silent() });
         }
 

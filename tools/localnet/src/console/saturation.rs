@@ -7,7 +7,7 @@ use std::{
     collections::{BTreeMap, VecDeque},
     fmt,
 };
-use sundog_watch::{Cause, Hold, Note, NoteKind, State};
+use sundog_telemetry::{Cause, Hold, Note, NoteKind, State};
 
 /// The slot time is measured over at least this long.
 const WINDOW_MS: u64 = 8_000;
@@ -44,8 +44,7 @@ impl Saturation {
 
     /// Adds this to a node's report, ahead of the node's own reason for slow slots.
     pub(super) fn amend(&self, state: &mut State) {
-        let ours = Hold { cause: Cause::SlowSlots, text: format!("finds that {self}") };
-        state.why = Hold::lines(&Vec::from_iter([ours].into_iter().chain(state.holds())));
+        state.holds.insert(0, Hold::new(Cause::SlowSlots, format!("finds that {self}")));
     }
 }
 
@@ -153,7 +152,8 @@ impl SaturationWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_watch::{BlockKey, NodeId, Usage};
+    use sundog_queries::NodeId;
+    use sundog_telemetry::{BlockKey, Usage};
 
     /// Ten nodes on two CPUs, which should have 400 ms slots.
     fn watched(slot_ms: u64, slots: u64, cpu_percent: f32, transactions: u64) -> SaturationWatch {
@@ -181,7 +181,7 @@ mod tests {
 
         let mut state = State::default();
         saturation.amend(&mut state);
-        assert_eq!(Vec::from_iter(state.holds().map(|hold| hold.cause)), [Cause::SlowSlots]);
+        assert_eq!(Vec::from_iter(state.holds.iter().map(|hold| hold.cause)), [Cause::SlowSlots]);
     }
 
     #[test]

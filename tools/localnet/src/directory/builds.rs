@@ -15,11 +15,6 @@ pub struct NodeBuild {
 }
 
 impl NodeBuild {
-    /// The builds of the running localnet, by node. `None` if a console or an older release runs the cluster.
-    pub fn read_all(layout: &Layout) -> Option<Vec<Self>> {
-        layout.read_cluster_field("builds")
-    }
-
     /// Its version, and its file unless that is the supervisor's.
     pub fn name(&self) -> Option<String> {
         let version = self.version.as_ref()?;

@@ -5,7 +5,7 @@ use crate::{Layout, console::control};
 use anyhow::{Context as _, bail, ensure};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, io::ErrorKind, path::Path};
-use sundog_faults::Network;
+use sundog_faults::{Network, Region};
 use sundog_net::{bound::Bound, http::SUPERVISOR_PATH};
 
 /// A node of a localnet.
@@ -22,6 +22,9 @@ pub struct ClusterNode {
     /// The client that it runs; absent for Sundog.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub client: Option<String>,
+    /// Its region, on a localnet with `--regions`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub region: Option<Region>,
     /// Absent while it is not running, and for a node on another host.
     pub pid: Option<u32>,
     /// Why it is not running, if it ended.
@@ -47,7 +50,10 @@ pub struct ClusterNode {
     pub ledger: String,
 }
 
-/// A localnet.
+/// The limit for reading `cluster.json`, which has under a kilobyte for each node.
+pub(super) const FILE_BYTES_MAX: u64 = 64 << 20;
+
+/// A localnet, or a console's cluster.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Cluster {
     /// The genesis hash, base58.
@@ -64,40 +70,33 @@ pub struct Cluster {
     /// The verbs that were given for a time, with when they are undone, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub timers: Vec<(String, u64)>,
-}
-
-/// All of `cluster.json`. [`Cluster`] is a released type, so it cannot gain a field.
-#[derive(Serialize)]
-pub(crate) struct ClusterFile<'a> {
-    #[serde(flatten)]
-    pub cluster: &'a Cluster,
-    pub chain: &'a Overview,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub gateway: Option<&'a GatewayInfo>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub console: Option<&'a ConsoleInfo>,
-    /// The nodes that exited without being asked to.
-    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
-    pub failed: &'a BTreeSet<usize>,
-    /// By node. Only a supervisor knows them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub builds: Option<&'a [NodeBuild]>,
-}
-
-#[derive(Deserialize)]
-struct Failures {
     #[serde(default)]
-    failed: BTreeSet<usize>,
+    pub chain: Overview,
+    /// The gateway of `--conditions`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<GatewayInfo>,
+    /// `None` for a localnet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub console: Option<ConsoleInfo>,
+    /// The nodes that exited without being asked to, and were not started again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub failed: BTreeSet<usize>,
+    /// What each node last started with. Only a supervisor knows that.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub builds: Vec<NodeBuild>,
 }
 
 impl Cluster {
-    /// Reads `cluster.json`, unless the localnet that wrote it has ended.
-    pub fn read(path: &Path) -> anyhow::Result<Self> {
-        Ok(Self::read_with_failed(path)?.0)
+    /// Whether a file describes a cluster, even one that has ended.
+    pub(super) fn is_at(path: &Path) -> bool {
+        // Any release may have left the file, so only the fields that all of them write count.
+        let bytes = sundog_storage::files::read_bytes(path, FILE_BYTES_MAX).unwrap_or_default();
+        let file: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
+        file["genesis_hash"].is_string() && file["faucet"].is_string() && file["nodes"].is_array()
     }
 
-    /// Also returns the nodes that exited without being asked to.
-    pub(crate) fn read_with_failed(path: &Path) -> anyhow::Result<(Self, BTreeSet<usize>)> {
+    /// Reads `cluster.json`, unless the localnet that wrote it has ended.
+    pub fn read(path: &Path) -> anyhow::Result<Self> {
         let layout = Layout::new(path.parent().unwrap_or(Path::new("")));
         ensure!(!control::has_ended(&layout), control::absent(&layout));
 
@@ -114,9 +113,7 @@ impl Cluster {
             }
             text => text.with_context(|| format!("cannot read {}; check --dir and its permissions", path.display()))?,
         };
-        let incomplete = || format!("{} is incomplete; restart the localnet", path.display());
-        let Failures { failed } = serde_json::from_slice(&text).with_context(incomplete)?;
-        Ok((serde_json::from_slice(&text).with_context(incomplete)?, failed))
+        serde_json::from_slice(&text).with_context(|| format!("{} is incomplete; restart the localnet", path.display()))
     }
 
     /// The node with this number, if it runs and is not paused.
@@ -127,6 +124,23 @@ impl Cluster {
     /// Those of these nodes that run Sundog.
     pub fn own_awake(&self) -> impl Iterator<Item = &ClusterNode> {
         (0..self.nodes.len()).filter_map(|node| self.awake(node)).filter(|node| node.client.is_none())
+    }
+
+    /// The region of each node. Empty if the cluster has none.
+    pub fn regions(&self) -> Vec<Region> {
+        self.nodes.iter().filter_map(|node| node.region).collect()
+    }
+
+    /// A line that says where the nodes are, if the cluster has regions.
+    pub fn geography(&self) -> Option<String> {
+        let places =
+            Vec::from_iter(self.regions().into_iter().enumerate().map(|(node, at)| format!("{node} {}", at.name())));
+        (!places.is_empty()).then(|| format!("regions: {}", places.join(", ")))
+    }
+
+    /// Whether the gateway keeps this node behind on purpose.
+    pub fn lags_on_purpose(&self, node: usize) -> bool {
+        self.gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&node))
     }
 
     /// The node through which a starting node finds the others: the first one that runs and can be reached from it.

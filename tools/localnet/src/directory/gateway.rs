@@ -1,16 +1,14 @@
 //! The gateway of `--conditions` in a localnet's directory: its entry in `cluster.json`, and its lagging nodes.
 
+use super::node_files;
 use crate::Layout;
-use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
-use std::{collections::BTreeMap, fs};
+use std::collections::BTreeMap;
 use sundog_storage::files;
 
 /// Marks a node's directory as the gateway's, so that it is not mistaken for a node that the user added.
 const MARKER: &str = "serves-stale-reads";
-/// A node's directory is renamed to this first, so that a kill cannot leave half of a node.
-const REMOVED: &str = "stale-node.removed";
 
 /// `gateway` in `cluster.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,11 +22,6 @@ pub struct GatewayInfo {
 }
 
 impl GatewayInfo {
-    /// The gateway of the running localnet, if it has one.
-    pub fn read(layout: &Layout) -> Option<Self> {
-        layout.read_cluster_field("gateway")
-    }
-
     /// A line for the banner and for `status`.
     pub fn summary(&self) -> String {
         let mut line = format!("the RPC and WebSocket URLs have `{}` conditions", self.conditions);
@@ -47,24 +40,21 @@ pub fn owns_node(layout: &Layout, node: usize) -> bool {
 
 /// Gives a stopped localnet `count` unstaked nodes for stale reads, and returns their numbers. Spare ones of an earlier
 /// run are removed, unless that would renumber a node that the user added later.
-pub fn provide_nodes(layout: &Layout, founders: usize, count: usize) -> anyhow::Result<Vec<usize>> {
+pub(crate) fn provide_nodes(layout: &Layout, founders: usize, count: usize) -> anyhow::Result<Vec<usize>> {
     let is_marked = |node: &usize| owns_node(layout, *node);
-    let has_identity = |node: &usize| layout.of_node(*node, "identity.json").exists();
+    let has_identity = |node: &usize| node_files::has_node(layout, *node);
     let mut end = founders + (founders..).take_while(|node| has_identity(node) || is_marked(node)).count();
     let mut nodes = Vec::from_iter((founders..end).filter(is_marked));
 
-    let removed = layout.dir.join(REMOVED);
-    let _ = fs::remove_dir_all(&removed);
     while nodes.len() > count && nodes.pop_if(|last| *last + 1 == end).is_some() {
         end -= 1;
-        fs::rename(layout.node(end), &removed)
-            .and_then(|()| fs::remove_dir_all(&removed))
-            .with_context(|| format!("cannot remove {}; check its permissions", layout.node(end).display()))?;
+        node_files::erase_node(layout, end)?;
     }
 
     let nodes = Vec::from_iter(nodes.into_iter().chain(end..).take(count));
     for node in nodes.iter().copied().filter(|node| !has_identity(node)) {
-        files::make_directory(&layout.node(node))?;
+        node_files::erase_unfinished_node(layout, node)?;
+        node_files::claim_node(layout, node)?;
         files::write_whole(&layout.of_node(node, MARKER), b"")?;
         files::write_keypair(&layout.of_node(node, "identity.json"), &Keypair::new(), true)?;
     }
@@ -74,6 +64,7 @@ pub fn provide_nodes(layout: &Layout, founders: usize, count: usize) -> anyhow::
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn the_gateways_nodes_come_and_go_and_the_users_stay() {
@@ -82,7 +73,7 @@ mod tests {
         let provide = |count| provide_nodes(&layout, 1, count).expect("written");
         let existing = || Vec::from_iter((1..9).filter(|node| layout.of_node(*node, "identity.json").exists()));
         let add = |node| {
-            fs::create_dir(layout.node(node)).expect("a new directory");
+            node_files::claim_node(&layout, node).expect("a new directory");
             fs::write(layout.of_node(node, "identity.json"), "").expect("written");
         };
 

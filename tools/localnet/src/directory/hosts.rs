@@ -1,13 +1,11 @@
 //! `console` in `cluster.json`: what is known about nodes that run on other hosts.
 
-use crate::Layout;
 use serde::{Deserialize, Serialize};
 use sundog_faults::FaultCommand;
 use sundog_types::ConsensusKind;
 
 /// Only `sundog console` writes this, so it also tells that an engine owns the processes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ConsoleInfo {
     pub consensus: ConsensusKind,
     pub slots_per_epoch: u64,
@@ -17,7 +15,6 @@ pub struct ConsoleInfo {
 
 /// Where a node runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Host {
     /// The name of its machine, container or pod. Empty if the node has not reported it.
     pub name: String,
@@ -32,11 +29,6 @@ pub struct Host {
 }
 
 impl ConsoleInfo {
-    /// `None` unless a console runs in this directory.
-    pub fn read(layout: &Layout) -> Option<Self> {
-        layout.read_cluster_field("console")
-    }
-
     /// Why a fault would not take full effect, if a node that it involves takes no orders or has not reported its ports.
     pub fn obstacle(&self, verb: &FaultCommand, is_up: impl Fn(usize) -> bool) -> Option<String> {
         let count = self.hosts.len();
@@ -57,7 +49,7 @@ impl ConsoleInfo {
     }
 
     /// How far a node's clock is ahead of the console's.
-    pub fn clock_offset_ms(&self, node: usize) -> i64 {
+    pub(crate) fn clock_offset_ms(&self, node: usize) -> i64 {
         self.hosts.get(node).map_or(0, |host| host.clock_offset_ms)
     }
 }

@@ -1,6 +1,5 @@
 //! Where a localnet keeps its files.
 
-use serde::de::DeserializeOwned;
 use std::{
     collections::BTreeSet,
     path::{Component, Path, PathBuf},
@@ -30,12 +29,6 @@ impl Layout {
         self.dir.join("cluster.json")
     }
 
-    /// A field of `cluster.json` that [`crate::Cluster`] lacks. An older localnet may not write it.
-    pub(super) fn read_cluster_field<T: DeserializeOwned>(&self, name: &str) -> Option<T> {
-        let file: serde_json::Value = serde_json::from_slice(&std::fs::read(self.cluster()).ok()?).ok()?;
-        T::deserialize(file.get(name)?).ok()
-    }
-
     /// How the other verbs reach the process that runs the cluster.
     pub fn control(&self) -> PathBuf {
         self.dir.join("control.json")
@@ -54,6 +47,11 @@ impl Layout {
     /// What is wrong with a localnet that runs in the background.
     pub fn log(&self) -> PathBuf {
         self.dir.join("localnet.log")
+    }
+
+    /// While this file exists, the nodes answer no app.
+    pub fn starting(&self) -> PathBuf {
+        self.dir.join(".localnet-starting")
     }
 
     /// The settings that the genesis was made from.

@@ -5,7 +5,9 @@ pub(crate) mod cluster;
 pub mod gateway;
 pub mod hosts;
 pub(crate) mod layout;
+pub(crate) mod node_files;
 pub mod overview;
+pub mod ownership;
 pub mod roster;
 pub mod saves;
 pub mod search;
@@ -15,7 +17,6 @@ pub mod urls;
 use crate::{
     Layout,
     console::control,
-    debugging::PROJECTS_FILE,
     events::{Code, Problem},
     flags::test_validator,
     genesis::{
@@ -27,11 +28,9 @@ use crate::{
 use anyhow::{Context as _, bail};
 use std::{
     fs::{self, File, TryLockError},
-    io::ErrorKind,
-    path::PathBuf,
     time::{Duration, Instant},
 };
-use sundog_storage::{files, ledger_files::blank};
+use sundog_storage::{disk, files, ledger_files::blank};
 
 /// How long the nodes of a killed localnet may take to notice that and end.
 const LEAVE_WAIT: Duration = Duration::from_secs(35);
@@ -50,6 +49,7 @@ impl<'a> Claim<'a> {
     /// ago.
     pub fn take(layout: &'a Layout, interrupt: &Interrupt) -> anyhow::Result<Self> {
         files::make_directory(&layout.dir)?;
+        ownership::check_run_files(layout)?;
         let place = layout.dir.display();
         let lock = File::options().create(true).append(true).open(layout.lock());
         let lock = lock.with_context(|| format!("cannot write to {place}; check its permissions"))?;
@@ -97,8 +97,11 @@ pub(crate) fn or_another_directory(problem: Problem) -> Problem {
 
 /// Removes the files that say that a localnet runs in this directory.
 pub fn forget(layout: &Layout) {
-    let _ = fs::remove_file(layout.cluster());
-    let _ = fs::remove_file(layout.control());
+    for path in [layout.cluster(), layout.control()] {
+        if ownership::is_own_run_file(layout, &path) {
+            let _ = fs::remove_file(path);
+        }
+    }
 }
 
 /// What a directory holds.
@@ -114,19 +117,16 @@ pub(crate) enum Found {
 }
 
 impl Found {
-    pub fn look(layout: &Layout) -> Self {
-        match fs::read(layout.plan()) {
-            Ok(text) => match serde_json::from_slice::<Plan>(&text) {
-                Ok(plan) if plan.untried => Self::Untried,
-                Ok(plan) => Self::Localnet(Box::new(plan)),
-                Err(_) => Self::Unreadable,
-            },
-            Err(error) if error.kind() == ErrorKind::NotFound && !layout.node(0).exists() => Self::Nothing,
-            Err(_) => Self::Unreadable,
+    pub(crate) fn look(layout: &Layout) -> Self {
+        match Plan::read(layout) {
+            Some(plan) if plan.untried => Self::Untried,
+            Some(plan) => Self::Localnet(Box::new(plan)),
+            None if ownership::is_localnet(layout) => Self::Unreadable,
+            None => Self::Nothing,
         }
     }
 
-    pub fn plan(&self) -> Option<&Plan> {
+    pub(crate) fn plan(&self) -> Option<&Plan> {
         if let Self::Localnet(plan) = self { Some(plan) } else { None }
     }
 }
@@ -158,13 +158,21 @@ pub(crate) struct ChainSpec {
     pub genesis: Option<Brought>,
     /// Whether the user asked to erase the directory's ledger.
     pub resets: bool,
+    /// Whether it stands in for Agave's test validator, which would replace the ledger in this directory.
+    pub replaces_agave: bool,
 }
 
 /// Gives a claimed directory its chain, and returns the plan that it now holds.
 pub(crate) fn prepare(claim: &Claim<'_>, chain: ChainSpec, notify: &dyn Fn(&str)) -> anyhow::Result<Plan> {
-    let ChainSpec { mut plan, genesis, resets } = chain;
+    let ChainSpec { mut plan, genesis, resets, replaces_agave } = chain;
     let layout = claim.layout;
-    saves::Store::new(layout).recover()?;
+    if genesis.is_some() {
+        ownership::check_new_chain(layout, plan.stakes.len(), replaces_agave)?;
+    }
+    if ownership::is_localnet(layout) {
+        ownership::mark_unmarked_nodes(layout)?;
+        saves::Store::new(layout).recover()?;
+    }
 
     // The options were resolved before the claim, so the directory may have changed since.
     let found = if resets { Found::Untried } else { Found::look(layout) };
@@ -176,8 +184,7 @@ pub(crate) fn prepare(claim: &Claim<'_>, chain: ChainSpec, notify: &dyn Fn(&str)
         }
         (Found::Untried, Some(genesis)) => {
             reset(layout)?;
-            if resets {
-                let _ = fs::remove_file(layout.faucet());
+            if replaces_agave {
                 test_validator::remove_agave_files(layout);
             }
             create(layout, &plan, genesis)?;
@@ -203,31 +210,30 @@ fn create(layout: &Layout, plan: &Plan, genesis: Brought) -> anyhow::Result<()> 
 
 /// Removes what a localnet has created, and nothing else. If this is cut short, the next start finishes it.
 pub fn reset(layout: &Layout) -> anyhow::Result<()> {
-    for path in abandon(layout) {
-        if path.is_dir() {
-            fs::remove_dir_all(&path).with_context(|| format!("{} cannot be removed", path.display()))?;
-        } else {
-            let _ = fs::remove_file(path);
-        }
+    if !ownership::is_localnet(layout) {
+        return Ok(());
     }
-    Ok(())
+    abandon(layout)?;
+
+    for path in ownership::chain_files(layout) {
+        let _ = fs::remove_file(path);
+    }
+    saves::Store::new(layout).erase()?;
+    for node in node_files::own_nodes(layout) {
+        node_files::erase_node(layout, node)?;
+    }
+
+    // The plan goes last: until then it says what the other files belong to.
+    disk::remove_tree(&layout.plan()).with_context(|| format!("{} cannot be removed", layout.plan().display()))
 }
 
-/// Marks a localnet so that no start continues it. Returns its files, in the order in which to remove them.
-fn abandon(layout: &Layout) -> Vec<PathBuf> {
-    let plan = fs::read(layout.plan()).ok().and_then(|text| serde_json::from_slice::<Plan>(&text).ok());
-    let founders = plan.as_ref().map_or(0, |plan| plan.stakes.len());
-    if let Some(plan) = plan.filter(|plan| !plan.untried) {
+/// Marks a localnet so that no start continues it.
+fn abandon(layout: &Layout) -> anyhow::Result<()> {
+    if let Some(plan) = Plan::read(layout).filter(|plan| !plan.untried) {
         // A full disk must not prevent the reset that would free it.
         let _ = files::write_json(&layout.plan(), &Plan { untried: true, ..plan });
     }
-    // Added nodes are found by counting on from the founders, so the last one goes first and leaves no gap.
-    let added = (founders..).take_while(|node| layout.node(*node).is_dir()).count();
-    let nodes = (0..founders + added).rev().map(|node| layout.node(node)).filter(|path| path.is_dir());
-    // The plan goes last: until then it says what the other files belong to.
-    let remembered = [PROJECTS_FILE, setups::FILE].map(|name| layout.dir.join(name));
-    let files = [layout.cluster(), layout.genesis(), layout.saves()];
-    files.into_iter().chain(remembered).chain(nodes).chain([layout.plan()]).collect()
+    ownership::mark_unmarked_nodes(layout)
 }
 
 #[cfg(test)]
@@ -288,7 +294,10 @@ mod tests {
     fn with_ledgers(directory: &Path) -> Layout {
         start(directory, &["--stakes", "5,6"]).expect("a start");
         let layout = Layout::new(directory);
-        (0..4).for_each(|node| fs::create_dir_all(layout.of_node(node, "ledger/segments")).expect("a directory"));
+        for node in 0..4 {
+            node_files::claim_node(&layout, node).expect("a directory");
+            fs::create_dir_all(layout.of_node(node, "ledger/segments")).expect("a directory");
+        }
         layout
     }
 
@@ -297,15 +306,16 @@ mod tests {
     }
 
     #[test]
-    fn a_reset_cut_short_at_any_file_is_finished_by_the_next_start() {
-        for (ran, removed) in [false, true].into_iter().flat_map(|ran| (0..=8).map(move |removed| (ran, removed))) {
+    fn a_reset_cut_short_at_any_node_is_finished_by_the_next_start() {
+        for (ran, removed) in [false, true].into_iter().flat_map(|ran| (0..=4).map(move |removed| (ran, removed))) {
             let directory = tempfile::tempdir().expect("a directory");
             let layout = with_ledgers(directory.path());
             if ran {
                 tried(&layout.dir);
             }
-            for path in &abandon(&layout)[..removed] {
-                let _ = fs::remove_dir_all(path).or_else(|_| fs::remove_file(path));
+            abandon(&layout).expect("it is marked");
+            for node in 0..removed {
+                node_files::erase_node(&layout, node).expect("it is removed");
             }
             assert_eq!(start(&layout.dir, &[]), Ok(vec![1_000, 600, 400]), "ran: {ran}, removed: {removed}");
             assert!(!has_a_ledger(&layout), "ran: {ran}, removed: {removed}");
@@ -325,6 +335,26 @@ mod tests {
     }
 
     #[test]
+    fn the_nodes_of_a_release_without_markers_are_resumed_and_reset_like_any_others() {
+        for flags in [&[][..], &["--reset"]] {
+            let directory = tempfile::tempdir().expect("a directory");
+            let layout = with_ledgers(directory.path());
+            tried(&layout.dir);
+            for node in 0..4 {
+                fs::remove_file(layout.of_node(node, ".localnet-node")).expect("a marker");
+                fs::File::options()
+                    .append(true)
+                    .create(true)
+                    .open(layout.of_node(node, "identity.json"))
+                    .expect("a key");
+            }
+
+            start(&layout.dir, flags).expect("a start");
+            assert_eq!([node_files::owns_node(&layout, 3), has_a_ledger(&layout)], [flags.is_empty(); 2]);
+        }
+    }
+
+    #[test]
     fn a_faucet_that_is_there_already_stays_the_faucet() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("faucet.json");
@@ -335,7 +365,7 @@ mod tests {
             assert!(fs::read(&path).expect("read") == faucet, "somebody's key is not replaced");
         }
         start(directory.path(), &["--reset"]).expect("a start");
-        assert!(fs::read(&path).expect("read") != faucet, "unless that is asked for");
+        assert!(fs::read(&path).expect("read") == faucet, "not even by a reset");
     }
 
     #[test]

@@ -1,16 +1,17 @@
 //! What kind of chain is running, for the banner and for `status`.
 
-use crate::{Layout, genesis::plan::Plan};
+use crate::genesis::plan::Plan;
 use serde::{Deserialize, Serialize};
 use sundog_net::node_report::ChainReport;
-use sundog_watch::trace::grouped;
+use sundog_queries::text::grouped;
 
-/// A validator's default limits.
-const LEDGER_SLOTS: u64 = 20_000;
-const LEDGER_MIB: u32 = 32_768;
+/// What each node of a new localnet keeps by default: two days of idle blocks, in under 2 GB of a laptop's disk.
+pub(crate) const LEDGER_MIB: u32 = 4_096;
+/// The default of a localnet whose plan records none. A lower one would purge blocks that it has stored.
+const UNRECORDED_LEDGER_MIB: u32 = 32_768;
 
 /// `chain` in `cluster.json`.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Overview {
     /// Whether this run continues the ledger of an earlier one.
     pub resumed: bool,
@@ -21,7 +22,7 @@ pub struct Overview {
 }
 
 /// The limits of each node's ledger. A block is purged once it exceeds any of them.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
     pub slots: Option<u64>,
     pub shreds: Option<u64>,
@@ -31,21 +32,16 @@ pub struct History {
 impl History {
     /// As in Agave, a limit on shreds is the only one, unless the user has set others too.
     pub fn of(plan: &Plan) -> Self {
-        let has_defaults = plan.limit_ledger_size.is_none();
+        let default_mib = plan.default_ledger_mib.unwrap_or(UNRECORDED_LEDGER_MIB);
         Self {
-            slots: plan.ledger_slots.or(has_defaults.then_some(LEDGER_SLOTS)),
+            slots: plan.ledger_slots,
             shreds: plan.limit_ledger_size,
-            mib: plan.ledger_mib.or(has_defaults.then_some(LEDGER_MIB)),
+            mib: plan.ledger_mib.or(plan.limit_ledger_size.is_none().then_some(default_mib)),
         }
     }
 }
 
 impl Overview {
-    /// The overview of the running localnet, unless an older release started it.
-    pub fn read(layout: &Layout) -> Option<Self> {
-        layout.read_cluster_field("chain")
-    }
-
     /// The overview of a chain that a console has found.
     pub(crate) fn reported(chain: &ChainReport, has_faults: bool) -> Self {
         let modes = [("instant", chain.is_instant), ("cheatcodes", chain.has_cheatcodes), ("faults", has_faults)];
@@ -75,9 +71,10 @@ impl Overview {
         let mut limits = Vec::from_iter(slots.map(|slots| format!("{} slots ({})", grouped(slots), self.time(slots))));
         limits.extend(shreds.map(|shreds| format!("{} data shreds", grouped(shreds))));
         limits.extend(mib.map(|mib| format!("{} MiB", grouped(mib.into()))));
+        let kept = if limits.is_empty() { "all blocks".to_owned() } else { format!("up to {}", limits.join(" or ")) };
         [
             format!("chain: {origin}, with {} ms slots; mode: {modes}", self.slot_ms),
-            format!("history: each node keeps up to {}", limits.join(" or ")),
+            format!("history: each node keeps {kept}"),
         ]
     }
 

@@ -11,7 +11,7 @@ use sundog_storage::{disk, files, identity_files};
 use sundog_types::Pubkey;
 
 pub const IDENTITY: &str = "identity.json";
-pub const VOTE_ACCOUNT: &str = "vote-account.json";
+pub(crate) const VOTE_ACCOUNT: &str = "vote-account.json";
 
 /// The identities of a localnet, by node.
 pub struct Roster<'a> {
@@ -21,12 +21,12 @@ pub struct Roster<'a> {
 }
 
 /// The file that overrides a node's own identity.
-pub fn override_file(layout: &Layout, node: usize) -> PathBuf {
+pub(crate) fn override_file(layout: &Layout, node: usize) -> PathBuf {
     identity_files::active_keypair(&layout.of_node(node, "ledger"))
 }
 
 /// The keypair that a node starts with.
-pub fn identity_file(layout: &Layout, node: usize) -> PathBuf {
+pub(crate) fn identity_file(layout: &Layout, node: usize) -> PathBuf {
     Some(override_file(layout, node)).filter(|path| path.exists()).unwrap_or_else(|| layout.of_node(node, IDENTITY))
 }
 
@@ -47,22 +47,22 @@ impl<'a> Roster<'a> {
     }
 
     /// The node that was created with this identity.
-    pub fn home(&self, identity: &Pubkey) -> Option<usize> {
+    pub(crate) fn home(&self, identity: &Pubkey) -> Option<usize> {
         self.original.iter().position(|original| original == identity)
     }
 
     /// The keypair file of an identity's vote account, if it has one.
-    pub fn vote_account(&self, identity: &Pubkey) -> Option<PathBuf> {
+    pub(crate) fn vote_account(&self, identity: &Pubkey) -> Option<PathBuf> {
         Some(self.layout.of_node(self.home(identity)?, VOTE_ACCOUNT)).filter(|path| path.exists())
     }
 
     /// A node other than `except` that has this identity.
-    pub fn holder(&self, identity: &Pubkey, except: usize) -> Option<usize> {
+    pub(crate) fn holder(&self, identity: &Pubkey, except: usize) -> Option<usize> {
         (0..self.current.len()).find(|node| *node != except && self.current[*node] == *identity)
     }
 
     /// Gives a starting node a new identity if its own has moved on, as after its ledger directory was deleted.
-    pub fn avoid_duplicate(&mut self, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn avoid_duplicate(&mut self, node: usize) -> anyhow::Result<()> {
         let holder = self.holder(&self.current[node], node);
         if holder.is_some_and(|other| override_file(self.layout, other).exists())
             && !override_file(self.layout, node).exists()
@@ -75,7 +75,7 @@ impl<'a> Roster<'a> {
     }
 
     /// The validators that run on no node, each with the node that it was created with.
-    pub fn vacant(&self) -> Vec<(usize, Pubkey)> {
+    pub(crate) fn vacant(&self) -> Vec<(usize, Pubkey)> {
         let is_vacant = |identity: &Pubkey| !self.current.contains(identity) && self.vote_account(identity).is_some();
         self.original.iter().copied().enumerate().filter(|(_, identity)| is_vacant(identity)).collect()
     }
@@ -93,7 +93,7 @@ impl<'a> Roster<'a> {
     }
 
     /// Notes that a node is about to give up its identity, and so will have that identity's final tower.
-    pub fn mark_last_holder(&self, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn mark_last_holder(&self, node: usize) -> anyhow::Result<()> {
         let identity = self.current[node];
         if self.vote_account(&identity).is_none() {
             return Ok(());
@@ -106,7 +106,7 @@ impl<'a> Roster<'a> {
     }
 
     /// The node that gave up a vacant identity, unless it has become another validator since.
-    pub fn last_holder(&self, identity: &Pubkey) -> Option<usize> {
+    pub(crate) fn last_holder(&self, identity: &Pubkey) -> Option<usize> {
         let node = (0..self.current.len()).find(|node| self.marker(*node, identity).exists());
         node.filter(|node| self.vote_account(&self.current[*node]).is_none())
     }

@@ -12,7 +12,7 @@ use sundog_terminal::invocation::meant;
 
 pub(crate) const FILE: &str = "node-setups.json";
 /// The variable that starts all nodes with another `sundog`.
-pub const BINARY_VARIABLE: &str = "SUNDOG_NODE_BINARY";
+pub(crate) const BINARY_VARIABLE: &str = "SUNDOG_NODE_BINARY";
 const FILE_BYTES_MAX: u64 = 1 << 20;
 /// More than a validator has. A change that would exceed it is refused.
 const SETTINGS_MAX: usize = 128;

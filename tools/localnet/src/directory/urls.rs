@@ -1,6 +1,5 @@
 //! The URLs at which apps and people reach a localnet.
 
-use super::gateway::GatewayInfo;
 use crate::{Cluster, Layout, console::control};
 use std::io::IsTerminal as _;
 
@@ -18,20 +17,15 @@ pub struct Urls {
 }
 
 impl Urls {
-    pub fn new(cluster: &Cluster, gateway: Option<&GatewayInfo>) -> Self {
+    pub fn new(cluster: &Cluster) -> Self {
         // An engine replaces nodes at other addresses.
         let remote = cluster.nodes.iter().find(|node| node.is_remote() && node.is_running());
         let node = remote.or(cluster.nodes.first()).cloned().unwrap_or_default();
-        let Some(gateway) = gateway else {
+        let Some(gateway) = &cluster.gateway else {
             return Self { rpc: node.rpc, websocket: node.websocket, grpc: node.grpc, gossip: node.gossip };
         };
         let grpc = if node.grpc.is_empty() { node.grpc } else { format!("{} (no conditions)", node.grpc) };
         Self { rpc: gateway.rpc.clone(), websocket: gateway.websocket.clone(), grpc, gossip: node.gossip }
-    }
-
-    /// The URLs of the localnet that is running in a directory.
-    pub fn read(layout: &Layout, cluster: &Cluster) -> Self {
-        Self::new(cluster, GatewayInfo::read(layout).as_ref())
     }
 
     /// The banner's indented lines.
@@ -49,7 +43,7 @@ impl Urls {
     }
 
     /// What the live view's title does not already show. The Explorer link has no label, so that it fits in 80 columns.
-    pub fn for_live_view(&self) -> Vec<String> {
+    pub(crate) fn for_live_view(&self) -> Vec<String> {
         let mut streams = format!("WebSocket {}", self.websocket);
         if !self.grpc.is_empty() {
             streams += &format!("   gRPC {}", self.grpc);

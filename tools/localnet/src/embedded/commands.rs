@@ -6,10 +6,7 @@ use std::{
     collections::BTreeMap,
     io::{BufRead as _, BufReader, PipeReader, Read as _},
     process::{Child, Command},
-    sync::{
-        Mutex, PoisonError,
-        mpsc::{Receiver, SyncSender, TryRecvError, sync_channel},
-    },
+    sync::mpsc::{Receiver, SyncSender, TryRecvError, sync_channel},
     time::{Duration, Instant},
 };
 use sundog_scenario::CommandEvent;
@@ -35,14 +32,18 @@ struct Run {
     /// `None` once the command has exited, and its other processes were killed.
     group: Option<ProcessGroup>,
     child: Child,
-    /// The lock only keeps the released `LocalStage` `Sync`.
-    lines: Mutex<Receiver<String>>,
+    lines: Receiver<String>,
     /// When it is killed, or, once it has exited, when its output is given up.
     deadline: Option<Instant>,
 }
 
 impl Commands {
-    pub fn start(&mut self, name: &str, arguments: &[String], environment: &[(&str, String)]) -> anyhow::Result<()> {
+    pub(crate) fn start(
+        &mut self,
+        name: &str,
+        arguments: &[String],
+        environment: &[(&str, String)],
+    ) -> anyhow::Result<()> {
         let (program, first) = self.words.split_first().context("there is no command; add it after `--`")?;
         let (reader, writer) = std::io::pipe()?;
         let mut command = Command::new(program);
@@ -52,20 +53,20 @@ impl Commands {
         let (group, child) = ProcessGroup::spawn(&mut command)?;
 
         let (sender, lines) = sync_channel(WAITING_LINES_MAX);
-        let run = Run { group: Some(group), child, lines: Mutex::new(lines), deadline: None };
+        let run = Run { group: Some(group), child, lines, deadline: None };
         assert!(self.runs.insert(name.to_owned(), run).is_none(), "{name} runs twice");
         std::thread::Builder::new().name("output".into()).spawn(move || read_lines(reader, &sender))?;
         Ok(())
     }
 
-    pub fn stop(&mut self, name: &str) {
+    pub(crate) fn stop(&mut self, name: &str) {
         if let Some(Run { group: Some(group), deadline, .. }) = self.runs.get_mut(name) {
             group.terminate();
             deadline.get_or_insert(Instant::now() + STOP_WAIT);
         }
     }
 
-    pub fn events(&mut self) -> Vec<(String, CommandEvent)> {
+    pub(crate) fn events(&mut self) -> Vec<(String, CommandEvent)> {
         let mut events = Vec::new();
         self.runs.retain(|name, run| {
             let new = run.poll();
@@ -89,7 +90,7 @@ impl Run {
 
         let mut events = Vec::new();
         while events.len() < WAITING_LINES_MAX {
-            match self.lines.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv() {
+            match self.lines.try_recv() {
                 Ok(line) => events.push(CommandEvent::Printed(line)),
                 Err(TryRecvError::Empty) if !is_due => break,
                 Err(_) => {
@@ -148,7 +149,6 @@ mod tests {
                 match event {
                     CommandEvent::Printed(line) => lines.push(line),
                     CommandEvent::Exited(status) => return (lines, Some(status)),
-                    _ => unreachable!("there are no other events"),
                 }
             }
             std::thread::yield_now();

@@ -120,12 +120,12 @@ pub(crate) struct Conditions {
 
 impl Conditions {
     /// Binds the gateway's ports if the run has a profile, and gives each of the profile's lags to a node.
-    pub fn open(run: &RunSpec, localnet: &mut Localnet) -> anyhow::Result<Option<Self>> {
+    pub(crate) fn open(run: &RunSpec, localnet: &mut Localnet) -> anyhow::Result<Option<Self>> {
         let Some((name, plan)) = run.conditions.clone() else { return Ok(None) };
         let Localnet { registry, launcher, .. } = localnet;
         let websocket_port = run.ports.named.get(&Flag::WebsocketPort).copied();
         let listeners = Listeners::bind(run.ports.ip, launcher.ports.gateway()?, websocket_port)?;
-        registry.gateway = Some(GatewayInfo {
+        registry.cluster.gateway = Some(GatewayInfo {
             rpc: listeners.rpc_url(),
             websocket: listeners.websocket_url(),
             conditions: name,
@@ -142,7 +142,7 @@ impl Conditions {
     }
 
     /// Starts the gateway if it has not started, and prints the faults that it injected.
-    pub fn poll(&mut self, localnet: &Localnet, terminal: &Terminal) -> anyhow::Result<()> {
+    pub(crate) fn poll(&mut self, localnet: &Localnet, terminal: &Terminal) -> anyhow::Result<()> {
         if let Some((listeners, plan, lines)) = self.pending.take() {
             let mut nodes = pool(&localnet.registry.cluster);
             for lagging in &self.lagging {
@@ -159,15 +159,17 @@ impl Conditions {
     }
 
     /// Makes each node lag that has caught up. Returns whether `cluster.json` is now out of date.
-    pub fn keep_lags(&mut self, localnet: &mut Localnet, terminal: &Terminal) -> bool {
-        let Some(gateway) = &mut localnet.registry.gateway else { return false };
+    pub(crate) fn keep_lags(&mut self, localnet: &mut Localnet, terminal: &Terminal) -> bool {
+        let cluster = &mut localnet.registry.cluster;
+        let Some(mut gateway) = cluster.gateway.clone() else { return false };
         let before = gateway.lags.clone();
         for lagging in &mut self.lagging {
-            lagging.update(&localnet.registry.cluster, &mut gateway.lags);
+            lagging.update(cluster, &mut gateway.lags);
         }
         if gateway.lags == before {
             return false;
         }
+        cluster.gateway = Some(gateway.clone());
 
         for (node, slots) in gateway.lags.iter().filter(|(node, _)| !before.contains_key(node)) {
             terminal.say(format_args!("node-{node} stays {slots} slots behind to serve stale reads"));

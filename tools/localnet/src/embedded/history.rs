@@ -1,14 +1,12 @@
 //! What a cluster had done before a scenario began on it. None of that may satisfy a rule.
 
-use crate::{Cluster, Layout, clock_shift, directory::hosts::ConsoleInfo, nodes::none_awake};
+use crate::{Cluster, clock_shift, directory::hosts::ConsoleInfo, nodes::none_awake};
 use anyhow::Context as _;
 use std::collections::BTreeMap;
-use sundog_net::{
-    client::{Client, Commitment},
-    scrape,
-};
+use sundog_net::{client::Client, scrape};
 use sundog_platform::clock::unix_ms;
-use sundog_watch::{Note, NoteKind};
+use sundog_rpc::Commitment;
+use sundog_telemetry::{Note, NoteKind};
 
 pub(super) struct History {
     /// The newest slot that a node had processed.
@@ -21,7 +19,7 @@ pub(super) struct History {
 }
 
 impl History {
-    pub(super) fn of(layout: &Layout, cluster: &Cluster) -> anyhow::Result<Self> {
+    pub(super) fn of(cluster: &Cluster) -> anyhow::Result<Self> {
         let mut metrics = Vec::new();
         for node in &cluster.nodes {
             let page = (node.is_running() && node.client.is_none()).then(|| Client::new(&node.rpc).get(&node.metrics));
@@ -36,7 +34,7 @@ impl History {
             cluster.own_awake().filter_map(|node| Client::new(&node.rpc).ledger_slot(Commitment::Processed).ok());
         let slot = slots.max().with_context(|| none_awake(cluster))?.get();
         let running = (0..cluster.nodes.len()).filter(|node| cluster.awake(*node).is_some()).collect();
-        Ok(Self { slot, ended_ms: unix_ms(), running, console: ConsoleInfo::read(layout).unwrap_or_default(), metrics })
+        Ok(Self { slot, ended_ms: unix_ms(), running, console: cluster.console.clone().unwrap_or_default(), metrics })
     }
 
     /// Puts a node's notes on the console's clock, and drops its earlier events. Earlier blocks and votes stay, because

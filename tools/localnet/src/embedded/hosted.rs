@@ -35,8 +35,10 @@ pub fn ledger_files() -> impl Iterator<Item = &'static str> {
 /// Does to an existing ledger what `--reset` does.
 pub fn erase_ledger(layout: &Layout) -> anyhow::Result<()> {
     let _claim = directory::Claim::take(layout, &Interrupt::default())?;
+    if test_validator::has_agave_ledger(layout) {
+        test_validator::remove_agave_files(layout);
+    }
     directory::reset(layout)?;
-    test_validator::remove_agave_files(layout);
     for (name, target) in test_validator::LINKS {
         if fs::read_link(layout.dir.join(name)).is_ok_and(|existing| existing.as_os_str() == target) {
             fs::remove_file(layout.dir.join(name))?;

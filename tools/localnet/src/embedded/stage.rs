@@ -5,7 +5,6 @@ use crate::{
     console::control::{self, Request},
     directory::{
         self,
-        hosts::ConsoleInfo,
         setups::{NodeSetup, Setups, check_is_free},
     },
     embedded::{commands::Commands, history::History},
@@ -14,19 +13,20 @@ use crate::{
 use solana_keypair::Keypair;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     time::{Duration, Instant},
 };
 use sundog_faults::{FaultCommand, Refusal, notation::listed, refuse};
 use sundog_net::{
-    client::{Client, Commitment, Preflight, RequestError, SignatureStatus},
+    client::{Client, Preflight, RequestError, SignatureStatus},
     page::Remote,
     scrape,
 };
+use sundog_rpc::Commitment;
 use sundog_scenario::{Broken, CommandEvent, Level, Life, Scenario, Sending, Stage};
 use sundog_storage::files;
+use sundog_telemetry::{Batch, Member, Recording};
 use sundog_types::{Hash, Pubkey, Signature};
-use sundog_watch::{Batch, Member, Recording};
 
 /// The most signatures in a call of `getSignatureStatuses`. Each call is timed on its own.
 const STATUSES_MAX: usize = 256;
@@ -45,8 +45,6 @@ pub struct LocalStage {
     layout: Layout,
     owner: Owner,
     pub cluster: Cluster,
-    /// The nodes that exited without being asked to.
-    failed: BTreeSet<usize>,
     /// By node: its RPC, and its notes.
     nodes: Vec<(Client, Remote)>,
     faucet: Keypair,
@@ -64,16 +62,18 @@ impl LocalStage {
         records: bool,
         interrupt: &Interrupt,
     ) -> anyhow::Result<Self> {
-        let sundog_scenario::Cluster { stakes, slot_ms, slots_per_epoch, .. } = &scenario.cluster;
+        let sundog_scenario::Cluster { stakes, slot_ms, slots_per_epoch, regions, .. } = &scenario.cluster;
         let flags =
             format!("--faults --stakes={} --slot-ms={slot_ms} --slots-per-epoch={slots_per_epoch}", listed(stakes));
         let has_settings = write_node_settings(&localnet.layout, scenario)?;
+        let placement = format!("--regions={}", listed(regions));
         let more = [
+            (!regions.is_empty()).then_some(placement.as_str()),
             (!has_settings).then_some("--reset"),
             records.then_some("--record"),
             scenario.cheats().then_some("--cheatcodes"),
             scenario.is_alpenglow().then_some("--alpenglow"),
-            scenario.is_instant().then_some("--instant"),
+            scenario.cluster.instant.then_some("--instant"),
         ];
         let cluster = localnet.start(&flags.split(' ').chain(more.into_iter().flatten()).collect::<Vec<_>>())?;
         let (layout, faucet) = (localnet.layout.clone(), files::read_keypair(&localnet.layout.faucet())?);
@@ -83,7 +83,7 @@ impl LocalStage {
     /// Plays on the cluster of the console in a directory, and heals it afterward. `payer` has the lamports.
     pub fn attach(layout: &Layout, payer: Keypair, interrupt: &Interrupt) -> anyhow::Result<Self> {
         let cluster = Cluster::read(&layout.cluster())?;
-        Self::new(layout.clone(), Owner::Engine(History::of(layout, &cluster)?), cluster, payer, interrupt)
+        Self::new(layout.clone(), Owner::Engine(History::of(&cluster)?), cluster, payer, interrupt)
     }
 
     fn new(
@@ -99,7 +99,6 @@ impl LocalStage {
             layout,
             owner,
             cluster,
-            failed: BTreeSet::new(),
             nodes,
             faucet,
             started: Instant::now(),
@@ -116,18 +115,14 @@ impl LocalStage {
     }
 
     /// The last minutes for the page, ending with the rule that was broken if one was.
-    pub fn recording(&self, broken: Option<String>) -> anyhow::Result<Recording> {
-        self.recording_with(broken, &[])
-    }
-
-    /// The same, with what the nodes know about these transactions.
-    pub fn recording_with(&self, broken: Option<String>, named: &[Signature]) -> anyhow::Result<Recording> {
+    /// It includes what the nodes know about the `named` transactions.
+    pub fn recording(&self, broken: Option<String>, named: &[Signature]) -> anyhow::Result<Recording> {
         recording::gather(control::page(&self.layout)?, Duration::ZERO, &self.interrupt, broken, named)
     }
 
     fn read_cluster(&mut self) -> anyhow::Result<()> {
         anyhow::ensure!(!self.interrupt.is_asked(), "the run was interrupted");
-        let (cluster, failed) = Cluster::read_with_failed(&self.layout.cluster())?;
+        let cluster = Cluster::read(&self.layout.cluster())?;
         let is_same = |number: usize| {
             cluster.nodes.get(number).is_some_and(|node| node.identity == self.cluster.nodes[number].identity)
         };
@@ -144,12 +139,12 @@ impl LocalStage {
                 None => self.nodes.push(clients()),
             }
         }
-        (self.cluster, self.failed) = (cluster, failed);
+        self.cluster = cluster;
 
-        if let (Owner::Engine(history), Some(console)) = (&self.owner, ConsoleInfo::read(&self.layout)) {
+        if let (Owner::Engine(history), Some(console)) = (&self.owner, self.cluster.console.clone()) {
             for (node, why) in history.failures(&self.cluster, &console) {
                 self.cluster.nodes[node].ended = Some(why);
-                self.failed.insert(node);
+                self.cluster.failed.insert(node);
             }
         }
         Ok(())
@@ -180,7 +175,7 @@ impl LocalStage {
 /// Prepares an empty directory with the settings of single nodes, if the scenario has any. `--reset` would forget them.
 fn write_node_settings(layout: &Layout, scenario: &Scenario) -> anyhow::Result<bool> {
     let mut setups = Setups::default();
-    for (node, settings) in scenario.node_settings() {
+    for (node, settings) in scenario.cluster.settings.clone() {
         settings.keys().try_for_each(|setting| check_is_free(setting))?;
         setups.set(node, NodeSetup { binary: None, settings });
     }
@@ -189,6 +184,7 @@ fn write_node_settings(layout: &Layout, scenario: &Scenario) -> anyhow::Result<b
     }
 
     directory::reset(layout)?;
+    directory::ownership::check_new_chain(layout, 0, false)?;
     files::make_directory(&layout.dir)?;
     setups.write(layout)?;
     Ok(true)
@@ -259,7 +255,7 @@ impl Stage for LocalStage {
         match self.cluster.nodes.get(node).map(|node| &node.ended) {
             _ if self.cluster.awake(node).is_some() => Life::Runs,
             Some(None) => Life::Paused,
-            Some(Some(why)) if self.failed.contains(&node) => Life::Failed(why.clone()),
+            Some(Some(why)) if self.cluster.failed.contains(&node) => Life::Failed(why.clone()),
             _ => Life::Down,
         }
     }

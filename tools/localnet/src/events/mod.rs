@@ -21,7 +21,6 @@ static FILE: OnceLock<File> = OnceLock::new();
 /// One line of the file.
 #[derive(Serialize)]
 #[serde(tag = "event", rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Event<'a> {
     /// A localnet has begun to start.
     Starting,

@@ -7,6 +7,7 @@ use clap::error::{ContextKind, ContextValue};
 use serde::{Deserialize, Serialize};
 use std::fmt::{self, Display};
 use sundog_terminal::invocation::Invocation;
+use sundog_types::quote::scrub;
 
 /// The kind of problem. Programs match on these names, so they never change (docs/reference/localnet.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,6 +132,16 @@ impl Problem {
         reworded
     }
 
+    /// The same without the secret keys and control characters that a library's message may have brought along.
+    #[must_use]
+    pub fn scrubbed(self) -> Self {
+        let mut scrubbed = Self { remedy: self.remedy, ..Self::new(self.code) };
+        for part in self.parts {
+            scrubbed = scrubbed.part(scrub(&part.text), part.names);
+        }
+        scrubbed
+    }
+
     /// Names its flags as the user of a stand-in passes them.
     #[must_use]
     pub fn spelled_for(self, persona: Persona) -> Self {
@@ -146,9 +157,9 @@ impl Problem {
         self.part(text.to_string(), None)
     }
 
-    /// The command that stops the localnet. Events call it `down`, because the packages take `stop` to mean one node.
+    /// The command that stops the localnet.
     pub(crate) fn stop_command(self) -> Self {
-        self.part("`sundog localnet stop`".to_owned(), Some(Argument::Command(vec!["down".to_owned()])))
+        self.part("`sundog localnet stop`".to_owned(), Some(Argument::Command(vec!["stop".to_owned()])))
     }
 
     pub(crate) fn flag(self, flag: impl Display) -> Self {

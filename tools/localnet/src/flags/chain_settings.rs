@@ -81,13 +81,14 @@ fn limit(text: &str) -> Result<u32, &'static str> {
 impl SettingsArgs {
     /// The settings that the flags ask for.
     pub fn settings(&self, default_clock: ClockRule) -> ChainSettings {
-        let mut settings = ChainSettings::default();
-        settings.clock_catches_up = self.clock.unwrap_or(default_clock) == ClockRule::Wall || self.instant;
-        settings.instant = self.instant;
-        settings.blockhash_blocks = self.blockhash_blocks;
-        settings.compute_unit_limit = self.compute_unit_limit;
-        settings.log_messages_bytes_limit = self.log_messages_bytes_limit;
-        settings
+        ChainSettings {
+            clock_catches_up: self.clock.unwrap_or(default_clock) == ClockRule::Wall || self.instant,
+            instant: self.instant,
+            blockhash_blocks: self.blockhash_blocks,
+            compute_unit_limit: self.compute_unit_limit,
+            log_messages_bytes_limit: self.log_messages_bytes_limit,
+            ..ChainSettings::default()
+        }
     }
 
     /// Adds what the flags ask of RPC, which depends on whether the chain has cheatcodes.
@@ -134,7 +135,7 @@ impl SettingsArgs {
     }
 
     /// The settings of a localnet without Agave nodes.
-    pub fn for_localnet(&self) -> ChainSettings {
+    pub(crate) fn for_localnet(&self) -> ChainSettings {
         let mut settings = self.settings(ClockRule::Wall);
         // Tests begin before the first root, and expect an underfunded payer to fail.
         settings.fees_from_genesis = true;
@@ -142,7 +143,7 @@ impl SettingsArgs {
     }
 
     /// The settings of a chain shared with Agave, which would compute other bank hashes under some of them.
-    pub fn shared_with_agave(&self, notify: &dyn Fn(&str)) -> ChainSettings {
+    pub(crate) fn shared_with_agave(&self, notify: &dyn Fn(&str)) -> ChainSettings {
         let mut settings = self.settings(ClockRule::Solana);
         settings.clock_catches_up = false;
         notify("with --agave the Clock sysvar follows Solana's drift rule, so it lags after a stop or a sleep");
@@ -188,7 +189,7 @@ pub fn instant_hashes_per_tick(brought: &Brought) -> Option<u64> {
 }
 
 /// The ticks per slot of such a chain. The usual 64 would be two thirds of a block with one transaction.
-pub fn instant_ticks_per_slot(brought: &Brought) -> Option<u64> {
+pub(crate) fn instant_ticks_per_slot(brought: &Brought) -> Option<u64> {
     const TICKS_PER_SLOT: u64 = 8;
     instant_hashes_per_tick(brought).and(Some(TICKS_PER_SLOT))
 }
@@ -215,7 +216,7 @@ pub fn check_cheatcodes(rules: Rules, has_agave: bool) -> anyhow::Result<()> {
 }
 
 /// Refuses to add Agave nodes to an existing chain that they would diverge from.
-pub fn check_agave_can_join(settings: ChainSettings) -> anyhow::Result<()> {
+pub(crate) fn check_agave_can_join(settings: ChainSettings) -> anyhow::Result<()> {
     ensure!(
         !settings.clock_catches_up && settings.compute_unit_limit.is_none(),
         Problem::new(Code::CannotResume)

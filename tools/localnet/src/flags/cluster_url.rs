@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 
 /// How a URL flag names an environment variable instead.
-pub const ENV_PREFIX: &str = "env:";
+pub(crate) const ENV_PREFIX: &str = "env:";
 
 /// The names of public clusters, and their first letters, as in Solana's tools.
 const CLUSTERS: [(&str, &str, &str); 4] = [
@@ -14,7 +14,7 @@ const CLUSTERS: [(&str, &str, &str); 4] = [
 ];
 
 /// The URL that a flag's value stands for, which may name an environment variable.
-pub fn resolved(given: &str) -> anyhow::Result<String> {
+pub(crate) fn resolved(given: &str) -> anyhow::Result<String> {
     let Some(name) = given.trim().strip_prefix(ENV_PREFIX) else { return Ok(located(given)) };
     let url = std::env::var(name).ok().filter(|url| !url.trim().is_empty());
     // A mistyped value may be a key, so it is not quoted.

@@ -14,7 +14,7 @@ pub fn pass_arguments(command: &mut Command) {
 }
 
 /// Whether a URL flag names a variable that the user has set, which a later command may have too.
-pub fn is_users_variable(value: &str) -> bool {
+pub(crate) fn is_users_variable(value: &str) -> bool {
     let name = value.trim().strip_prefix(ENV_PREFIX);
     name.is_some_and(|name| name.strip_prefix(PASSED_PREFIX).is_none_or(|index| index.parse::<usize>().is_err()))
 }

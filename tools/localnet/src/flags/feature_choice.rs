@@ -13,11 +13,9 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 use sundog_runtime::{
     GenesisConfig, Rules,
     genesis::{ALPENGLOW_GATE, GenesisRules, MAINNET_LAMPORTS_PER_BYTE, MAINNET_RENT_DATE, MAINNET_RENT_GATE},
-    rules::{MAINNET_DATE, Support, slot_time_gates},
+    rules::{MAINNET_DATE, Support, gate_address, slot_time_gates},
 };
 use sundog_types::ConsensusKind;
-
-pub use sundog_runtime::rules::gate_address;
 
 /// The slot time of a new chain, in milliseconds, by default and with `--like mainnet`.
 const SLOT_MS: u64 = 400;
@@ -158,7 +156,7 @@ impl FeatureChoice {
 
     /// Whether the chain runs Alpenglow instead of Tower BFT.
     #[must_use]
-    pub fn is_alpenglow(&self) -> bool {
+    pub(crate) fn is_alpenglow(&self) -> bool {
         self.activated.contains(&ALPENGLOW_GATE.to_string())
     }
 
@@ -190,7 +188,7 @@ impl FeatureChoice {
     }
 
     /// Says how recent the facts behind `--like` are.
-    pub fn date_notice(&self) -> Option<String> {
+    pub(crate) fn date_notice(&self) -> Option<String> {
         let rent = self.lamports_per_byte()?;
         Some(format!(
             "--like mainnet has mainnet's feature gates as of {MAINNET_DATE}, and its rent as of {MAINNET_RENT_DATE} \
@@ -218,7 +216,7 @@ impl FeatureChoice {
     }
 
     /// The rules and the deactivated gates of a genesis with this slot time. Flags win over a cloned feature set.
-    pub fn for_genesis(&self, slot: Duration, brought: &Brought) -> (GenesisRules, BTreeSet<Address>) {
+    pub(crate) fn for_genesis(&self, slot: Duration, brought: &Brought) -> (GenesisRules, BTreeSet<Address>) {
         let mut rules = GenesisRules::new(self.rules);
         rules.activated.extend(addresses(&self.activated));
         rules.lamports_per_byte = brought.lamports_per_byte.or(self.lamports_per_byte());

@@ -16,7 +16,7 @@ const fn fixed(rate: f64) -> Inflation {
 }
 
 /// What a new plan records without `--inflation`.
-pub fn default_kind(args: &StartArgs) -> InflationKind {
+pub(crate) fn default_kind(args: &StartArgs) -> InflationKind {
     if args.persona == Persona::TestValidator && args.inflation_fixed.is_none() {
         InflationKind::Full
     } else {
@@ -25,7 +25,7 @@ pub fn default_kind(args: &StartArgs) -> InflationKind {
 }
 
 /// The rates of a new genesis, unless they are those of the plan's kind.
-pub fn custom_rates(args: &StartArgs, notify: &dyn Fn(&str)) -> Option<Inflation> {
+pub(crate) fn custom_rates(args: &StartArgs, notify: &dyn Fn(&str)) -> Option<Inflation> {
     if args.inflation.is_none() {
         return args.inflation_fixed.map(fixed).or((args.persona == Persona::TestValidator).then_some(TEST_VALIDATOR));
     }
@@ -37,7 +37,7 @@ pub fn custom_rates(args: &StartArgs, notify: &dyn Fn(&str)) -> Option<Inflation
 }
 
 /// The flag that asks for other rates than an existing genesis has, where its plan does not show the difference.
-pub fn unmet(args: &StartArgs, planned: InflationKind, rates: &Inflation) -> Option<String> {
+pub(crate) fn unmet(args: &StartArgs, planned: InflationKind, rates: &Inflation) -> Option<String> {
     if args.inflation == Some(planned) && planned.rates() != *rates {
         return Some("--inflation".to_owned());
     }

@@ -12,7 +12,7 @@ use sundog_gateway::Profile;
 use sundog_terminal::invocation::{meant, quoted};
 
 /// Flags by name, each with a hash of its values. The values are not kept, because a URL may contain a key.
-pub type Fingerprints = BTreeMap<String, String>;
+pub(crate) type Fingerprints = BTreeMap<String, String>;
 
 /// Each occurrence of a flag, by its long name.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -101,6 +101,8 @@ impl FlagLine {
             // Only the name of a cluster or a variable is sure to hold no key.
             if is_secret && occurrence.values.iter().any(|url| url.contains(['/', '.', '?', '@'])) {
                 shown.push(format!("--{}=\"$RPC_URL\"", occurrence.name));
+            } else if let [value] = occurrence.values.as_slice() {
+                shown.push(format!("--{}={}", occurrence.name, quoted(value)));
             } else {
                 shown.extend(occurrence.words().iter().map(|word| quoted(word)));
             }
@@ -126,7 +128,7 @@ impl FlagLine {
 }
 
 /// A short hash of an option's values, which is the same however a URL or path is spelled.
-pub fn fingerprint(flag: Flag, values: &[&str]) -> String {
+pub(crate) fn fingerprint(flag: Flag, values: &[&str]) -> String {
     let mut hasher = Sha256::new();
     // Stored fingerprints have clap's value for a switch.
     for &value in if values.is_empty() { &["true"] } else { values } {
@@ -143,16 +145,16 @@ pub fn fingerprint(flag: Flag, values: &[&str]) -> String {
 }
 
 /// A value of `--conditions` that means the same from any working directory.
-pub fn profile_name(given: &str) -> String {
+pub(crate) fn profile_name(given: &str) -> String {
     if is_built_in(given) { given.to_owned() } else { absolute(Path::new(given)) }
 }
 
 /// A path that means the same from any working directory.
-pub fn absolute(path: &Path) -> String {
+pub(crate) fn absolute(path: &Path) -> String {
     let path = meant(path);
     std::path::absolute(&path).unwrap_or(path).to_string_lossy().into_owned()
 }
 
-pub fn is_built_in(profile: &str) -> bool {
+pub(crate) fn is_built_in(profile: &str) -> bool {
     Profile::load(profile, Path::new("")).is_ok()
 }

@@ -12,6 +12,7 @@ use clap::{
     builder::{PossibleValue, PossibleValuesParser, TypedValueParser},
 };
 use std::{net::IpAddr, path::PathBuf};
+use sundog_faults::Region;
 use sundog_terminal::invocation::{Invocation, meant};
 
 /// The options that start a localnet.
@@ -26,7 +27,7 @@ pub struct StartArgs {
     #[arg(long, short = 'l', alias = "ledger", value_name = "DIR", global = true, display_order = 0)]
     pub dir: Option<PathBuf>,
     /// Number of validators, up to 64. Default: 3.
-    #[arg(long, alias = "nodes", value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=64))]
     pub(crate) validators: Option<u16>,
     /// Validator stakes in whole SOL, such as 5,3,2. Default: 1000,600,400, then 100 for each additional validator,
     /// scaled up if the genesis has other stake.
@@ -48,6 +49,9 @@ pub struct StartArgs {
     /// The UDP port on which node-0 takes transactions over QUIC, or 0 for a free one. `getClusterNodes` reports it.
     #[arg(long, value_name = "PORT", conflicts_with = "agave")]
     pub(crate) tpu_quic_port: Option<u16>,
+    /// Serve node-0's gRPC at the address in this configuration file of the Yellowstone plugin. No plugin is loaded.
+    #[arg(long, alias = "accountsdb-plugin-config", value_name = "FILE", num_args = 1..)]
+    pub(crate) geyser_plugin_config: Vec<PathBuf>,
     /// Gossip port of node-0, or 0 for a free one. Default: 8000 if it is free and JSON-RPC is on 8899.
     #[arg(long, value_name = "PORT", overrides_with = "gossip_port")]
     pub(crate) gossip_port: Option<u16>,
@@ -77,7 +81,7 @@ pub struct StartArgs {
     #[arg(long, value_name = "TICKS", value_parser = clap::value_parser!(u64).range(2..=1_600), conflicts_with_all = ["fast", "slot_ms"])]
     pub(crate) ticks_per_slot: Option<u64>,
     /// Proof of History hashes per tick; 0 hashes once and sleeps. Slots stretch if a leader cannot hash that fast.
-    /// Default: what 1/50 of a core manages, or 32 with --instant.
+    /// Default: what 1/50 of a core manages, less with over eight validators, or 32 with --instant.
     #[arg(long, value_name = "HASHES", value_parser = notation::hashes_per_tick)]
     pub(crate) hashes_per_tick: Option<u64>,
     /// Slots per epoch, at least 32. The leader schedule runs out after a full epoch without progress, or 128 slots if
@@ -94,24 +98,28 @@ pub struct StartArgs {
     #[arg(allow_negative_numbers = true, overrides_with = "inflation_fixed")]
     pub(crate) inflation_fixed: Option<f64>,
     /// Turbine fanout, for every node in the cluster. Default: 200, as in the protocol.
-    #[arg(long, alias = "turbine-fanout", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]
     pub(crate) fanout: Option<u16>,
     /// Number of data shreds that each node keeps; an empty block has 64. The oldest blocks are purged first, and the
-    /// last 512 slots are always kept. With no value: 10,000. It replaces the defaults of --ledger-slots and --ledger-mib.
+    /// last 512 slots are always kept. With no value: 10,000. It replaces the default of --ledger-mib.
     #[arg(long, value_name = "SHREDS", num_args = 0..=1, default_missing_value = "10000", value_parser = notation::shreds)]
     pub(crate) limit_ledger_size: Option<u64>,
     /// The same limit in data and coding shreds together, as Agave 4 counts them.
     #[arg(long, value_name = "SHREDS", value_parser = notation::shreds, conflicts_with = "limit_ledger_size")]
     pub(crate) limit_blockstore_size: Option<u64>,
-    /// Number of slots that each node keeps, at least 512. Default: $SUNDOG_LEDGER_SLOTS, or 20,000.
+    /// Number of slots that each node keeps, at least 512. Default: $SUNDOG_LEDGER_SLOTS, or no limit.
     #[arg(long, value_name = "SLOTS", value_parser = clap::value_parser!(u64).range(512..))]
     pub(crate) ledger_slots: Option<u64>,
-    /// Size of the blocks that each node keeps, before compression. Default: $SUNDOG_LEDGER_MIB, or 32,768.
+    /// Size of the blocks that each node keeps, before compression. Default: $SUNDOG_LEDGER_MIB, or 4,096.
     #[arg(long, value_name = "MIB")]
     pub(crate) ledger_mib: Option<u32>,
     /// Run the last N validators with Agave. PATH is the `agave-validator` binary or its directory. N defaults to 1.
     #[arg(long, value_name = "PATH[=N]", value_parser = agave::parse)]
     pub(crate) agave: Option<agave::Agave>,
+    /// Place the nodes in these regions, in turn, and delay their packets by the distance. With no value: frankfurt,
+    /// virginia, tokyo, amsterdam, california, singapore, london, sao-paulo and warsaw. Implies --faults.
+    #[arg(long, value_name = "REGIONS", num_args = 0..=1, value_delimiter = ',', default_missing_value = ALL_REGIONS)]
+    pub(crate) regions: Vec<Region>,
     /// Allow `partition`, `lag` and the other faults. The live view always allows them.
     #[arg(long)]
     pub(crate) faults: bool,
@@ -127,6 +135,10 @@ pub struct StartArgs {
     /// value: 256.
     #[arg(long, value_name = "MIB", num_args = 0..=1, default_missing_value = "256")]
     pub(crate) record: Option<u32>,
+    /// Whether nodes wait for a slow leader, because they share one machine. With false, they skip it as separate hosts
+    /// do. Default: true, or false with --like mainnet.
+    #[arg(long, value_name = "BOOL")]
+    pub(crate) shared_machine: Option<bool>,
     /// Exit after this many seconds, with success if every node became ready and none exited unexpectedly. Default: run
     /// until stopped.
     #[arg(long)]
@@ -165,6 +177,9 @@ pub struct StartArgs {
     pub persona: Persona,
 }
 
+/// Every region, in an order that spreads a few nodes over the world.
+const ALL_REGIONS: &str = "frankfurt,virginia,tokyo,amsterdam,california,singapore,london,sao-paulo,warsaw";
+
 fn forgettable() -> impl TypedValueParser<Value = Flag> {
     let value = |flag: Flag| PossibleValue::new(flag.row().name).hide(flag.setting() != flag);
     let names = PossibleValuesParser::new(Flag::all().filter(|flag| flag.can_be_forgotten()).map(value));
@@ -197,6 +212,7 @@ impl StartArgs {
     pub(super) fn fill_from(&mut self, other: Self) {
         self.bind_address = self.bind_address.or(other.bind_address);
         self.record = self.record.or(other.record);
+        self.shared_machine = self.shared_machine.or(other.shared_machine);
         self.fanout = self.fanout.or(other.fanout);
         self.limit_ledger_size = self.limit_ledger_size.or(other.limit_ledger_size);
         self.ledger_slots = self.ledger_slots.or(other.ledger_slots);

@@ -10,15 +10,14 @@ pub(super) fn arguments() -> Vec<Arg> {
     for flag in Flag::all() {
         let Value::Unused(fewest, most, _) = flag.row().value else { continue };
         let action = if most == 0 { ArgAction::SetTrue } else { ArgAction::Append };
-        let alias = (flag == Flag::GeyserPluginConfig).then_some("accountsdb-plugin-config");
         let name = flag.row().name;
-        arguments.push(Arg::new(name).long(name).aliases(alias).hide(true).action(action).num_args(fewest..=most));
+        arguments.push(Arg::new(name).long(name).hide(true).action(action).num_args(fewest..=most));
     }
     arguments
 }
 
 /// Emits and returns a warning for each flag of a start that has no effect.
-pub(crate) fn warnings(given: &FlagLine) -> Vec<String> {
+pub fn warnings(given: &FlagLine) -> Vec<String> {
     let mut problems = Vec::new();
     for flag in given.flags() {
         if let Value::Unused(.., why) = flag.row().value {

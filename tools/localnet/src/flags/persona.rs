@@ -38,7 +38,7 @@ impl Persona {
     }
 
     /// What this program's user passes for an option.
-    pub fn spell(self, flag: Flag) -> String {
+    pub(crate) fn spell(self, flag: Flag) -> String {
         let name = match flag {
             _ if self != Self::Surfpool => flag.row().name,
             // Each port has its own directory.

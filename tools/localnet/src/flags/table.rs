@@ -118,7 +118,6 @@ const ADDRESSES: &str =
 const AIRDROPS: &str = "every node serves airdrops over JSON-RPC, and limits no client";
 const ALWAYS_ON: &str = "blockSubscribe and voteSubscribe are always on";
 const BIGTABLE: &str = "each node stores blocks in its own ledger";
-const GEYSER: &str = "Geyser plugins are not supported; each node serves Yellowstone gRPC, node-0 on 8903";
 const INDEXES: &str = "lookups by program, owner and mint work without an index";
 const PUBSUB: &str = "docs/reference/compatibility.md lists the subscriptions and their limits";
 const RULES: &str = "all nodes must follow the protocol's rules, or they would diverge";
@@ -139,6 +138,7 @@ flags! {
     RpcPort              "rpc-port"               Plain, OneRun, Own,     Own;
     WebsocketPort        "websocket-port"         Plain, OneRun, Refused, Own;
     TpuQuicPort          "tpu-quic-port"          Plain, OneRun, Passed,  Passed;
+    GeyserPluginConfig   "geyser-plugin-config"   Path,  OneRun, Passed,  Passed;
     GossipPort           "gossip-port"            Plain, OneRun, Dropped, Dropped;
     DynamicPortRange     "dynamic-port-range"     Plain, OneRun, Dropped, Dropped;
     FaucetPort           "faucet-port"            Plain, OneRun, Dropped, Dropped;
@@ -146,6 +146,7 @@ flags! {
     DashboardBindAddress "dashboard-bind-address" Plain, OneRun, Refused, Dropped;
     BindAddress          "bind-address"           Plain, OneRun, Refused, Own,     "SUNDOG_BIND_ADDRESS";
     Record               "record"                 Plain, OneRun, Refused, Passed,  "SUNDOG_RECORD_MIB";
+    SharedMachine        "shared-machine"         Plain, OneRun, Passed,  Passed,  "SUNDOG_SHARED_MACHINE";
     Watch                "watch"                  Path,  OneRun, Refused, Dropped;
 
     Fork                "fork"                  Secret,  Kept,        Passed,  Passed;
@@ -153,6 +154,7 @@ flags! {
     Conditions          "conditions"            Profile, Kept,        Own,     Dropped;
     Faults              "faults"                Plain,   Kept,        Implied, Own;
     Fanout              "fanout"                Plain,   KeptOnNodes, Passed,  Passed,  "SUNDOG_TURBINE_FANOUT";
+    Regions             "regions"               Plain,   KeptOnNodes, Passed,  Passed;
     LimitLedgerSize     "limit-ledger-size"     Plain,   KeptOnNodes, Passed,  Passed,  "SUNDOG_LIMIT_LEDGER_SIZE";
     LimitBlockstoreSize "limit-blockstore-size" Plain,   KeptOnNodes, Passed,  Passed;
     LedgerSlots         "ledger-slots"          Plain,   KeptOnNodes, Passed,  Passed,  "SUNDOG_LEDGER_SLOTS";
@@ -218,7 +220,6 @@ flags! {
     FaucetPerRequestSolCap      "faucet-per-request-sol-cap"           Unused(0, 1, AIRDROPS),  Command, Passed, Passed;
     FaucetPerTimeSolCap         "faucet-per-time-sol-cap"              Unused(0, 1, AIRDROPS),  Command, Passed, Passed;
     FaucetTimeSliceSecs         "faucet-time-slice-secs"               Unused(1, 1, AIRDROPS),  Command, Passed, Passed;
-    GeyserPluginConfig          "geyser-plugin-config"                 Unused(1, 99, GEYSER),   Command, Passed, Passed;
     Log                         "log"                                  Plain,                   Command, Dropped, Dropped;
     BlockSubscription           "rpc-pubsub-enable-block-subscription" Unused(0, 0, ALWAYS_ON), Command, Passed, Passed;
     VoteSubscription            "rpc-pubsub-enable-vote-subscription"  Unused(0, 0, ALWAYS_ON), Command, Passed, Passed;
@@ -243,7 +244,7 @@ impl Flag {
     }
 
     /// Whether `--forget` turns it off.
-    pub fn can_be_forgotten(self) -> bool {
+    pub(crate) fn can_be_forgotten(self) -> bool {
         matches!(self.row().resume, Resume::Kept | Resume::KeptOnNodes)
     }
 }

@@ -22,20 +22,14 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::ops::RangeInclusive;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use sundog_runtime::{
-    Rules,
-    genesis::{
-        BuildError, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, bls_key,
-        leaders_ahead,
-    },
+use sundog_runtime::genesis::{
+    BuildError, GenesisConfig, GenesisValidator, Inflation, LocalnetGenesis, MAX_GENESIS_BYTES, bls_key, leaders_ahead,
 };
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// The rents that a localnet can have. Without rent, its programs would have no lamports, and so would not exist.
-pub const LAMPORTS_PER_BYTE: RangeInclusive<u64> = 1..=1_000_000;
+pub(crate) const LAMPORTS_PER_BYTE: RangeInclusive<u64> = 1..=1_000_000;
 
-pub const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
-/// Decimal places of an amount in SOL.
-const FRACTION_DIGITS: usize = 9;
 /// What an identity starts with: votes cost 5,000 lamports each, so this lasts for weeks.
 pub(crate) const IDENTITY_SOL: u64 = 500;
 
@@ -79,23 +73,6 @@ pub fn epoch_slots(text: &str) -> Result<u64, String> {
     }
 }
 
-/// Parses a feature gate's address or name. A gate that has moved has its address under the 3.1 rules.
-pub fn feature_gate(text: &str) -> Result<Address, String> {
-    sundog_runtime::rules::gate_address(text, Rules::V3_1)
-}
-
-/// Parses an amount of SOL as people write it: `1000`, `1_000`, `1.5`.
-pub fn lamports(text: &str) -> Result<u64, String> {
-    let wrong = || format!("`{text}` is not an amount of SOL; use a number such as 1000 or 1.5");
-    let digits = text.trim().replace('_', "");
-    let (whole, fraction) = digits.split_once('.').unwrap_or((&digits, ""));
-    let number = format!("{whole}{fraction:0<FRACTION_DIGITS$}");
-    if whole.is_empty() || fraction.len() > FRACTION_DIGITS || !number.bytes().all(|digit| digit.is_ascii_digit()) {
-        return Err(wrong());
-    }
-    number.parse().map_err(|_| format!("`{text}` is more SOL than a chain can hold; use less than 18000000000"))
-}
-
 /// A validator of a genesis, with its keys.
 pub struct Founder {
     pub identity: Keypair,
@@ -114,7 +91,6 @@ impl Founder {
 
 /// Which key of each validator signs its votes, and may withdraw from its vote account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum AuthorizedVoter {
     /// The vote account's own keypair, which the validator must then have.
     #[default]
@@ -140,18 +116,13 @@ pub struct GenesisPlan {
 }
 
 impl GenesisPlan {
-    /// Makes the genesis, created at the current time.
-    pub fn build(&self) -> anyhow::Result<GenesisConfig> {
-        self.build_for(AuthorizedVoter::default())
-    }
-
-    /// The same, with a choice of the keys that vote.
-    pub fn build_for(&self, voter: AuthorizedVoter) -> anyhow::Result<GenesisConfig> {
-        self.build_with(voter, |_| Keypair::new().pubkey())
+    /// Makes the genesis, created at the current time. `voter` chooses the keys that vote.
+    pub fn build(&self, voter: AuthorizedVoter) -> anyhow::Result<GenesisConfig> {
+        self.build_with_stakes(voter, |_| Keypair::new().pubkey())
     }
 
     /// The same, given the stake account of each vote account.
-    pub(crate) fn build_with(
+    pub(crate) fn build_with_stakes(
         &self,
         voter: AuthorizedVoter,
         stake: impl Fn(&Address) -> Address,
@@ -175,12 +146,7 @@ impl GenesisPlan {
     /// Whether a genesis was made from this plan: the plan would give the same one at that creation time and with those
     /// stake accounts. The hashes in a tick are measured on the machine that makes the plan, so they are compared only
     /// if they were `asked` for.
-    pub fn made(&self, genesis: &GenesisConfig, asked: bool) -> bool {
-        self.made_for(genesis, asked, AuthorizedVoter::default())
-    }
-
-    /// The same, with a choice of the keys that vote.
-    pub fn made_for(&self, genesis: &GenesisConfig, asked: bool, voter: AuthorizedVoter) -> bool {
+    pub fn made(&self, genesis: &GenesisConfig, asked: bool, voter: AuthorizedVoter) -> bool {
         let stakes = |vote: &Address| {
             // Apart from the vote account itself, only its stake account names it.
             let names = |account: &Account| account.data.windows(32).any(|bytes| bytes == vote.as_array());
@@ -212,7 +178,7 @@ impl GenesisPlan {
         for founder in &self.founders {
             rules.bls_keys.insert(founder.vote.pubkey(), bls_key(founder.key(voter)));
         }
-        genesis.build_under(&rules)
+        genesis.build(&rules)
     }
 
     /// The settings for a genesis created at some time, given the stake account of each vote account.
@@ -265,28 +231,19 @@ mod tests {
             hashes_per_tick: None,
             brought: Brought { lamports_per_byte: Some(5_080), ..Brought::default() },
         };
-        let earlier = plan.build().expect("a genesis");
+        let earlier = plan.build(AuthorizedVoter::default()).expect("a genesis");
         plan.brought = Brought::default();
-        assert!(plan.made(&earlier, false) && plan.made(&plan.build().expect("a genesis"), false));
+        assert!(
+            plan.made(&earlier, false, AuthorizedVoter::default())
+                && plan.made(
+                    &plan.build(AuthorizedVoter::default()).expect("a genesis"),
+                    false,
+                    AuthorizedVoter::default()
+                )
+        );
 
         plan.features = FeatureChoice::default();
-        assert!(!plan.made(&earlier, false));
-    }
-
-    #[test]
-    fn an_amount_of_sol_is_exact_however_it_is_written() {
-        for (text, expected) in [
-            ("1000", 1_000_000_000_000),
-            ("1_000", 1_000_000_000_000),
-            ("1.5", 1_500_000_000),
-            ("0.000000001", 1),
-            ("2.", 2_000_000_000),
-        ] {
-            assert_eq!(lamports(text), Ok(expected), "{text}");
-        }
-        for text in ["", ".5x", "x", "-1", "+1", "1e3", "0.0000000001", "1.2.3", "18446744074"] {
-            assert!(lamports(text).is_err_and(|why| why.contains("; use ")), "{text}");
-        }
+        assert!(!plan.made(&earlier, false, AuthorizedVoter::default()));
     }
 
     #[test]

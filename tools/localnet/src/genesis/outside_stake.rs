@@ -1,10 +1,11 @@
 //! Stake in a genesis that is delegated to validators of another cluster. It counts towards every threshold, but never
 //! votes.
 
-use crate::genesis::{LAMPORTS_PER_SOL, accounts::Brought};
+use crate::genesis::accounts::Brought;
 use solana_account::Account;
 use solana_sdk_ids::{stake, vote};
 use solana_stake_interface::state::{Delegation, StakeStateV2};
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// How many times the validators should outweigh outside stake. At 1 %, few leader slots are skipped, and the localnet
 /// tolerates the same failures as without it.
@@ -40,7 +41,7 @@ pub fn scale(own_sol: u64, outside_sol: u64) -> u64 {
 }
 
 /// Whether the voting stake is more than two thirds of all stake.
-pub fn has_supermajority(voting: u64, silent: u64) -> bool {
+pub(crate) fn has_supermajority(voting: u64, silent: u64) -> bool {
     u128::from(voting) > 2 * u128::from(silent)
 }
 

@@ -2,8 +2,9 @@
 
 use crate::{
     Layout,
+    directory::node_files,
     flags::{chain_settings, feature_choice::FeatureChoice, line::Fingerprints},
-    genesis::{AuthorizedVoter, Founder, GenesisPlan, InflationKind, LAMPORTS_PER_SOL, accounts::Brought, pace},
+    genesis::{AuthorizedVoter, Founder, GenesisPlan, InflationKind, accounts::Brought, pace},
     spec::remembered::Remembered,
     supervisor::agave::Agave,
 };
@@ -12,8 +13,13 @@ use serde::{Deserialize, Serialize};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{collections::BTreeMap, fmt, time::Duration};
+use sundog_faults::Region;
 use sundog_runtime::bank::bundle;
 use sundog_storage::{files, unflushed};
+use sundog_types::LAMPORTS_PER_SOL;
+
+/// A plan has a few kilobytes.
+const FILE_BYTES_MAX: u64 = 16 << 20;
 
 /// The settings that the genesis was made from, saved so that a later start knows whether they still match.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +42,12 @@ pub struct Plan {
     /// change it.
     #[serde(default)]
     pub fanout: Option<u16>,
+    /// The regions that the nodes take in turn. A later start may change them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub regions: Vec<Region>,
+    /// The nodes that were added in a region of their own, with that region.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub added_in: Vec<(usize, Region)>,
     /// The most data shreds that a node keeps. A later start may change that, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit_ledger_size: Option<u64>,
@@ -45,6 +57,9 @@ pub struct Plan {
     /// The same in MiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ledger_mib: Option<u32>,
+    /// The size that applies without any of those flags. It is recorded, so that a new default never purges old blocks.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub default_ledger_mib: Option<u32>,
     /// The validators that are Agave's. A later start may change that, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub agave: Option<Agave>,
@@ -77,12 +92,23 @@ impl fmt::Display for Plan {
 }
 
 impl Plan {
+    /// The plan in a directory, unless it is missing or is something else.
+    pub fn read(layout: &Layout) -> Option<Self> {
+        serde_json::from_slice(&files::read_bytes(&layout.plan(), FILE_BYTES_MAX).ok()?).ok()
+    }
+
+    /// Where a node is, if the localnet has regions.
+    pub(crate) fn region_of(&self, node: usize) -> Option<Region> {
+        let in_turn = Region::in_turn(&self.regions, node)?;
+        Some(self.added_in.iter().find(|(added, _)| *added == node).map_or(in_turn, |(_, region)| *region))
+    }
+
     pub(crate) fn total_stake(&self) -> u64 {
         self.stakes.iter().copied().fold(0, u64::saturating_add)
     }
 
     /// Whether both plans give the same genesis.
-    pub fn has_genesis_of(&self, other: &Self) -> bool {
+    pub(crate) fn has_genesis_of(&self, other: &Self) -> bool {
         let paces = |plan: &Self| (plan.slot_ms, plan.slots_per_epoch, plan.inflation);
         paces(self) == paces(other) && self.stakes == other.stakes && self.features == other.features
     }
@@ -90,20 +116,16 @@ impl Plan {
 
 /// Makes the genesis of a plan, with its keys. Saves the plan first, since it says what the other files belong to.
 /// Those are flushed together while the nodes start, before the plan counts as tried.
-pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyhow::Result<()> {
+pub(crate) fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyhow::Result<()> {
     files::write_json(&layout.plan(), plan)?;
-    let faucet = match files::read_keypair(&layout.faucet()) {
-        Ok(faucet) => faucet,
-        Err(_) => {
-            let faucet = Keypair::new();
-            unflushed::write_keypair(&layout.faucet(), &faucet)?;
-            faucet
-        }
-    };
+    if !files::has_content(&layout.faucet()) {
+        unflushed::write_keypair(&layout.faucet(), &Keypair::new())?;
+    }
+    let faucet = files::read_keypair(&layout.faucet())?;
     let mut founders = Vec::new();
     let mut stake_accounts = BTreeMap::new();
     for (node, stake) in plan.stakes.iter().enumerate() {
-        files::make_directory(&layout.node(node))?;
+        node_files::claim_node(layout, node)?;
         let stake = stake.checked_mul(LAMPORTS_PER_SOL).context("a stake is too large")?;
         let founder = Founder { identity: Keypair::new(), vote: Keypair::new(), stake };
         unflushed::write_keypair(&layout.of_node(node, "identity.json"), &founder.identity)?;
@@ -117,7 +139,10 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyho
         brought.accounts.entry(address).or_insert_with(bundle::tip_account);
     }
     let slot = Duration::from_millis(plan.slot_ms);
-    let measured = || (!plan.features.takes_mainnet_hash_rate(slot)).then(|| pace::hashes_per_tick(slot / 64));
+    let measured = || {
+        (!plan.features.takes_mainnet_hash_rate(slot))
+            .then(|| pace::hashes_per_tick_among(plan.stakes.len(), slot / 64))
+    };
     let genesis = GenesisPlan {
         founders,
         faucet: faucet.pubkey(),
@@ -131,17 +156,17 @@ pub fn make_genesis(layout: &Layout, plan: &Plan, mut brought: Brought) -> anyho
         },
         brought,
     }
-    .build_with(AuthorizedVoter::VoteAccount, |vote| stake_accounts[vote])?;
+    .build_with_stakes(AuthorizedVoter::VoteAccount, |vote| stake_accounts[vote])?;
     Ok(unflushed::write_whole(&layout.genesis(), &genesis.encode())?)
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
     use crate::StartArgs;
 
     /// Parses a command line without its `sundog localnet`.
-    pub fn parsed(line: &[&str]) -> Result<StartArgs, String> {
+    pub(crate) fn parsed(line: &[&str]) -> Result<StartArgs, String> {
         sundog_terminal::invocation::parse(line).map_err(|error| error.to_string())
     }
 
@@ -159,7 +184,7 @@ pub mod tests {
         }
     }
 
-    pub fn plan(line: &[&str], kept: Option<&Plan>) -> Plan {
+    pub(crate) fn plan(line: &[&str], kept: Option<&Plan>) -> Plan {
         Plan::of(&parsed(line).unwrap_or_else(|error| panic!("{error}")), kept).expect("a plan")
     }
 

@@ -11,7 +11,7 @@ const PORTS_PER_NODE: usize = 10;
 
 /// What a node listens for, in the order of its ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Service {
+pub(crate) enum Service {
     Gossip,
     Tvu,
     Repair,
@@ -28,7 +28,7 @@ pub enum Service {
 
 impl Service {
     /// Each service with its flag of `sundog validator`.
-    pub const ALL: [(Self, &str); 12] = [
+    pub(crate) const ALL: [(Self, &str); 12] = [
         (Self::Gossip, "--gossip-port"),
         (Self::Tvu, "--tvu-port"),
         (Self::Repair, "--repair-port"),
@@ -44,20 +44,20 @@ impl Service {
     ];
 
     /// The localnet's option that names this port for node 0.
-    pub fn option(self) -> Option<Flag> {
-        Flag::named(Self::ALL[self as usize].1)
+    pub(crate) fn option(self) -> Option<Flag> {
+        if self == Self::Grpc { Some(Flag::GeyserPluginConfig) } else { Flag::named(Self::ALL[self as usize].1) }
     }
 
-    pub fn is_for_clients(self) -> bool {
+    pub(crate) fn is_for_clients(self) -> bool {
         self >= Self::Rpc
     }
 
-    pub fn uses_tcp(self) -> bool {
+    pub(crate) fn uses_tcp(self) -> bool {
         self.is_for_clients() || matches!(self, Self::Gossip | Self::ServeRepair)
     }
 
     /// A node's port by convention, if node 0 serves JSON-RPC on `rpc`.
-    pub fn usual_port(self, node: usize, rpc: u16) -> Option<u16> {
+    pub(crate) fn usual_port(self, node: usize, rpc: u16) -> Option<u16> {
         let (base, above) = match self {
             Self::Rpc => (rpc, 0),
             Self::Websocket => (rpc, 1),

@@ -8,8 +8,8 @@
 //! 3. its usual port, if JSON-RPC is on 8899;
 //! 4. a claimed port from 10000 up.
 
-mod compat;
 mod convention;
+mod forwarding;
 pub mod relay;
 pub(crate) mod server;
 #[cfg(test)]
@@ -24,7 +24,7 @@ use crate::{
     supervisor::agave::AgavePorts,
 };
 use anyhow::Context as _;
-use compat::{Forwarders, Reservation};
+use forwarding::{Forwarders, Reservation};
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     io,
@@ -49,6 +49,8 @@ const AGAVE_CLAIMS: usize = 3;
 pub(crate) struct PortSpec {
     pub ip: IpAddr,
     pub dashboard_ip: IpAddr,
+    /// The address of node 0's gRPC, if it has its own.
+    pub grpc_ip: Option<IpAddr>,
     /// The ports by option, always with JSON-RPC's. Port 0 stands for any free one.
     pub named: BTreeMap<Flag, u16>,
     pub websocket_follows_rpc: bool,
@@ -65,12 +67,12 @@ impl PortSpec {
     }
 
     /// Binds a TCP port for the server of an option.
-    pub fn listen(&self, flag: Flag, port: u16) -> Result<TcpListener, Problem> {
+    pub(crate) fn listen(&self, flag: Flag, port: u16) -> Result<TcpListener, Problem> {
         bind_exclusively((self.address(flag).0, port).into()).map_err(|error| self.refusal(flag, port, &error))
     }
 
     /// Opens the dashboard's port.
-    pub fn dashboard(&self) -> Result<TcpListener, Problem> {
+    pub(crate) fn dashboard(&self) -> Result<TcpListener, Problem> {
         let listen = |port| self.listen(Flag::DashboardPort, port);
         match self.named.get(&Flag::DashboardPort) {
             Some(port) => listen(*port),
@@ -82,7 +84,7 @@ impl PortSpec {
     }
 
     /// Opens the faucet's port, if it is named. The test validator's scripts may also wait for its default one.
-    pub fn faucet(&self, persona: Persona) -> Result<Option<TcpListener>, Problem> {
+    pub(crate) fn faucet(&self, persona: Persona) -> Result<Option<TcpListener>, Problem> {
         let listen = |port| self.listen(Flag::FaucetPort, port);
         match self.named.get(&Flag::FaucetPort) {
             Some(port) => listen(*port).map(Some),
@@ -94,7 +96,7 @@ impl PortSpec {
     }
 
     /// Whether the named ports can be bound for TCP now.
-    pub fn are_named_free(&self) -> bool {
+    pub(crate) fn are_named_free(&self) -> bool {
         self.named.iter().all(|(flag, port)| *flag == Flag::TpuQuicPort || self.listen(*flag, *port).is_ok())
     }
 
@@ -117,6 +119,7 @@ impl PortSpec {
     fn address(&self, flag: Flag) -> (IpAddr, Flag) {
         match flag {
             Flag::DashboardPort => (self.dashboard_ip, Flag::DashboardBindAddress),
+            Flag::GeyserPluginConfig => (self.grpc_ip.unwrap_or(self.ip), flag),
             _ => (self.ip, Flag::BindAddress),
         }
     }
@@ -132,6 +135,7 @@ impl PortSpec {
             Flag::WebsocketPort if self.websocket_follows_rpc => ("node-0's WebSocket", Flag::RpcPort),
             Flag::DashboardPort => ("the dashboard", flag),
             Flag::FaucetPort => ("the faucet", flag),
+            Flag::GeyserPluginConfig => ("node-0's gRPC", flag),
             _ => ("node-0", flag),
         };
         let cause = format!("{server} cannot start: port {port} is in use or not permitted; ");
@@ -158,7 +162,7 @@ pub(crate) struct Ports {
 
 impl Ports {
     /// Checks the addresses and the fixed ports, and keeps other localnets away from those ports.
-    pub fn reserve(spec: &PortSpec, directory: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn reserve(spec: &PortSpec, directory: &Path) -> anyhow::Result<Self> {
         let mut reservations = Vec::new();
         for (&flag, &port) in &spec.named {
             if flag != Flag::GossipPort && spec.named.get(&Flag::TpuQuicPort) != Some(&port) {
@@ -183,7 +187,7 @@ impl Ports {
     }
 
     /// Leaves the named ports to the nodes, so that a search by port finds only one process.
-    pub fn hand_over(&mut self) {
+    pub(crate) fn hand_over(&mut self) {
         if self.spec.is_known_by_port {
             self.reservations.clear();
             self.is_handed_over = true;
@@ -191,7 +195,7 @@ impl Ports {
     }
 
     /// Chooses the ports of a node that is about to start. Returns a warning if the port range cannot hold them.
-    pub fn assign(&mut self, node: usize) -> anyhow::Result<Option<Problem>> {
+    pub(crate) fn assign(&mut self, node: usize) -> anyhow::Result<Option<Problem>> {
         let previous = BTreeMap::from_iter(self.assigned.extract_if(.., |(owner, _), _| *owner == node));
         let mut warning = None;
         for (service, _) in Service::ALL {
@@ -220,18 +224,23 @@ impl Ports {
     }
 
     /// A port that was assigned.
-    pub fn port(&self, node: usize, service: Service) -> u16 {
+    pub(crate) fn port(&self, node: usize, service: Service) -> u16 {
         self.assigned[&(node, service)]
     }
 
+    /// The address of a node's gRPC, if it differs from that of its other ports.
+    pub(crate) fn grpc_ip(&self, node: usize) -> Option<IpAddr> {
+        self.spec.grpc_ip.filter(|ip| node == 0 && *ip != self.spec.ip)
+    }
+
     /// The gateway's JSON-RPC port.
-    pub fn gateway(&mut self) -> anyhow::Result<u16> {
+    pub(crate) fn gateway(&mut self) -> anyhow::Result<u16> {
         // No node has this number.
         if self.spec.rpc() == 0 { Ok(self.claim(usize::MAX)?.port(0)) } else { Ok(self.spec.rpc()) }
     }
 
     /// The assigned ports of a node that runs Agave, with a range for its others.
-    pub fn agave(&mut self, node: usize) -> anyhow::Result<AgavePorts> {
+    pub(crate) fn agave(&mut self, node: usize) -> anyhow::Result<AgavePorts> {
         let range = match self.agave_claims.entry(node) {
             Entry::Occupied(held) => held.into_mut(),
             Entry::Vacant(free) => free.insert(PortClaim::take_row(self.start, AGAVE_CLAIMS)?),

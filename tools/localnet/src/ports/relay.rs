@@ -14,7 +14,7 @@ use std::{
     sync::Mutex,
 };
 use sundog_net::sockets::bind_exclusively;
-use sundog_platform::lock;
+use sundog_types::lock;
 use tokio::{io::AsyncWriteExt as _, net::TcpStream};
 
 /// The hidden command that calls [`serve`].

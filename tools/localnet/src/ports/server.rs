@@ -9,7 +9,7 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(50);
 /// Serves connections until `end` completes. Its output is dropped after the port and all connections are closed.
 ///
 /// A connection beyond `connections_max` is closed at once.
-pub fn spawn<F: Future<Output = io::Result<()>> + Send + 'static>(
+pub(crate) fn spawn<F: Future<Output = io::Result<()>> + Send + 'static>(
     listener: TcpListener,
     connections_max: usize,
     serve: impl Fn(TcpStream) -> F + Send + 'static,

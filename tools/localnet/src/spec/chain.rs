@@ -3,11 +3,10 @@
 use super::{fork_gates, likeness, plan::fit_stakes, unmet};
 use crate::{
     Layout, StartArgs,
-    directory::{ChainSpec, Found, or_another_directory},
+    directory::{ChainSpec, Found, or_another_directory, ownership},
     events::{self, Code, Problem},
     flags::{Flag, Persona, chain_settings, environment::Environment, inflation, test_validator},
     genesis::{
-        LAMPORTS_PER_SOL,
         accounts::{Brought, Console, GateDoubt, SourceFacts, wallet},
         plan::Plan,
         workspace::Builds,
@@ -17,8 +16,9 @@ use anyhow::{Context as _, bail, ensure};
 use solana_address::Address;
 use sundog_runtime::{Rules, genesis::ChainSettings};
 use sundog_storage::files;
+use sundog_types::LAMPORTS_PER_SOL;
 
-pub struct ChainResolver<'a> {
+pub(crate) struct ChainResolver<'a> {
     pub args: &'a StartArgs,
     pub layout: &'a Layout,
     /// What a forked cluster said about itself.
@@ -30,16 +30,11 @@ pub struct ChainResolver<'a> {
 }
 
 impl ChainResolver<'_> {
-    pub fn resolve(&self, environment: &Environment) -> anyhow::Result<ChainSpec> {
+    pub(crate) fn resolve(&self, environment: &Environment) -> anyhow::Result<ChainSpec> {
         let Self { args, layout, .. } = *self;
-        let place = layout.dir.display();
-        if !args.reset && test_validator::has_agave_ledger(layout) {
-            if args.persona != Persona::TestValidator || test_validator::would_resume(layout) {
-                let cause = format!("{place} contains an Agave ledger, which Sundog cannot resume; pass ");
-                let problem = Problem::new(Code::CannotResume).text(cause).flag(Flag::Reset).fixes_it();
-                bail!(or_another_directory(problem.text(" to replace it")));
-            }
-            (self.notify)(&format!("{place} has a genesis but no test validator ledger; replacing the genesis"));
+        let replaces_agave = test_validator::has_agave_ledger(layout);
+        if replaces_agave {
+            self.check_agave_ledger()?;
         }
 
         let wallet = wallet(environment.home.as_deref(), args.solana_settings.as_deref())?;
@@ -54,11 +49,33 @@ impl ChainResolver<'_> {
         }
 
         let genesis = match found {
-            Found::Nothing | Found::Untried => Some(self.new_genesis(&mut plan, wallet)?),
+            Found::Nothing | Found::Untried => {
+                ownership::check_new_chain(layout, plan.stakes.len(), replaces_agave)?;
+                if files::has_content(&layout.faucet()) {
+                    files::read_keypair(&layout.faucet())?;
+                }
+                Some(self.new_genesis(&mut plan, wallet)?)
+            }
             Found::Localnet(kept) => self.check_resume(&plan, &kept).map(|()| None)?,
             Found::Unreadable => bail!(self.cannot_resume("contains a localnet whose plan.json cannot be read; ")),
         };
-        Ok(ChainSpec { plan, genesis, resets: args.reset })
+        Ok(ChainSpec { plan, genesis, resets: args.reset, replaces_agave })
+    }
+
+    /// Only a stand-in for Agave's test validator replaces Agave's files, and only where that program would.
+    fn check_agave_ledger(&self) -> anyhow::Result<()> {
+        let Self { args, layout, .. } = *self;
+        let place = layout.dir.display();
+        let problem = Problem::new(Code::CannotResume)
+            .text(format!("{place} contains an Agave ledger, which Sundog cannot resume"));
+        ensure!(args.persona == Persona::TestValidator, or_another_directory(problem.text("; delete it")));
+
+        if !args.reset {
+            let problem = problem.text("; pass ").flag(Flag::Reset).fixes_it().text(" to replace it");
+            ensure!(!test_validator::would_resume(layout), or_another_directory(problem));
+            (self.notify)(&format!("{place} has a genesis but no test validator ledger; replacing the genesis"));
+        }
+        Ok(())
     }
 
     /// Gathers the accounts and settings of a new chain, and fits its epochs and stakes to them.
@@ -68,7 +85,7 @@ impl ChainResolver<'_> {
 
         let gates = fork_gates::wanted(args, plan.features.rules, source);
         let mut brought =
-            args.accounts.read_like_source(&plan.features, source.first_slot(), gates.as_ref(), &self.progress)?;
+            args.accounts.read_and_clone(&plan.features, source.first_slot(), gates.as_ref(), &self.progress)?;
         if let Some(builds) = self.watched {
             brought.add_builds(builds, &plan.features);
         }
@@ -134,6 +151,13 @@ impl ChainResolver<'_> {
             notify(&notice);
         }
         let unmet = unmet::by_genesis(args, layout, plan, &genesis)?;
+        // A script that is told "ready" would test the old build.
+        let programs = Vec::from_iter(unmet.iter().filter(|flag| flag.ends_with("-program")).cloned());
+        if args.awaited && !programs.is_empty() {
+            let cause = format!("{place} has other programs, and a resume cannot load these: ");
+            let problem = Problem::new(Code::CannotResume).text(cause).flags(&programs);
+            bail!(problem.text("; omit them to resume it, ").advise_reset());
+        }
         if !unmet.is_empty() {
             let cause = format!("{place} resumes with its original settings; ignored: ");
             let problem = Problem::new(Code::FlagIgnored).text(cause).flags(&unmet);

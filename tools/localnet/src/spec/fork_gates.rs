@@ -27,7 +27,7 @@ fn chosen_by(args: &StartArgs) -> Option<Flag> {
 }
 
 /// The source's gates that a new fork activates. `None` if they are unknown, or if the user chose another set.
-pub fn wanted(args: &StartArgs, rules: Rules, source: &SourceFacts) -> Option<BTreeSet<Address>> {
+pub(crate) fn wanted(args: &StartArgs, rules: Rules, source: &SourceFacts) -> Option<BTreeSet<Address>> {
     let active = source.active_gates().filter(|_| chosen_by(args).is_none())?;
     let mut wanted = BTreeSet::new();
     for gate in rules.gates() {
@@ -52,7 +52,7 @@ fn obstacle(rules: Rules, id: &Address, active: &BTreeSet<Address>) -> Option<St
 }
 
 /// Emits the warnings about a new fork's gates, and returns all lines to print.
-pub fn notices(args: &StartArgs, plan: &Plan, brought: &Brought, doubt: Option<&GateDoubt>) -> Vec<String> {
+pub(crate) fn notices(args: &StartArgs, plan: &Plan, brought: &Brought, doubt: Option<&GateDoubt>) -> Vec<String> {
     let rules = plan.features.rules;
     let active = brought.source.active_gates();
     let (genesis, deactivated) = plan.features.for_genesis(Duration::from_millis(plan.slot_ms), brought);

@@ -15,7 +15,7 @@ use sundog_rpc::genesis_alias;
 const SURFPOOL_LAMPORTS_PER_BYTE: u64 = 5_080;
 
 /// Chooses the rent and the reported hash of a new genesis, and says where the chain differs from its model.
-pub fn apply(args: &StartArgs, features: &FeatureChoice, brought: &mut Brought, notify: &dyn Fn(&str)) {
+pub(crate) fn apply(args: &StartArgs, features: &FeatureChoice, brought: &mut Brought, notify: &dyn Fn(&str)) {
     let LikenessArgs { lamports_per_byte, genesis_hash } = args.likeness;
     let as_surfpool = args.persona == Persona::Surfpool;
     let source = &brought.source;

@@ -68,6 +68,8 @@ pub(crate) struct RunSpec {
     /// How many unstaked nodes serve stale reads.
     pub lagging_nodes: usize,
     pub record_mib: Option<u32>,
+    /// Whether nodes wait for a slow leader, if the user has chosen.
+    pub shares_machine: Option<bool>,
     /// Another `sundog` for all nodes.
     pub node_binary: Option<PathBuf>,
     /// The programs of `--watch`.
@@ -93,7 +95,7 @@ pub(crate) enum Output {
 }
 
 impl Output {
-    pub const fn of(args: &StartArgs, environment: &Environment) -> Self {
+    pub(crate) const fn of(args: &StartArgs, environment: &Environment) -> Self {
         if args.awaited {
             Self::Background
         } else if args.quiet {
@@ -108,11 +110,11 @@ impl Output {
 
 impl LocalnetSpec {
     /// Fails on any mistake in the options, and on a directory that they do not fit.
-    pub fn resolve(args: StartArgs, environment: &Environment, interrupt: &Interrupt) -> anyhow::Result<Self> {
+    pub(crate) fn resolve(args: StartArgs, environment: &Environment, interrupt: &Interrupt) -> anyhow::Result<Self> {
         let args = environment.complete(args)?;
         let layout = args.layout();
         ensure!(!control::answers(&layout), directory::taken(&layout));
-        let settings = RunSettings::read(&args, &layout);
+        let settings = RunSettings::read(&args, &layout)?;
         let mut run = RunSpec::resolve(&args, &settings, environment)?;
 
         let lines = RefCell::new(Vec::new());
@@ -129,6 +131,11 @@ impl LocalnetSpec {
         run.notices.extend(lines.take());
         run.notices.extend(settings.notices(args.quiet));
 
+        // The nodes delay their own packets, at their fault points.
+        if !chain.plan.regions.is_empty() {
+            run.has_faults = true;
+            run.fingerprints.entry(Flag::Faults.to_string()).or_default();
+        }
         run.warnings.extend(args.features.without_effect(chain.plan.features.rules));
         if chain.plan.agave.is_some() {
             run.warnings.extend(without_effect_on_agave(&args));
@@ -175,6 +182,7 @@ impl RunSpec {
             lagging_nodes: conditions.as_ref().map_or(environment.unstaked_nodes, |(_, plan)| plan.lags().len()),
             conditions,
             record_mib: args.record,
+            shares_machine: args.shared_machine,
             watched: watched(args, &mut notices)?,
             program_files: programs.into_values().map(|build| build.file).collect(),
             fingerprints: unmet::run_fingerprints(&args.given, settings, has_faults),
@@ -212,7 +220,7 @@ fn without_effect_on_agave(args: &StartArgs) -> Vec<String> {
     let mut warnings = Vec::new();
     for flag in args.given.flags() {
         if flag.row().resume == Resume::KeptOnNodes
-            || matches!(flag, Flag::BindAddress | Flag::DynamicPortRange | Flag::Record)
+            || matches!(flag, Flag::BindAddress | Flag::DynamicPortRange | Flag::Record | Flag::SharedMachine)
         {
             warnings.push(events::warning(&Problem::ignored(flag, " has no effect on the nodes that run Agave")));
         }

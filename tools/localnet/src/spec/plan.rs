@@ -10,6 +10,7 @@ use crate::{
 };
 use anyhow::bail;
 use std::time::Duration;
+use sundog_faults::{Region, notation::listed};
 
 /// Stakes of the first validators in SOL; further ones get the last value.
 const STAKES: [u64; 4] = [1_000, 600, 400, 100];
@@ -33,6 +34,7 @@ impl Plan {
             bail!(Problem::new(Code::InvalidArgument).text(cause).flag(Flag::Instant));
         }
 
+        let regions = regions(args, kept, agave.is_some())?;
         let kept_features = kept.map(|kept| &kept.features);
         let rules = match (args.features.rules, &args.agave) {
             (Some(rules), _) => rules,
@@ -64,9 +66,13 @@ impl Plan {
             inflation: args.inflation.or(kept.map(|kept| kept.inflation)).unwrap_or(inflation::default_kind(args)),
             features,
             fanout: args.fanout.or_else(|| unless_forgotten(Flag::Fanout)?.fanout),
+            regions,
+            added_in: unless_forgotten(Flag::Regions).map(|kept| kept.added_in.clone()).unwrap_or_default(),
             limit_ledger_size: data_shreds.or_else(|| unless_forgotten(Flag::LimitLedgerSize)?.limit_ledger_size),
             ledger_slots: args.ledger_slots.or_else(|| unless_forgotten(Flag::LedgerSlots)?.ledger_slots),
             ledger_mib: args.ledger_mib.or_else(|| unless_forgotten(Flag::LedgerMib)?.ledger_mib),
+            default_ledger_mib: kept
+                .map_or(Some(crate::directory::overview::LEDGER_MIB), |kept| kept.default_ledger_mib),
             agave,
             hard_forks: kept.map(|kept| kept.hard_forks.clone()).unwrap_or_default(),
             genesis_flags: kept.map_or(fingerprints, |kept| kept.genesis_flags.clone()),
@@ -81,15 +87,26 @@ impl Plan {
     }
 
     /// The value of an option that is kept on the nodes, if it is set.
-    pub(super) fn node_setting(&self, flag: Flag) -> Option<u64> {
+    pub(super) fn node_setting(&self, flag: Flag) -> Option<String> {
         match flag {
-            Flag::Fanout => self.fanout.map(u64::from),
-            Flag::LimitLedgerSize => self.limit_ledger_size,
-            Flag::LedgerSlots => self.ledger_slots,
-            Flag::LedgerMib => self.ledger_mib.map(u64::from),
+            Flag::Fanout => self.fanout.map(|fanout| fanout.to_string()),
+            Flag::Regions => (!self.regions.is_empty()).then(|| listed(&self.regions)),
+            Flag::LimitLedgerSize => self.limit_ledger_size.map(|shreds| shreds.to_string()),
+            Flag::LedgerSlots => self.ledger_slots.map(|slots| slots.to_string()),
+            Flag::LedgerMib => self.ledger_mib.map(|mib| mib.to_string()),
             _ => None,
         }
     }
+}
+
+fn regions(args: &StartArgs, kept: Option<&Plan>, has_agave: bool) -> Result<Vec<Region>, Problem> {
+    let kept = kept.filter(|_| args.regions.is_empty() && args.keeps(Flag::Regions));
+    let regions = kept.map_or(&args.regions, |kept| &kept.regions);
+    if has_agave && !regions.is_empty() {
+        let why = " cannot delay what Agave's nodes send; leave it out, or pass `--forget regions`, to use ";
+        return Err(Problem::invalid(Flag::Regions, why).flag(Flag::Agave));
+    }
+    Ok(regions.clone())
 }
 
 fn default_slots_per_epoch(args: &StartArgs) -> u64 {
@@ -122,7 +139,7 @@ fn stakes(args: &StartArgs, kept: Option<&Plan>) -> Result<Vec<u64>, Problem> {
 
 /// Scales up the default stakes of a new localnet so that outside stake cannot halt it. Stakes that the user chose
 /// are kept, with a warning if they are too small.
-pub fn fit_stakes(plan: &mut Plan, args: &StartArgs, brought: &Brought, notify: &dyn Fn(&str)) {
+pub(crate) fn fit_stakes(plan: &mut Plan, args: &StartArgs, brought: &Brought, notify: &dyn Fn(&str)) {
     let outside = outside_stake::sol(brought, plan.slots_per_epoch);
     if args.stakes.is_none() {
         let default = plan.total_stake();

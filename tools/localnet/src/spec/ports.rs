@@ -12,13 +12,20 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
     ops::Range,
 };
+use sundog_storage::yellowstone::Plugins;
+use sundog_terminal::invocation::meant;
 
-pub fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<String>) -> anyhow::Result<PortSpec> {
+pub(crate) fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<String>) -> anyhow::Result<PortSpec> {
     let mut websocket = args.websocket_port.filter(|port| *port != 0);
     let websocket_follows_rpc = websocket.is_none();
     if websocket_follows_rpc && args.rpc_port != 0 {
         let why = " is too high, because the WebSocket needs the port above it; use a lower one";
         websocket = Some(args.rpc_port.checked_add(1).context(Problem::invalid(Flag::RpcPort, why))?);
+    }
+
+    let plugins = Plugins::read(&Vec::from_iter(args.geyser_plugin_config.iter().map(|file| meant(file))))?;
+    for notice in plugins.notices {
+        warnings.push(events::warning(&Problem::ignored(Flag::GeyserPluginConfig, notice)));
     }
 
     let mut named = BTreeMap::new();
@@ -28,6 +35,7 @@ pub fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<String>) 
         (Flag::DashboardPort, args.dashboard_port),
         (Flag::FaucetPort, args.faucet_port),
         (Flag::GossipPort, args.gossip_port),
+        (Flag::GeyserPluginConfig, plugins.grpc.map(|address| address.port())),
         (Flag::TpuQuicPort, args.tpu_quic_port),
     ] {
         let Some(port) = port else { continue };
@@ -49,6 +57,7 @@ pub fn resolve(args: &StartArgs, has_gateway: bool, warnings: &mut Vec<String>) 
     Ok(PortSpec {
         ip: args.bind_address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
         dashboard_ip: args.dashboard_bind_address.unwrap_or(Ipv4Addr::LOCALHOST.into()),
+        grpc_ip: plugins.grpc.map(|address| address.ip()),
         named,
         websocket_follows_rpc,
         range: range.flatten(),
@@ -64,7 +73,7 @@ fn range(text: &str) -> Option<Range<u16>> {
 }
 
 /// Agave's test validator serves RPC on every address whatever `--bind-address` says, so scripts keep using localhost.
-pub fn localhost_notice(args: &StartArgs) -> Option<String> {
+pub(crate) fn localhost_notice(args: &StartArgs) -> Option<String> {
     let is_localhost = |ip: &IpAddr| *ip == Ipv4Addr::LOCALHOST || *ip == Ipv6Addr::LOCALHOST;
     let ip = args.bind_address.filter(|ip| !ip.is_unspecified() && !is_localhost(ip))?;
     let flag = args.persona.spell(Flag::BindAddress);
@@ -72,7 +81,7 @@ pub fn localhost_notice(args: &StartArgs) -> Option<String> {
 }
 
 /// A container's published ports do not lead to its loopback address. Free ports are not meant to be published.
-pub fn container_notice(args: &StartArgs) -> Option<String> {
+pub(crate) fn container_notice(args: &StartArgs) -> Option<String> {
     let (server, flag) = match args.bind_address {
         _ if args.rpc_port == 0 => return None,
         Some(ip) if !ip.is_loopback() && args.dashboard_bind_address.is_some() => return None,

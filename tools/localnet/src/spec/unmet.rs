@@ -5,13 +5,12 @@ use crate::{
     Cluster, FlagLine, Layout, StartArgs,
     console::control,
     directory::urls::Urls,
-    events::{self, Code, Problem},
+    events::{Code, Problem},
     flags::{
         Flag, chain_settings,
         environment::Environment,
         inflation,
         line::{Fingerprints, absolute, fingerprint},
-        no_op,
         table::Resume,
     },
     genesis::plan::Plan,
@@ -107,7 +106,7 @@ fn by_running(args: &StartArgs, layout: &Layout, plan: &Plan, genesis: &GenesisC
     if args.forget.iter().any(|flag| plan.remembers(*flag)) {
         flags.push("--forget".to_owned());
     }
-    let urls = Urls::read(layout, &Cluster::read(&layout.cluster())?);
+    let urls = Urls::new(&Cluster::read(&layout.cluster())?);
     let has_port = urls.rpc.ends_with(&format!(":{}", args.rpc_port));
     if args.given.sets(Flag::RpcPort) && args.rpc_port != 0 && !has_port {
         flags.push("--rpc-port".to_owned());
@@ -128,16 +127,15 @@ fn needs_reset(flag: Flag, genesis: &GenesisConfig) -> bool {
     }
 }
 
-/// Says which flags the running localnet lacks, and how to apply them. `None` if it has them all.
-fn unmet_by_running(args: &StartArgs, environment: &Environment) -> anyhow::Result<Option<Problem>> {
+/// Fails if the localnet that is already running lacks any of these flags, and says how to apply them.
+pub fn check_running(args: &StartArgs, environment: &Environment) -> anyhow::Result<()> {
     let args = &environment.complete(args.clone())?;
     let layout = &args.layout();
-    let text = std::fs::read(layout.plan()).context("cannot read plan.json")?;
-    let plan: Plan = serde_json::from_slice(&text).context("cannot read plan.json")?;
+    let plan = Plan::read(layout).context("cannot read plan.json")?;
     let genesis = files::read_genesis(&layout.genesis())?;
     let flags = by_running(args, layout, &plan, &genesis)?;
     if flags.is_empty() {
-        return Ok(None);
+        return Ok(());
     }
 
     let problem = Problem::new(Code::FlagIgnored)
@@ -145,30 +143,11 @@ fn unmet_by_running(args: &StartArgs, environment: &Environment) -> anyhow::Resu
         .flags(&flags)
         .text("; to apply them, stop it with `sundog localnet stop`, and start it again with ");
     let erases = flags.iter().filter_map(|name| Flag::named(name)).any(|flag| needs_reset(flag, &genesis));
-    Ok(Some(if erases {
+    anyhow::bail!(if erases {
         problem.flag("--reset").text(", which erases the ledger")
     } else {
         problem.text("these flags")
-    }))
-}
-
-/// Fails if the localnet that is already running lacks any of these flags.
-pub fn check_running(args: &StartArgs, environment: &Environment) -> anyhow::Result<()> {
-    match unmet_by_running(args, environment)? {
-        Some(unmet) => anyhow::bail!(unmet),
-        None => Ok(()),
-    }
-}
-
-/// The warnings for `--wait` beside a localnet that is already running.
-pub fn beside_running(args: &StartArgs, environment: &Environment) -> Vec<String> {
-    let mut warnings = no_op::warnings(&args.given);
-    let unmet = unmet_by_running(args, environment).unwrap_or_else(|error| {
-        let text = format!("the localnet was already running; ignored: all flags ({error:#})");
-        Some(Problem::new(Code::FlagIgnored).text(text))
-    });
-    warnings.extend(unmet.map(|unmet| format!("warning: {}", events::warning(&unmet))));
-    warnings
+    })
 }
 
 #[cfg(test)]
@@ -189,8 +168,9 @@ mod tests {
         directory
     }
 
-    fn warnings(running: &tempfile::TempDir, line: &str) -> String {
-        beside_running(&args(running, &format!("--wait --quiet {line}")), &Environment::default()).join("\n")
+    fn refusal(running: &tempfile::TempDir, line: &str) -> String {
+        let checked = check_running(&args(running, &format!("--wait --quiet {line}")), &Environment::default());
+        checked.err().map(|error| format!("{error:#}")).unwrap_or_default()
     }
 
     #[test]
@@ -204,12 +184,11 @@ mod tests {
             --record|--fork localhost|--websocket-port 21400|--tpu-quic-port 21500|--lamports-per-byte 5080|\
             --genesis-hash KEY|--inflation-fixed 0.1|--hashes-per-tick 999999";
         for line in lines.replace("KEY", SOMEONE).split('|') {
-            let (flag, said) = (line.split(' ').next().expect("a flag"), warnings(&running, line));
+            let (flag, said) = (line.split(' ').next().expect("a flag"), refusal(&running, line));
             assert!(said.contains(&format!("ignored: {flag};")), "{line}: {said}");
         }
-        assert!(warnings(&running, "--accountsdb-plugin-config a b").contains("--geyser-plugin-config has no effect"));
-        assert!(warnings(&running, "--url localhost").contains("--url has no effect"));
-        assert!(warnings(&running, &format!("--bpf-program {SOMEONE} absent.so")).contains("absent.so"));
+        assert!(refusal(&running, "--accountsdb-plugin-config a b").contains("ignored: --geyser-plugin-config;"));
+        assert!(refusal(&running, &format!("--bpf-program {SOMEONE} absent.so")).contains("absent.so"));
     }
 
     #[test]
@@ -217,21 +196,21 @@ mod tests {
         let line = format!("--alpenglow --fast --stakes 5,3 --cheatcodes --faults --record 9 --airdrop {SOMEONE}");
         let running = running(&line);
         for line in [&line, "", "--validators 2 --slot-ms 100", "--rpc-port 0", "--rpc-port 21300"] {
-            assert_eq!(warnings(&running, line), "", "{line}");
+            assert_eq!(refusal(&running, line), "", "{line}");
         }
-        assert!(warnings(&running, "--record 10 --faults --instant").contains("ignored: --instant, --record;"));
+        assert!(refusal(&running, "--record 10 --faults --instant").contains("ignored: --instant, --record;"));
     }
 
     #[test]
     fn a_reset_is_advised_only_for_flags_that_need_a_new_genesis() {
         let (plain, cheats) = (running("--faults"), running("--cheatcodes"));
         for line in ["--conditions production", "--record", "--rpc-port 21500", "--fanout 2", "--forget faults"] {
-            assert!(warnings(&plain, line).ends_with("again with these flags"), "{line}");
+            assert!(refusal(&plain, line).ends_with("again with these flags"), "{line}");
         }
         for line in ["--conditions production --alpenglow", "--fork 127.0.0.1:9"] {
-            assert!(warnings(&plain, line).contains("again with --reset"), "{line}");
+            assert!(refusal(&plain, line).contains("again with --reset"), "{line}");
         }
-        assert!(warnings(&cheats, "--fork 127.0.0.1:9").ends_with("again with these flags"));
-        assert_eq!(warnings(&cheats, "--forget faults"), "");
+        assert!(refusal(&cheats, "--fork 127.0.0.1:9").ends_with("again with these flags"));
+        assert_eq!(refusal(&cheats, "--forget faults"), "");
     }
 }

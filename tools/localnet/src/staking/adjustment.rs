@@ -8,7 +8,7 @@ use super::{
     vote_account,
     voters::{Totals, Voters},
 };
-use crate::genesis::{Founder, IDENTITY_SOL, LAMPORTS_PER_SOL};
+use crate::genesis::{Founder, IDENTITY_SOL};
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
 use solana_address::Address;
@@ -23,8 +23,9 @@ use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
-use sundog_net::client::{Client, Commitment, Preflight, RequestError};
-use sundog_types::Slot;
+use sundog_net::client::{Client, Preflight, RequestError};
+use sundog_rpc::Commitment;
+use sundog_types::{LAMPORTS_PER_SOL, Slot};
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(20);

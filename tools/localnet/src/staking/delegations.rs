@@ -1,6 +1,5 @@
 //! A chain's stake accounts, and the next transaction that brings a validator's stake closer to what is wanted.
 
-use crate::genesis::LAMPORTS_PER_SOL;
 use anyhow::{Context as _, ensure};
 use solana_account::Account;
 use solana_address::Address;
@@ -14,6 +13,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt,
 };
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// The stake program's minimum delegation. A smaller difference, such as a staking reward, is left alone.
 pub(super) const STEP_MIN: u64 = LAMPORTS_PER_SOL;

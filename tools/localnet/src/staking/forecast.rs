@@ -3,7 +3,8 @@
 use super::Registration;
 use crate::genesis::outside_stake;
 use std::{fmt, time::Duration};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_runtime::GenesisConfig;
 
 /// A wait that is worth a hint about shorter epochs.
@@ -19,7 +20,7 @@ pub(super) struct Forecast {
 
 impl Forecast {
     /// `None` while the stake is not delegated.
-    pub fn fetch(
+    pub(crate) fn fetch(
         client: &Client,
         registration: &Registration,
         genesis: &GenesisConfig,
@@ -42,11 +43,11 @@ impl Forecast {
         }))
     }
 
-    pub const fn is_ahead(&self) -> bool {
+    pub(crate) const fn is_ahead(&self) -> bool {
         self.leads > self.now
     }
 
-    pub fn is_distant(&self) -> bool {
+    pub(crate) fn is_distant(&self) -> bool {
         self.time_until(self.leads) > LONG_WAIT
     }
 

@@ -18,17 +18,18 @@ pub(crate) use registration::Registration;
 
 use crate::{
     Cluster, ClusterNode, Layout,
-    console::control::{self, Request, SetupRequest},
+    console::control::{self, Request},
     directory::setups::SetupChange,
-    genesis::{self, LAMPORTS_PER_SOL},
     nodes::none_awake,
 };
 use anyhow::{Context as _, ensure};
 use forecast::Forecast;
 use std::time::{Duration, Instant};
+use sundog_faults::Region;
 use sundog_net::client::Client;
 use sundog_storage::files;
 use sundog_terminal::{invocation::Invocation, progress, say};
+use sundog_types::Sol;
 
 /// The supervisor takes no commands while it waits for a node.
 const RPC_TIMEOUT: Duration = Duration::from_secs(2);
@@ -37,29 +38,23 @@ const POLL_EVERY: Duration = Duration::from_millis(200);
 
 /// Parses the value of `--stake`.
 pub fn whole_sol(text: &str) -> Result<u64, String> {
-    match genesis::lamports(text) {
-        Ok(lamports) if lamports > 0 && lamports.is_multiple_of(LAMPORTS_PER_SOL) => Ok(lamports / LAMPORTS_PER_SOL),
+    match text.parse().map(Sol::whole) {
+        Ok(Some(sol)) if sol > 0 => Ok(sol),
         _ => Err("use a whole number of SOL that the faucet can pay, such as 100; omit --stake for an unstaked node"
             .to_owned()),
     }
 }
 
 /// Adds the validator, waits for its delegation, and says when it will vote and lead.
-pub fn add(layout: &Layout, called: &Invocation, sol: u64) -> anyhow::Result<()> {
-    add_with(layout, called, sol, SetupChange::default())
-}
-
-/// Like [`add`], for a validator with a build or settings of its own.
-pub fn add_with(layout: &Layout, called: &Invocation, sol: u64, change: SetupChange) -> anyhow::Result<()> {
-    let ask = || {
-        // The supervisor of an earlier release knows only the first.
-        if change.is_empty() {
-            control::ask(layout, &Request::AddStaked { sol })
-        } else {
-            control::ask_for_setup(layout, SetupRequest::AddWith { sol: Some(sol), change })
-        }
-    };
-    let node: usize = progress::during("adding a node", ask)?.parse()?;
+pub fn add(
+    layout: &Layout,
+    called: &Invocation,
+    sol: u64,
+    region: Option<Region>,
+    change: SetupChange,
+) -> anyhow::Result<()> {
+    let request = Request::AddWith { sol: Some(sol), region, change };
+    let node: usize = progress::during("adding a node", || control::ask(layout, &request))?.parse()?;
     let cluster = Cluster::read(&layout.cluster())?;
     say(format_args!("node-{node} was added; its RPC is {}", cluster.nodes[node].rpc));
 

@@ -1,13 +1,15 @@
 //! Keeps the added validators on the chain, and tracks their active stake.
 
 use super::{POLL_EVERY, RPC_TIMEOUT, Registration, heaviest};
-use crate::{Cluster, Layout, genesis::LAMPORTS_PER_SOL};
+use crate::{Cluster, Layout};
 use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_net::client::{Client, Commitment, Preflight};
+use sundog_net::client::{Client, Preflight};
+use sundog_rpc::Commitment;
 use sundog_storage::files;
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// How often the chain is checked while nothing is missing.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
@@ -23,7 +25,7 @@ enum Step {
 
 /// Sends the transactions that the chain lacks.
 #[derive(Default)]
-pub struct Registrar {
+pub(crate) struct Registrar {
     due: Option<Instant>,
     /// The last transaction of each node that is not registered yet.
     sent: BTreeMap<usize, (Step, Instant)>,
@@ -34,7 +36,7 @@ pub struct Registrar {
 
 impl Registrar {
     /// If a check is due, returns each added validator's active stake in SOL, by the node that it was created with.
-    pub fn poll(&mut self, layout: &Layout, cluster: &Cluster) -> Option<BTreeMap<usize, u64>> {
+    pub(crate) fn poll(&mut self, layout: &Layout, cluster: &Cluster) -> Option<BTreeMap<usize, u64>> {
         if self.due.is_some_and(|due| Instant::now() < due) {
             return None;
         }

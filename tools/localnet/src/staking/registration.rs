@@ -1,10 +1,11 @@
 //! The keys of an added validator, and the two transactions that put it on the chain.
 
 use super::{client, vote_account};
+use crate::directory::node_files;
 use crate::{
     Cluster, Layout,
     directory::roster::{IDENTITY, VOTE_ACCOUNT},
-    genesis::{IDENTITY_SOL, LAMPORTS_PER_SOL},
+    genesis::IDENTITY_SOL,
 };
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
@@ -17,10 +18,10 @@ use solana_stake_interface::{
 };
 use solana_system_interface::instruction::transfer;
 use solana_transaction::Transaction;
-use sundog_net::client::Commitment;
+use sundog_rpc::Commitment;
 use sundog_runtime::Rules;
-use sundog_storage::{disk, files};
-use sundog_types::Hash;
+use sundog_storage::files;
+use sundog_types::{Hash, LAMPORTS_PER_SOL};
 
 const STAKE_ACCOUNT: &str = "stake-account.json";
 const TERMS: &str = "delegation.json";
@@ -37,7 +38,7 @@ struct Terms {
 }
 
 /// A validator that was added with `--stake`.
-pub struct Registration {
+pub(crate) struct Registration {
     pub sol: u64,
     terms: Terms,
     identity: Keypair,
@@ -47,24 +48,22 @@ pub struct Registration {
 
 impl Registration {
     /// Writes the files of the next node, apart from its identity, which makes them count.
-    pub fn prepare(layout: &Layout, cluster: &Cluster, sol: Option<u64>) -> anyhow::Result<()> {
+    pub(crate) fn prepare(layout: &Layout, cluster: &Cluster, sol: Option<u64>) -> anyhow::Result<()> {
         let node = cluster.nodes.len();
         let terms = sol.map(|sol| Terms::quote(layout, cluster, sol)).transpose()?;
         let [terms_file, vote_file, stake_file] =
             [TERMS, VOTE_ACCOUNT, STAKE_ACCOUNT].map(|name| layout.of_node(node, name));
-        files::make_directory(&layout.node(node))?;
-        let Some(terms) = terms else {
-            // An interrupted `add --stake` may have left these.
-            let mut left = [terms_file, vote_file, stake_file].into_iter().filter(|path| path.exists());
-            return Ok(left.try_for_each(|path| disk::remove_file(&path))?);
-        };
+        node_files::erase_unfinished_node(layout, node)?;
+        node_files::claim_node(layout, node)?;
+
+        let Some(terms) = terms else { return Ok(()) };
         files::write_keypair(&vote_file, &Keypair::new(), true)?;
         files::write_keypair(&stake_file, &Keypair::new(), true)?;
         Ok(files::write_json(&terms_file, &terms)?)
     }
 
     /// `None` unless the node was added with `--stake`.
-    pub fn read(layout: &Layout, node: usize) -> anyhow::Result<Option<Self>> {
+    pub(crate) fn read(layout: &Layout, node: usize) -> anyhow::Result<Option<Self>> {
         let path = layout.of_node(node, TERMS);
         let Some(text) = files::read_if_there(&path, TERMS_BYTES_MAX)? else { return Ok(None) };
         let terms: Terms =
@@ -79,11 +78,11 @@ impl Registration {
         }))
     }
 
-    pub fn vote_account(&self) -> Address {
+    pub(crate) fn vote_account(&self) -> Address {
         self.vote.pubkey()
     }
 
-    pub fn stake_account(&self) -> Address {
+    pub(crate) fn stake_account(&self) -> Address {
         self.stake.pubkey()
     }
 

@@ -1,7 +1,7 @@
 //! Which vote accounts vote, and how much stake can move without halting the chain.
 
 use super::delegations::STEP_MIN;
-use crate::genesis::{Founder, LAMPORTS_PER_SOL, outside_stake::has_supermajority};
+use crate::genesis::{Founder, outside_stake::has_supermajority};
 use anyhow::{bail, ensure};
 use serde::Deserialize;
 use serde_json::json;
@@ -9,6 +9,7 @@ use solana_address::Address;
 use solana_signer::Signer as _;
 use std::collections::BTreeMap;
 use sundog_net::client::{Client, RequestError};
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// Validators that do not vote may get up to one part for this many that do, which is a fifth of all stake.
 const VOTING_PARTS: u64 = 4;

@@ -2,10 +2,7 @@
 //! or take several epochs, and a Clock sysvar that lags or stands still.
 
 use super::slow_stake::SlowStake;
-use crate::{
-    Cluster,
-    genesis::{LAMPORTS_PER_SOL, outside_stake},
-};
+use crate::{Cluster, genesis::outside_stake};
 use solana_account::Account;
 use solana_sdk_ids::stake;
 use solana_stake_interface::state::Delegation;
@@ -14,9 +11,10 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_cheats::detached;
-use sundog_net::client::{Client, Commitment, VoteAccount, VoteAccounts};
+use sundog_net::client::{Client, VoteAccount, VoteAccounts};
 use sundog_platform::clock::unix_ms;
-use sundog_types::Pubkey;
+use sundog_rpc::Commitment;
+use sundog_types::{LAMPORTS_PER_SOL, Pubkey};
 
 const INTERVAL_MIN: Duration = Duration::from_secs(2);
 const INTERVAL_MAX: Duration = Duration::from_secs(10);
@@ -30,7 +28,7 @@ const LAG_SECONDS_MIN: u64 = 10;
 const DELINQUENT_SLOTS: u64 = 128;
 
 /// Polls a node, and reports each problem once.
-pub struct Advisories {
+pub(crate) struct Advisories {
     due: Instant,
     turn: usize,
     last_slot: Option<u64>,
@@ -41,7 +39,7 @@ pub struct Advisories {
 }
 
 impl Advisories {
-    pub fn new(clock_catches_up: bool) -> Self {
+    pub(crate) fn new(clock_catches_up: bool) -> Self {
         Self {
             due: Instant::now(),
             turn: 0,
@@ -54,7 +52,7 @@ impl Advisories {
     }
 
     /// New warnings, if a check is due.
-    pub fn check(&mut self, cluster: &Cluster) -> Vec<String> {
+    pub(crate) fn check(&mut self, cluster: &Cluster) -> Vec<String> {
         let started = Instant::now();
         if started < self.due {
             return Vec::new();

@@ -18,7 +18,7 @@ use sundog_runtime::{Bank, RootedAccounts, Rules, genesis::GenesisConfig};
 use sundog_storage::{files, snapshots};
 
 /// The name of the client in `cluster.json`.
-pub const CLIENT: &str = "agave";
+pub(crate) const CLIENT: &str = "agave";
 /// How much of a log's end is searched for bank hashes: some thousand slots.
 const LOG_BYTES: u64 = 1 << 20;
 /// Causes in Agave's log for which the user can do something.
@@ -99,7 +99,7 @@ pub struct AgavePorts {
 }
 
 /// Makes a ledger directory from which Agave starts at slot 0, unless there is one.
-pub fn make_ledger(genesis: &Path, ledger: &Path) -> anyhow::Result<()> {
+pub(crate) fn make_ledger(genesis: &Path, ledger: &Path) -> anyhow::Result<()> {
     let copy = ledger.join("genesis.bin");
     if copy.exists() {
         return Ok(());

@@ -11,7 +11,6 @@ use std::{
     time::Duration,
 };
 use sundog_net::client::Client;
-use sundog_platform::kernel::parent;
 use sundog_runtime::{Rules, genesis::MAX_GENESIS_BYTES};
 
 /// How long a node may take to answer.
@@ -21,7 +20,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const LOGGED: &str = "warn,solana_runtime::bank=info,solana_core::cluster_slots_service=error";
 
 /// The command line that starts an Agave node.
-pub fn command(registry: &Registry, node: usize, ports: &AgavePorts) -> anyhow::Result<Command> {
+pub(crate) fn command(registry: &Registry, node: usize, ports: &AgavePorts) -> anyhow::Result<Command> {
     let agave = registry.plan.agave.as_ref().context("no node runs Agave")?;
     let mut command = Command::new(&agave.program);
     let file = |name: &str| registry.layout.of_node(node, name);
@@ -54,12 +53,11 @@ pub fn command(registry: &Registry, node: usize, ports: &AgavePorts) -> anyhow::
     if std::env::var_os("RUST_LOG").is_none() {
         command.env("RUST_LOG", LOGGED);
     }
-    parent::end_with_parent(&mut command);
     Ok(command)
 }
 
 /// Records the addresses that an Agave node is given. It is asked for the others once it responds.
-pub fn list_addresses(registry: &mut Registry, node: usize, ports: &AgavePorts) {
+pub(crate) fn list_addresses(registry: &mut Registry, node: usize, ports: &AgavePorts) {
     let at = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     registry.senders[node] = (ports.others.0..=ports.others.1).chain([ports.gossip]).map(at).collect();
 
@@ -73,7 +71,7 @@ pub fn list_addresses(registry: &mut Registry, node: usize, ports: &AgavePorts) 
 
 /// Asks Agave nodes that answer by now where they listen, since they choose most ports themselves. Returns whether
 /// anything is new.
-pub fn learn_addresses(registry: &mut Registry) -> bool {
+pub(crate) fn learn_addresses(registry: &mut Registry) -> bool {
     let mut is_new = false;
     for node in &mut registry.cluster.nodes {
         if node.client.is_none() || node.pid.is_none() || !node.tpu.is_empty() {

@@ -7,6 +7,7 @@ use std::{
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
+use sundog_types::quote::quote;
 
 /// Sundog answers within milliseconds, but the file may be another program that never ends.
 const ANSWER_WAIT: Duration = Duration::from_secs(20);
@@ -75,6 +76,6 @@ fn ask(binary: &Path, words: &[&str]) -> anyhow::Result<Answer> {
     let mut bytes = Vec::new();
     output.rewind()?;
     output.take(ANSWER_BYTES_MAX).read_to_end(&mut bytes)?;
-    let first_line = String::from_utf8_lossy(&bytes).lines().next().unwrap_or_default().replace(char::is_control, " ");
+    let first_line = quote(String::from_utf8_lossy(&bytes).lines().next().unwrap_or_default());
     Ok(Answer { is_success: status.success(), first_line })
 }

@@ -7,8 +7,9 @@ use solana_clock::Clock;
 use solana_sdk_ids::sysvar;
 use std::time::{Duration, Instant};
 use sundog_cheats::clock::{LEDGER_CLOCK, Offset};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
 use sundog_platform::clock::unix_ms;
+use sundog_rpc::Commitment;
 
 /// The lag of a running chain's clock, apart from the age of its confirmed block.
 const NORMAL_LAG: Duration = Duration::from_secs(3);
@@ -17,18 +18,18 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 const TIMEOUT_SLOTS: u32 = 8;
 
 /// Waits for the clock of a chain that follows the wall clock.
-pub struct ClockWait {
+pub(crate) struct ClockWait {
     slot: Duration,
     since: Option<Instant>,
 }
 
 impl ClockWait {
-    pub const fn new(slot: Duration) -> Self {
+    pub(crate) const fn new(slot: Duration) -> Self {
         Self { slot, since: None }
     }
 
     /// Whether every node's confirmed clock is current, or the wait has timed out.
-    pub fn is_over(&mut self, clients: &[Client]) -> bool {
+    pub(crate) fn is_over(&mut self, clients: &[Client]) -> bool {
         let lags = clients.iter().map(|client| lag(client).unwrap_or(Duration::MAX));
         self.accepts(lags.max().unwrap_or_default(), Instant::now())
     }
@@ -45,7 +46,7 @@ fn lag(client: &Client) -> Option<Duration> {
 }
 
 /// A node's Clock sysvar, as it would be without time travel.
-pub fn ledger_clock(client: &Client, commitment: Commitment) -> Option<Clock> {
+pub(crate) fn ledger_clock(client: &Client, commitment: Commitment) -> Option<Clock> {
     let accounts = client.accounts(&[LEDGER_CLOCK, sysvar::clock::ID], commitment).ok()?;
     match accounts[0].as_ref().and_then(Offset::read) {
         Some(offset) => Some(offset.ledger),

@@ -36,7 +36,7 @@ fn flip(path: &Path, mut bytes: Vec<u8>) -> anyhow::Result<u64> {
 
 /// What it takes to damage each node's files, or to undo that.
 #[derive(Default)]
-pub struct Damage {
+pub(crate) struct Damage {
     /// The file in which `corrupt` has flipped a byte, and its hash since.
     corrupted: BTreeMap<usize, (PathBuf, u64)>,
     /// The tower file as it was at the node's last start.
@@ -45,13 +45,13 @@ pub struct Damage {
 
 impl Damage {
     /// Notes the tower that `lose N votes` returns to.
-    pub fn remember_tower(&mut self, registry: &Registry, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn remember_tower(&mut self, registry: &Registry, node: usize) -> anyhow::Result<()> {
         self.old_towers.insert(node, tower_file(registry, node)?.load().ok().flatten());
         Ok(())
     }
 
     /// Makes a byte of a node's ledger wrong, or right again. A ledger that was replaced meanwhile is left alone.
-    pub fn flip_byte(&mut self, registry: &Registry, node: usize, wrong: bool) -> anyhow::Result<()> {
+    pub(crate) fn flip_byte(&mut self, registry: &Registry, node: usize, wrong: bool) -> anyhow::Result<()> {
         if wrong {
             let journal = journal_paths(&registry.layout.of_node(node, "ledger"))?.into_iter().next();
             let journal =
@@ -66,7 +66,7 @@ impl Damage {
     }
 
     /// Moves a file of a node aside.
-    pub fn lose(&self, registry: &Registry, node: usize, what: File) -> anyhow::Result<String> {
+    pub(crate) fn lose(&self, registry: &Registry, node: usize, what: File) -> anyhow::Result<String> {
         let (ledger, tower) = (registry.layout.of_node(node, "ledger"), tower_file(registry, node)?);
         if what == File::Ledger {
             renew(&ledger, None)?;
@@ -85,7 +85,7 @@ fn tower_file(registry: &Registry, node: usize) -> anyhow::Result<TowerFile> {
 }
 
 /// The genesis that a node starts with: under the fault `foreign`, one that was made a second earlier.
-pub fn genesis_of(registry: &Registry, node: usize) -> anyhow::Result<PathBuf> {
+pub(crate) fn genesis_of(registry: &Registry, node: usize) -> anyhow::Result<PathBuf> {
     if !registry.cluster.network.has(node, Fault::Foreign) {
         return Ok(registry.layout.genesis());
     }

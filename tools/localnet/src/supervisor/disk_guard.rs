@@ -26,7 +26,7 @@ pub(crate) struct DiskGuard {
 
 impl DiskGuard {
     /// Returns a warning when space has become low, and an error when the localnet must stop.
-    pub fn poll(&mut self, layout: &Layout) -> Result<Option<String>, Problem> {
+    pub(crate) fn poll(&mut self, layout: &Layout) -> Result<Option<String>, Problem> {
         let Some((free_bytes, total_bytes)) = disk_space(&layout.dir) else { return Ok(None) };
         self.check(free_bytes, total_bytes).inspect_err(|_| drop(fs::File::create(layout.dir.join(STOPPED))))
     }

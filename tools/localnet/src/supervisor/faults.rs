@@ -12,7 +12,7 @@ const FOLLOW_WAIT: Duration = Duration::from_secs(10);
 /// How often a node is asked whether it has applied them.
 const ASK_EVERY: Duration = Duration::from_millis(10);
 
-pub struct Faults {
+pub(crate) struct Faults {
     /// Whether the nodes accept fault rules.
     is_enabled: bool,
     /// The number of the latest rules. A node reports it once they apply.
@@ -20,24 +20,28 @@ pub struct Faults {
 }
 
 impl Faults {
-    pub fn new(is_enabled: bool) -> Self {
+    pub(crate) fn new(is_enabled: bool) -> Self {
         Self { is_enabled, order: 0 }
     }
 
-    pub fn check_enabled(&self) -> anyhow::Result<()> {
+    pub(crate) fn check_enabled(&self) -> anyhow::Result<()> {
         let problem = Problem::new(Code::FaultsOff).text("fault injection is off on this localnet; start it with ");
         ensure!(self.is_enabled, problem.flag_as("--faults", "`sundog localnet --faults`").fixes_it());
         Ok(())
     }
 
     /// The rules that a node has to follow at this moment, as one line. `None` if it takes no rules.
-    pub fn rules(&self, registry: &Registry, node: usize) -> Option<String> {
+    pub(crate) fn rules(&self, registry: &Registry, node: usize) -> Option<String> {
         if !self.is_enabled || registry.is_agave(node) {
             return None;
         }
         let mut endpoints = Vec::new();
         for (listed, addresses) in registry.cluster.nodes.iter().zip(&registry.senders) {
-            endpoints.push(Endpoint { identity: listed.identity.clone(), addresses: addresses.clone() });
+            endpoints.push(Endpoint {
+                identity: listed.identity.clone(),
+                addresses: addresses.clone(),
+                region: listed.region,
+            });
         }
 
         let mut rules = registry.cluster.network.rules(node, self.order, &endpoints);
@@ -49,7 +53,7 @@ impl Faults {
     }
 
     /// Sends every node that is not paused its rules, and waits until they are applied.
-    pub fn spread(&mut self, registry: &mut Registry, processes: &mut Processes) -> anyhow::Result<()> {
+    pub(crate) fn spread(&mut self, registry: &mut Registry, processes: &mut Processes) -> anyhow::Result<()> {
         self.order += 1;
         let awake = Vec::from_iter(registry.nodes().filter(|node| !registry.is_paused(*node)));
         awake.iter().for_each(|node| self.send(registry, processes, *node));
@@ -57,14 +61,14 @@ impl Faults {
     }
 
     /// Lets a paused node continue under the rules that it has missed.
-    pub fn resume(&self, registry: &mut Registry, processes: &mut Processes, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn resume(&self, registry: &mut Registry, processes: &mut Processes, node: usize) -> anyhow::Result<()> {
         self.send(registry, processes, node);
         processes.set_paused(registry, node, false)?;
         self.wait_for(registry, processes, node)
     }
 
     /// Gives a node a diversion, and waits until it has it.
-    pub fn divert(
+    pub(crate) fn divert(
         &mut self,
         registry: &mut Registry,
         processes: &mut Processes,
@@ -113,7 +117,7 @@ impl Faults {
 }
 
 /// Refuses what only the sender can do, if that is an Agave node.
-pub fn check_link(registry: &Registry, order: &LinkOrder) -> anyhow::Result<()> {
+pub(crate) fn check_link(registry: &Registry, order: &LinkOrder) -> anyhow::Result<()> {
     for link in order.links(registry.count()).filter(|link| registry.is_agave(link.from)) {
         let (node, other) = (link.from, link.to);
         if registry.is_agave(other) {
@@ -137,7 +141,7 @@ pub fn check_link(registry: &Registry, order: &LinkOrder) -> anyhow::Result<()> 
 }
 
 /// Refuses a partition between two Agave nodes: the nodes themselves enforce it, and these cannot.
-pub fn check_partition(registry: &Registry, network: &Network) -> anyhow::Result<()> {
+pub(crate) fn check_partition(registry: &Registry, network: &Network) -> anyhow::Result<()> {
     let agave: Vec<usize> = registry.nodes().filter(|node| registry.is_agave(*node)).collect();
     match agave.windows(2).find(|pair| network.group_of(pair[0]) != network.group_of(pair[1])) {
         Some(pair) => bail!(

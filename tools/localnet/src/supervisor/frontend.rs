@@ -13,14 +13,14 @@ use crate::{
 use std::sync::{Arc, mpsc::Receiver};
 use sundog_terminal::{say, tell};
 
-pub struct Frontend {
+pub(crate) struct Frontend {
     pub terminal: Terminal,
     pub hub: Arc<Hub>,
 }
 
 impl Frontend {
     /// Prints what there is to say about the options. Also returns the commands that arrive from other terminals.
-    pub fn open(run: &RunSpec) -> anyhow::Result<(Self, Receiver<PendingRequest>)> {
+    pub(crate) fn open(run: &RunSpec) -> anyhow::Result<(Self, Receiver<PendingRequest>)> {
         let token = control::token();
         let hub = Hub::for_localnet(token.clone(), &run.layout, &run.called, run.has_faults)?;
         let requests = control::listen(&run.layout, token, run.fingerprints.clone())?;
@@ -36,7 +36,7 @@ impl Frontend {
     }
 
     /// Serves the dashboard until the process ends, and returns its URL.
-    pub fn serve_dashboard(&self, run: &RunSpec) -> anyhow::Result<String> {
+    pub(crate) fn serve_dashboard(&self, run: &RunSpec) -> anyhow::Result<String> {
         let listener = run.ports.dashboard()?;
         let url = format!("http://{}", reached(listener.local_addr()?));
         sundog_net::page::serve(listener, Arc::<Hub>::clone(&self.hub))?;
@@ -45,7 +45,7 @@ impl Frontend {
     }
 
     /// Says where the ledger is kept.
-    pub fn say_goodbye(&self, run: &RunSpec) {
+    pub(crate) fn say_goodbye(&self, run: &RunSpec) {
         match directory::ledger_notice(&run.layout) {
             Some(notice) if run.output == Output::LiveView => say(run.called.reworded(&notice)),
             Some(notice) => self.terminal.say(notice),

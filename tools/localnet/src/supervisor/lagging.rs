@@ -8,12 +8,13 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
+use sundog_telemetry::{Cause, State};
 use sundog_types::Slot;
-use sundog_watch::{Cause, State};
 
 /// How long a start or restore waits for these nodes. They are meant to be behind, so they must not make it fail.
-pub const READY_WAIT: Duration = Duration::from_secs(10);
+pub(crate) const READY_WAIT: Duration = Duration::from_secs(10);
 /// A node has caught up within this many slots of the cluster.
 const CAUGHT_UP_SLOTS: u64 = 8;
 /// How much later than its lag a node may reach a slot before it counts as stuck.
@@ -22,7 +23,7 @@ const ASK_EVERY: Duration = Duration::from_millis(200);
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// One node that serves stale reads.
-pub struct LaggingNode {
+pub(crate) struct LaggingNode {
     pub node: usize,
     pub slots: u8,
     delay: Duration,
@@ -31,12 +32,12 @@ pub struct LaggingNode {
 }
 
 impl LaggingNode {
-    pub fn new(node: usize, slots: u8, slot_time: Duration) -> Self {
+    pub(crate) fn new(node: usize, slots: u8, slot_time: Duration) -> Self {
         Self { node, slots, delay: slot_time * u32::from(slots), checked: None }
     }
 
     /// Adds this node to the `lags` that are in effect, or removes it, if a check is due.
-    pub fn update(&mut self, cluster: &Cluster, lags: &mut BTreeMap<usize, u8>) {
+    pub(crate) fn update(&mut self, cluster: &Cluster, lags: &mut BTreeMap<usize, u8>) {
         let (now, is_lagging) = (Instant::now(), lags.contains_key(&self.node));
         if !self.is_due(now, is_lagging) {
             return;
@@ -76,10 +77,10 @@ impl LaggingNode {
 }
 
 /// Removes the symptoms of an intended lag from a node's state, so that the diagnosis sees only real problems.
-pub fn excuse(state: &mut State) {
+pub(crate) fn excuse(state: &mut State) {
     state.trouble.take_if(|trouble| matches!(trouble.as_str(), "behind" | "catching up"));
-    if state.holds().all(|hold| hold.cause == Cause::Behind) {
-        state.why = None;
+    if state.holds.iter().all(|hold| hold.cause == Cause::Behind) {
+        state.holds.clear();
     }
 }
 

@@ -14,7 +14,7 @@ use crate::{
     ports::{Ports, Service, reached},
     spec::RunSpec,
 };
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use std::{
     collections::BTreeSet,
     fs::{self, File},
@@ -25,6 +25,7 @@ use std::{
 };
 use sundog_net::bound::Bound;
 use sundog_platform::{kernel::priority, systemd};
+use sundog_storage::files;
 use sundog_types::Hash;
 
 /// Bulk sync connections that a node accepts from the one address that all nodes share: as many as it accepts in total.
@@ -43,10 +44,12 @@ pub(super) const STRANDED: &str = "stranded";
 pub(super) const STILL_STRANDED: &str = "still-stranded";
 /// The file that tells a resumed node that the user had paused it.
 pub(super) const WAS_PAUSED: &str = "was-paused";
+/// Names the file of [`Layout::starting`](crate::Layout::starting). Unlike a flag, it does not upset an older build.
+pub const STARTING_VARIABLE: &str = "_SUNDOG_STARTING_FILE";
 
 /// What a node does after one particular start.
 #[derive(Clone, Copy)]
-pub enum Boot {
+pub(crate) enum Boot {
     Normal,
     VoteWithoutTower,
     /// It first replaces its ledger with a recent state.
@@ -55,7 +58,7 @@ pub enum Boot {
     AwaitSupermajority(u64, Hash),
 }
 
-pub struct Launcher {
+pub(crate) struct Launcher {
     /// The program's file, looked up at the start: once another build has replaced it, the system reports a path that
     /// does not exist.
     program: PathBuf,
@@ -66,6 +69,7 @@ pub struct Launcher {
     pub ports: Ports,
     ip: IpAddr,
     record_mib: Option<u32>,
+    shares_machine: Option<bool>,
     hides_forks: bool,
     signs_any_airdrop: bool,
     /// Where the nodes get the accounts of a fork, and the file that caches them.
@@ -81,7 +85,7 @@ pub struct Launcher {
 
 impl Launcher {
     /// Also starts serving the fork, if there is one.
-    pub fn new(run: &RunSpec, claim: &Claim<'_>, ports: Ports, fork: Option<Fork>) -> anyhow::Result<Self> {
+    pub(crate) fn new(run: &RunSpec, claim: &Claim<'_>, ports: Ports, fork: Option<Fork>) -> anyhow::Result<Self> {
         Ok(Self {
             program: std::env::current_exe().context("cannot locate this executable")?,
             own_version: None,
@@ -89,6 +93,7 @@ impl Launcher {
             ports,
             ip: run.ports.ip,
             record_mib: run.record_mib,
+            shares_machine: run.shares_machine,
             hides_forks: run.hides_forks,
             signs_any_airdrop: run.signs_any_airdrop,
             fork_cache: fork.as_ref().map(Fork::cache_path),
@@ -100,12 +105,12 @@ impl Launcher {
     }
 
     /// The `sundog` that nodes run unless they have another.
-    pub fn program(&self) -> &Path {
+    pub(crate) fn program(&self) -> &Path {
         &self.program
     }
 
     /// Starts a node, with these fault rules from its first packet on.
-    pub fn launch(
+    pub(crate) fn launch(
         &mut self,
         registry: &mut Registry,
         node: usize,
@@ -119,7 +124,7 @@ impl Launcher {
             agave_node::list_addresses(registry, node, &ports);
             let mut command = agave_node::command(registry, node, &ports)?;
             self.yield_if_many(&mut command, registry);
-            return Ok(NodeProcess::start(&mut command, &log, self.lock.try_clone()?)?.ended_by_signal()?);
+            return NodeProcess::start(&mut command, &log, self.lock.try_clone()?);
         }
 
         // Nodes that start beside it need this address before it has bound the others.
@@ -131,13 +136,33 @@ impl Launcher {
 
         let mut command = self.command(registry, node, boot)?;
         let setup = registry.setups.of(node);
-        registry.builds[node] = NodeBuild { version: self.version_of(&setup), setup };
-        self.report_overridden_variables(&command, &registry.builds[node].setup);
+        registry.cluster.builds[node] = NodeBuild { version: self.version_of(&setup), setup };
+        self.report_overridden_variables(&command, &registry.cluster.builds[node].setup);
         if let Some(rules) = rules {
             command.args(["--faults", "true", "--fault-rules", &rules]);
         }
         self.yield_if_many(&mut command, registry);
         NodeProcess::start(&mut command, &log, self.lock.try_clone()?)
+    }
+
+    /// Fails if a node could not be started now. A command asks this before it stops the node.
+    pub(crate) fn check(&mut self, registry: &Registry, node: usize) -> anyhow::Result<()> {
+        let setup = registry.setups.of(node);
+        let agave = registry.plan.agave.as_ref().filter(|_| registry.is_agave(node));
+        let (program, runs) = match agave {
+            // A bare name is looked up in `PATH`.
+            Some(agave) => (agave.program.clone(), binary::version(&agave.program).is_ok()),
+            None => (setup.binary.clone().unwrap_or_else(|| self.program.clone()), self.version_of(&setup).is_some()),
+        };
+        let remedy = if setup.binary.is_some() { ", or restart the node with another --binary" } else { "" };
+        ensure!(runs, "node-{node} needs {}, which is gone or does not run; put it back{remedy}", program.display());
+
+        let Registry { layout, .. } = registry;
+        for keypair in [roster::identity_file(layout, node), layout.faucet()] {
+            files::read_keypair(&keypair)?;
+        }
+        ensure!(layout.genesis().is_file(), "{} is gone; put it back", layout.genesis().display());
+        Ok(())
     }
 
     /// A new build may have replaced the program's file since the last start.
@@ -159,7 +184,7 @@ impl Launcher {
     }
 
     /// The command line of a node that has its ports. It names one entrypoint and no other peer.
-    pub fn command(&self, registry: &Registry, node: usize, boot: Boot) -> anyhow::Result<Command> {
+    pub(crate) fn command(&self, registry: &Registry, node: usize, boot: Boot) -> anyhow::Result<Command> {
         let Registry { layout, cluster, .. } = registry;
         let setup = registry.setups.of(node);
         let mut command = Command::new(setup.binary.as_ref().unwrap_or(&self.program));
@@ -171,10 +196,9 @@ impl Launcher {
         }
         // The URL has a token, so it stays off the command line.
         command.envs(self.fork_source.iter().map(|url| ("SUNDOG_FORK_SOURCE", url)));
+        command.env(STARTING_VARIABLE, layout.starting());
 
-        command
-            .args(["validator", "--stop-with-stdin", "--supervisor-rpc", "--log"])
-            .arg(layout.of_node(node, "validator.log"));
+        command.args(["validator", "--supervisor-rpc", "--log"]).arg(layout.of_node(node, "validator.log"));
         command.arg("--identity").arg(roster::identity_file(layout, node));
         command.arg("--ledger").arg(layout.of_node(node, "ledger"));
         command.arg("--genesis").arg(damage::genesis_of(registry, node)?).arg("--faucet").arg(layout.faucet());
@@ -197,7 +221,13 @@ impl Launcher {
             command.arg(flag).arg(self.ports.port(node, service).to_string());
         }
 
-        for flag in self.default_flags(registry) {
+        let mut flags = self.default_flags(registry);
+        flags.extend(self.ports.grpc_ip(node).map(|ip| format!("--grpc-bind-address={ip}")));
+        // Another build may purge by age unless it is told otherwise.
+        if setup.binary.is_some() && registry.cluster.chain.history.slots.is_none() {
+            flags.push(format!("--ledger-slots={}", u32::MAX));
+        }
+        for flag in flags {
             let name = flag.trim_start_matches('-').split('=').next().unwrap_or_default();
             // An older build has no use for a flag that it does not know.
             let is_known = setup.binary.as_ref().map_or(Ok(true), |file| binary::takes(file, &flag))?;
@@ -232,10 +262,8 @@ impl Launcher {
         flags.extend(chain_flags(registry));
         flags.extend(self.record_mib.map(|mib| format!("--record-mib={mib}")));
 
-        // The user's variable reaches the nodes by itself.
-        if std::env::var_os(variable_of("shared-machine")).is_none() {
-            flags.push(format!("--shared-machine={}", !registry.plan.features.is_like_mainnet()));
-        }
+        let shares_machine = self.shares_machine.unwrap_or(!registry.plan.features.is_like_mainnet());
+        flags.push(format!("--shared-machine={shares_machine}"));
         flags.extend(self.hides_forks.then(|| "--hide-forks".to_owned()));
         flags.extend(self.signs_any_airdrop.then(|| "--sign-any-airdrop".to_owned()));
         flags
@@ -256,12 +284,12 @@ impl Launcher {
 }
 
 /// The flags that every node gets from the plan.
-fn chain_flags(Registry { layout, plan, overview, .. }: &Registry) -> Vec<String> {
+fn chain_flags(Registry { layout, plan, cluster, .. }: &Registry) -> Vec<String> {
     let mut flags = Vec::from_iter(plan.hard_forks.iter().map(|slot| format!("--hard-fork={slot}")));
     flags.extend(plan.fanout.map(|fanout| format!("--turbine-fanout={fanout}")));
-    flags.extend(overview.history.slots.map(|slots| format!("--ledger-slots={slots}")));
-    flags.extend(overview.history.shreds.map(|shreds| format!("--limit-ledger-size={shreds}")));
-    flags.extend(overview.history.mib.map(|mib| format!("--ledger-mib={mib}")));
+    flags.extend(cluster.chain.history.slots.map(|slots| format!("--ledger-slots={slots}")));
+    flags.extend(cluster.chain.history.shreds.map(|shreds| format!("--limit-ledger-size={shreds}")));
+    flags.extend(cluster.chain.history.mib.map(|mib| format!("--ledger-mib={mib}")));
 
     // A node without a ledger replays from genesis, which gives it all blocks, unless that is slow or the first blocks may
     // be gone everywhere. An older release may also have made a hard fork, whose block newer rules must not execute.
@@ -274,7 +302,7 @@ fn chain_flags(Registry { layout, plan, overview, .. }: &Registry) -> Vec<String
 }
 
 /// The addresses of a node as this machine reaches them, once it has bound them all.
-pub fn bound_addresses(registry: &Registry, node: usize) -> Option<Bound> {
+pub(crate) fn bound_addresses(registry: &Registry, node: usize) -> Option<Bound> {
     let text = fs::read_to_string(registry.layout.of_node(node, BOUND)).ok()?;
     serde_json::from_str(&text.replace("\"0.0.0.0:", "\"127.0.0.1:").replace("\"[::]:", "\"[::1]:")).ok()
 }

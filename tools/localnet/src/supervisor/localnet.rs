@@ -13,10 +13,10 @@ use super::{
 use crate::{
     Ledgers, console::orders::OrderTimers, directory::saves, events::Problem, spec::RunSpec, staking::Registration,
 };
-use anyhow::{bail, ensure};
+use anyhow::{Context as _, bail, ensure};
 use solana_keypair::Keypair;
 use std::time::{Duration, Instant};
-use sundog_faults::Fault;
+use sundog_faults::{Fault, Region};
 use sundog_net::admin::SetIdentity;
 use sundog_storage::{files, store::FjallStore};
 
@@ -26,7 +26,7 @@ const BIND_WAIT: Duration = Duration::from_secs(300);
 const RELAUNCHES_MAX: usize = 16;
 
 /// The localnet that this process runs.
-pub struct Localnet {
+pub(crate) struct Localnet {
     pub registry: Registry,
     pub launcher: Launcher,
     pub processes: Processes,
@@ -38,7 +38,7 @@ pub struct Localnet {
 
 impl Localnet {
     /// No node is running yet.
-    pub fn new(run: &RunSpec, registry: Registry, launcher: Launcher, interrupt: &Interrupt) -> Self {
+    pub(crate) fn new(run: &RunSpec, registry: Registry, launcher: Launcher, interrupt: &Interrupt) -> Self {
         Self {
             timers: OrderTimers::new(registry.plan.slot_ms),
             registry,
@@ -51,7 +51,7 @@ impl Localnet {
     }
 
     /// Repairs what the last run left unfinished. Identities come first, because they decide whose towers are reconciled.
-    pub fn recover(&mut self, ledgers: &dyn Ledgers, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
+    pub(crate) fn recover(&mut self, ledgers: &dyn Ledgers, notify: &dyn Fn(&str)) -> anyhow::Result<()> {
         identities::recover(&mut self.registry, notify)?;
         power_cut::recover(&self.registry, ledgers, notify)
     }
@@ -65,7 +65,7 @@ impl Localnet {
     }
 
     /// Starts nodes side by side, and waits until Sundog's have bound their ports.
-    pub fn start(&mut self, nodes: impl IntoIterator<Item = usize>, boot: Boot) -> anyhow::Result<()> {
+    pub(crate) fn start(&mut self, nodes: impl IntoIterator<Item = usize>, boot: Boot) -> anyhow::Result<()> {
         let mut nodes = Vec::from_iter(nodes);
         // No node may start while only some ledgers are restored.
         saves::Store::new(&self.registry.layout).finish_restore()?;
@@ -89,7 +89,7 @@ impl Localnet {
     }
 
     fn lost_port(&self, node: usize) -> bool {
-        self.registry.failed.contains(&node) && self.registry.layout.of_node(node, PORT_TAKEN).exists()
+        self.registry.cluster.failed.contains(&node) && self.registry.layout.of_node(node, PORT_TAKEN).exists()
     }
 
     fn launch_all(&mut self, nodes: &[usize], boot: Boot) -> anyhow::Result<()> {
@@ -133,9 +133,18 @@ impl Localnet {
         }
     }
 
+    /// Fails if any of these nodes could not be started again.
+    pub(super) fn check_startable(&mut self, nodes: impl IntoIterator<Item = usize>) -> anyhow::Result<()> {
+        for node in nodes {
+            self.launcher.check(&self.registry, node).context("nothing was changed")?;
+        }
+        Ok(())
+    }
+
     /// Starts a node, after stopping it if it runs.
-    pub fn restart(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
+    pub(crate) fn restart(&mut self, node: usize, boot: Boot) -> anyhow::Result<()> {
         if self.registry.is_running(node) {
+            self.check_startable([node])?;
             self.processes.stop(&mut self.registry, node)?;
         }
         self.start([node], boot)?;
@@ -147,7 +156,8 @@ impl Localnet {
     }
 
     /// Starts a new node, with a stake in SOL or without, and returns its number.
-    pub fn add(&mut self, stake: Option<u64>) -> anyhow::Result<usize> {
+    pub(crate) fn add(&mut self, stake: Option<u64>, region: Option<Region>) -> anyhow::Result<usize> {
+        self.registry.place_next(region)?;
         let Registry { layout, cluster, .. } = &self.registry;
         let node = self.registry.count();
         Registration::prepare(layout, cluster, stake)?;
@@ -159,17 +169,21 @@ impl Localnet {
     }
 
     /// Sends every node its fault rules, and waits until they apply.
-    pub fn spread_rules(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn spread_rules(&mut self) -> anyhow::Result<()> {
         self.faults.spread(&mut self.registry, &mut self.processes)
     }
 
-    /// Tells all nodes the addresses of those that have just started, if there are faults that depend on them.
-    pub fn spread_addresses(&mut self) -> anyhow::Result<()> {
-        if self.registry.cluster.network.is_whole() { Ok(()) } else { self.spread_rules() }
+    /// Tells all nodes the addresses of those that have just started, if faults or regions depend on them.
+    pub(crate) fn spread_addresses(&mut self) -> anyhow::Result<()> {
+        if self.registry.cluster.network.is_whole() && self.registry.plan.regions.is_empty() {
+            Ok(())
+        } else {
+            self.spread_rules()
+        }
     }
 
     /// Stops all nodes, and leaves no fault or unflushed write in the directory.
-    pub fn close(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn close(&mut self) -> anyhow::Result<()> {
         self.processes.stop_all(&mut self.registry);
         for node in self.registry.nodes() {
             // A ledger that cannot be restored is refused at the next start, with the remedy.

@@ -11,7 +11,7 @@ use std::{
 const POLL_EVERY: Duration = Duration::from_millis(100);
 
 /// Follows a log across restarts and rotations. The file is its only buffer, so a slow reader holds up no node.
-pub struct LogStream {
+pub(crate) struct LogStream {
     path: PathBuf,
     /// `None` until the log exists.
     file: Option<File>,
@@ -19,7 +19,7 @@ pub struct LogStream {
 
 impl LogStream {
     /// Skips the lines of earlier runs.
-    pub fn at_end_of(path: PathBuf) -> io::Result<Self> {
+    pub(crate) fn at_end_of(path: PathBuf) -> io::Result<Self> {
         let mut file = File::open(&path).ok();
         if let Some(file) = &mut file {
             file.seek(SeekFrom::End(0))?;
@@ -28,7 +28,7 @@ impl LogStream {
     }
 
     /// Copies until the process ends, or standard error is closed.
-    pub fn start(mut self) -> io::Result<()> {
+    pub(crate) fn start(mut self) -> io::Result<()> {
         let follow = move || {
             while self.copy_new(&mut io::stderr()).is_ok() {
                 std::thread::sleep(POLL_EVERY);

@@ -11,7 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_platform::kernel::{
-    parent::Watchdog,
+    parent::{self, Watchdog},
     process::{self, Signal},
 };
 
@@ -28,8 +28,6 @@ pub struct NodeProcess {
     log: PathBuf,
     /// Where in its log the current run begins.
     log_from: u64,
-    /// Whether it ends by a signal, and not with its input.
-    by_signal: bool,
     _watchdog: Option<Watchdog>,
 }
 
@@ -39,17 +37,16 @@ impl NodeProcess {
         // A terminal sends Ctrl-C to a whole process group. The nodes are in groups of their own, so that their
         // localnet ends them in order, and a node that ended without being asked to is known to have failed.
         std::os::unix::process::CommandExt::process_group(command, 0);
+        // A fixture that kills the localnet deletes its directory next, and a clean shutdown would write to it. So a node
+        // must not take the end of its input as an order to stop: the kernel closes that pipe before it sends the signal.
+        parent::end_with_parent(command);
         let file = File::options().create(true).append(true).open(log).context("cannot open the log")?;
         let log_from = file.metadata().map_or(0, |meta| meta.len());
         // A node prints nothing, so its standard output can be used just to hold the share.
         let child = command.stdin(Stdio::piped()).stdout(share).stderr(file).spawn();
         let child = child.with_context(|| format!("{} cannot be started", command.get_program().display()))?;
-        Ok(Self { child, log: log.into(), log_from, by_signal: false, _watchdog: None })
-    }
-
-    /// The same process, which is sent a signal when it has to end.
-    pub fn ended_by_signal(self) -> std::io::Result<Self> {
-        Ok(Self { by_signal: true, _watchdog: Watchdog::guard(&self.child)?, ..self })
+        let _watchdog = Watchdog::guard(&child)?;
+        Ok(Self { child, log: log.into(), log_from, _watchdog })
     }
 
     pub fn pid(&self) -> u32 {
@@ -71,18 +68,18 @@ impl NodeProcess {
     }
 
     /// Whether it has ended because somebody signaled it. A node exits with 0 after SIGTERM, SIGINT or SIGHUP.
-    pub fn was_signaled(&mut self) -> bool {
+    pub(crate) fn was_signaled(&mut self) -> bool {
         let Ok(Some(status)) = self.child.try_wait() else { return false };
         status.success() || status.signal().is_some_and(|number| ENDING_SIGNALS.contains(&number))
     }
 
     /// Asks it to end cleanly.
-    pub fn ask_to_end(&mut self) {
-        if self.by_signal {
+    pub(crate) fn ask_to_end(&mut self) {
+        // The id of a process that has been waited for may belong to another one.
+        if matches!(self.child.try_wait(), Ok(None)) {
             // If it has just ended, that is noticed elsewhere.
             let _ = signal(self.pid(), Signal::TERM);
         }
-        drop(self.child.stdin.take());
     }
 
     /// Ends it at once, as a power cut does.

@@ -12,7 +12,7 @@ use sundog_faults::{Act, Fault, FaultCommand, File, Network, NodeFault, Order};
 
 impl Localnet {
     /// Carries out an order, and returns what was done.
-    pub fn obey(&mut self, order: &Order, ledgers: &dyn Ledgers) -> anyhow::Result<String> {
+    pub(crate) fn obey(&mut self, order: &Order, ledgers: &dyn Ledgers) -> anyhow::Result<String> {
         let verb = &order.verb;
         self.can_do(verb)?;
         self.timers.check(order)?;
@@ -22,8 +22,8 @@ impl Localnet {
                 self.set_fault(verb)?
             }
             FaultCommand::Act(node, act) => self.act(*node, *act)?,
-            FaultCommand::Add => {
-                let node = self.add(None)?;
+            FaultCommand::Add(region) => {
+                let node = self.add(None, *region)?;
                 format!(
                     "node-{node} was added as an unstaked node; its RPC is {}",
                     self.registry.cluster.nodes[node].rpc
@@ -33,14 +33,14 @@ impl Localnet {
         };
         self.timers.set(&mut self.registry.cluster, order)?;
 
-        if *verb == FaultCommand::Heal && self.registry.gateway.is_some() {
+        if *verb == FaultCommand::Heal && self.registry.cluster.gateway.is_some() {
             return Ok(format!("{done}; the gateway's profile still applies"));
         }
         Ok(orders::with_ending(done, order))
     }
 
     /// Carries out `restart` with another build or other settings.
-    pub fn restart_with(
+    pub(crate) fn restart_with(
         &mut self,
         node: usize,
         vote_without_tower: bool,
@@ -134,7 +134,7 @@ impl Localnet {
         self.registry.cluster.network = new;
         for node in freed {
             // One that still runs may be ending at this moment.
-            if self.registry.failed.contains(&node) || self.registry.is_running(node) {
+            if self.registry.cluster.failed.contains(&node) || self.registry.is_running(node) {
                 self.restart(node, Boot::Normal)?;
             }
         }
@@ -142,7 +142,7 @@ impl Localnet {
     }
 
     /// Ends what a verb has begun, as far as it still lasts.
-    pub fn undo(&mut self, verb: &FaultCommand) -> anyhow::Result<String> {
+    pub(crate) fn undo(&mut self, verb: &FaultCommand) -> anyhow::Result<String> {
         if let FaultCommand::Act(node, act) = *verb {
             self.registry.check_exists(node)?;
             let lasts = if act == Act::Pause { self.registry.is_paused(node) } else { !self.registry.is_running(node) };
@@ -156,7 +156,7 @@ impl Localnet {
     }
 
     /// Undoes the verbs whose time is over.
-    pub fn end_what_is_due(&mut self) -> Vec<anyhow::Result<String>> {
+    pub(crate) fn end_what_is_due(&mut self) -> Vec<anyhow::Result<String>> {
         self.timers.take_due(&mut self.registry.cluster).iter().map(|verb| self.undo(verb)).collect()
     }
 }

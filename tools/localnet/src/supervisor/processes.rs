@@ -15,7 +15,7 @@ use sundog_platform::kernel::process::Signal;
 
 /// Each change is also recorded in the [`Registry`]. Every collection has at most one entry for a node.
 #[derive(Default)]
-pub struct Processes {
+pub(crate) struct Processes {
     running: BTreeMap<usize, NodeProcess>,
     /// The failures that were not reported yet.
     news: BTreeMap<usize, String>,
@@ -25,37 +25,37 @@ pub struct Processes {
 
 impl Processes {
     /// Takes over a process that was just started.
-    pub fn insert(&mut self, registry: &mut Registry, node: usize, process: NodeProcess) {
+    pub(crate) fn insert(&mut self, registry: &mut Registry, node: usize, process: NodeProcess) {
         registry.cluster.nodes[node].pid = Some(process.pid());
         registry.cluster.nodes[node].ended = None;
-        registry.failed.remove(&node);
+        registry.cluster.failed.remove(&node);
         self.news.remove(&node);
         self.signaled.remove(&node);
         assert!(self.running.insert(node, process).is_none(), "node-{node} has two processes");
     }
 
     /// The nodes that should respond: those that run and are neither paused nor kept behind, and those that failed.
-    pub fn awaited(&self, registry: &Registry) -> Vec<usize> {
+    pub(crate) fn awaited(&self, registry: &Registry) -> Vec<usize> {
         let keeps_up = |node| registry.cluster.awake(node).is_some() && registry.profile_lag(node).is_none();
-        registry.nodes().filter(|node| registry.failed.contains(node) || keeps_up(*node)).collect()
+        registry.nodes().filter(|node| registry.cluster.failed.contains(node) || keeps_up(*node)).collect()
     }
 
     /// Writes a line to a node's standard input, if it is running.
-    pub fn tell(&mut self, node: usize, line: &str) {
+    pub(crate) fn tell(&mut self, node: usize, line: &str) {
         if let Some(process) = self.running.get_mut(&node) {
             process.tell(&format!("{line}\n"));
         }
     }
 
     /// Fails if a node has exited without being asked to.
-    pub fn check(&mut self, registry: &mut Registry, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn check(&mut self, registry: &mut Registry, node: usize) -> anyhow::Result<()> {
         let Some(why) = self.running.get_mut(&node).map(NodeProcess::ended).transpose()?.flatten() else {
             return Ok(());
         };
         if self.running.remove(&node).is_some_and(|mut process| process.was_signaled()) {
             self.signaled.insert(node);
         }
-        registry.failed.insert(node);
+        registry.cluster.failed.insert(node);
         registry.mark_ended(node, &why);
 
         let log = registry.layout.of_node(node, "validator.log");
@@ -65,12 +65,12 @@ impl Processes {
     }
 
     /// Whether the last check found that a signal from outside has ended this node.
-    pub fn was_signaled(&self, node: usize) -> bool {
+    pub(crate) fn was_signaled(&self, node: usize) -> bool {
         self.signaled.contains(&node)
     }
 
     /// Checks all nodes, and returns the failures since the last call.
-    pub fn take_news(&mut self, registry: &mut Registry) -> Vec<String> {
+    pub(crate) fn take_news(&mut self, registry: &mut Registry) -> Vec<String> {
         for node in registry.nodes() {
             // The error is among the news.
             let _ = self.check(registry, node);
@@ -79,7 +79,7 @@ impl Processes {
     }
 
     /// Suspends a running node, or lets it continue.
-    pub fn set_paused(&self, registry: &mut Registry, node: usize, is_paused: bool) -> anyhow::Result<()> {
+    pub(crate) fn set_paused(&self, registry: &mut Registry, node: usize, is_paused: bool) -> anyhow::Result<()> {
         let process = self.running.get(&node).with_context(|| node_down(node))?;
         if registry.is_paused(node) != is_paused {
             if !is_paused {
@@ -94,21 +94,21 @@ impl Processes {
     }
 
     /// Ends a node at once.
-    pub fn kill(&mut self, registry: &mut Registry, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn kill(&mut self, registry: &mut Registry, node: usize) -> anyhow::Result<()> {
         let mut process = self.take(registry, node, "killed on request")?;
         process.kill()?;
         Ok(process.wait(Instant::now())?)
     }
 
     /// Ends a node cleanly.
-    pub fn stop(&mut self, registry: &mut Registry, node: usize) -> anyhow::Result<()> {
+    pub(crate) fn stop(&mut self, registry: &mut Registry, node: usize) -> anyhow::Result<()> {
         let mut process = self.take(registry, node, "stopped on request")?;
         process.ask_to_end();
         Ok(process.wait(Instant::now())?)
     }
 
     /// Ends all nodes cleanly, at the same time.
-    pub fn stop_all(&mut self, registry: &mut Registry) {
+    pub(crate) fn stop_all(&mut self, registry: &mut Registry) {
         let mut processes =
             Vec::from_iter(registry.nodes().flat_map(|node| self.take(registry, node, "stopped on request")));
         processes.iter_mut().for_each(NodeProcess::ask_to_end);

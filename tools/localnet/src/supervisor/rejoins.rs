@@ -23,7 +23,7 @@ pub(super) struct Rejoins {
 
 impl Rejoins {
     /// Restarts a stranded node if one is due, and returns what to tell the user.
-    pub fn poll(&mut self, localnet: &mut Localnet) -> Option<String> {
+    pub(crate) fn poll(&mut self, localnet: &mut Localnet) -> Option<String> {
         let is_due = |node: &usize| self.retries.get(node).is_none_or(|(due, _)| Instant::now() >= *due);
         let node = localnet.registry.nodes().filter(is_due).find(|node| is_stranded(&localnet.registry, *node))?;
         let recent = self.retries.get(&node).filter(|(due, _)| due.elapsed() < PAUSE_MAX);

@@ -17,8 +17,9 @@ use crate::{
 };
 use anyhow::ensure;
 use std::time::{Duration, Instant};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
 use sundog_platform::kernel::process::{self, Signal};
+use sundog_rpc::Commitment;
 
 /// How long a restored cluster may take to confirm a new block, and how often it is asked.
 const READY_TIMEOUT: Duration = Duration::from_secs(40);
@@ -56,6 +57,7 @@ pub(super) fn save(Localnet { registry, interrupt, .. }: &Localnet, name: &str) 
 
 /// Rolls all nodes back to a save.
 pub(super) fn restore(localnet: &mut Localnet, name: &str) -> anyhow::Result<String> {
+    localnet.check_startable(localnet.registry.nodes())?;
     let Localnet { registry, processes, interrupt, .. } = localnet;
     registry.needs_own_nodes("its ledger cannot be restored")?;
     let fault_point = &stop_on(interrupt.clone());

@@ -1,15 +1,28 @@
 //! The supervisor's loop: it carries out commands, checks on the nodes, and reports.
 
 use super::{
-    advisories::Advisories, agave_node, disk_guard::DiskGuard, frontend::Frontend, hard_fork, interrupt::Interrupt,
-    launcher::Boot, localnet::Localnet, log_stream::LogStream, rejoins::Rejoins, reload::Reloads, rollback, setups,
-    terminal::Terminal, ticker::Ticker, watch::Watch,
+    advisories::Advisories,
+    agave_node,
+    disk_guard::DiskGuard,
+    frontend::Frontend,
+    hard_fork,
+    interrupt::Interrupt,
+    launcher::Boot,
+    localnet::Localnet,
+    log_stream::LogStream,
+    opening::Opening,
+    rejoins::Rejoins,
+    reload::{FirstLoad, Reloads},
+    rollback, setups,
+    terminal::Terminal,
+    ticker::Ticker,
+    watch::Watch,
 };
 use crate::{
     Cluster, Ledgers,
     collecting::{self, Collecting},
     console::{
-        control::{self, PendingRequest, Request, SetupRequest},
+        control::{self, PendingRequest, Request},
         faucet,
         hub::Hub,
     },
@@ -38,7 +51,7 @@ use sundog_terminal::{live, tell};
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Everything that a localnet takes orders from and reports to while it runs.
-pub struct Session<'a> {
+pub(crate) struct Session<'a> {
     run: &'a RunSpec,
     localnet: &'a mut Localnet,
     requests: Receiver<PendingRequest>,
@@ -48,6 +61,8 @@ pub struct Session<'a> {
     terminal: &'a Terminal,
     hub: &'a Arc<Hub>,
     watch: Watch,
+    /// Present while apps must wait.
+    opening: Option<Opening>,
     /// Prints the lines that other validators' start scripts wait for.
     ticker: Option<Ticker>,
     /// Whether `cluster.json` is out of date.
@@ -65,7 +80,7 @@ pub struct Session<'a> {
 
 impl<'a> Session<'a> {
     /// Opens the supervisor's own ports: the dashboard, the faucet and the gateway.
-    pub fn new(
+    pub(crate) fn new(
         run: &'a RunSpec,
         frontend: &'a Frontend,
         requests: Receiver<PendingRequest>,
@@ -81,7 +96,7 @@ impl<'a> Session<'a> {
             faucet::serve(listener, files::read_keypair(&run.layout.faucet())?, lamports_max)?;
         }
 
-        let overview = &localnet.registry.overview;
+        let overview = &localnet.registry.cluster.chain;
         if !overview.has("instant") {
             frontend.hub.watch_saturation(overview.slot_ms);
         }
@@ -94,6 +109,7 @@ impl<'a> Session<'a> {
             terminal: &frontend.terminal,
             hub: &frontend.hub,
             watch: Watch::of(&run.layout, run.started)?.for_supervisor(),
+            opening: Some(Opening::begin(&localnet.registry)?),
             ticker: Ticker::of(run.persona).filter(|_| run.output == Output::Lines),
             unwritten: false,
             owes_ready: run.output != Output::Background,
@@ -109,7 +125,7 @@ impl<'a> Session<'a> {
     }
 
     /// Starts the nodes, and returns when the localnet must stop.
-    pub fn run(mut self) -> anyhow::Result<()> {
+    pub(crate) fn run(mut self) -> anyhow::Result<()> {
         if self.run.output == Output::LiveView { self.supervise_in_view() } else { self.supervise() }
     }
 
@@ -120,7 +136,7 @@ impl<'a> Session<'a> {
         let interrupt = self.localnet.interrupt.clone();
         let over = Interrupt::default();
         let links = || match Cluster::read(&layout.cluster()) {
-            Ok(cluster) => Urls::read(layout, &cluster).for_live_view(),
+            Ok(cluster) => Urls::new(&cluster).for_live_view(),
             Err(_) => Vec::new(),
         };
         let show = || match live::show_with_links(source, "stop", &|| over.is_asked(), &links) {
@@ -141,7 +157,9 @@ impl<'a> Session<'a> {
         });
 
         // The events have gone with the view.
-        for node in self.localnet.registry.failed.iter().map(|node| &self.localnet.registry.cluster.nodes[*node]) {
+        for node in
+            self.localnet.registry.cluster.failed.iter().map(|node| &self.localnet.registry.cluster.nodes[*node])
+        {
             tell(format_args!("{} exited unexpectedly: {}", node.name, node.ended.as_deref().unwrap_or_default()));
         }
         ran
@@ -160,8 +178,9 @@ impl<'a> Session<'a> {
         // Node 0 may respond, and a script may search by its port, before the other nodes are up.
         self.localnet.launcher.ports.hand_over();
         self.localnet.start(self.localnet.registry.nodes(), Boot::Normal)?;
+        self.localnet.spread_addresses()?;
         self.localnet.registry.write_cluster()?;
-        NodeBuild::differences(&self.localnet.registry.builds).iter().for_each(|line| self.terminal.warn(line));
+        NodeBuild::differences(&self.localnet.registry.cluster.builds).iter().for_each(|line| self.terminal.warn(line));
         self.terminal.waits_for("waiting for the first confirmed block");
 
         while !self.localnet.interrupt.is_asked() {
@@ -179,7 +198,7 @@ impl<'a> Session<'a> {
                     self.traces = None;
                     let closed = self.localnet.close();
                     directory::forget(&self.run.layout);
-                    asked.answer(closed.as_ref().map(|()| "the localnet is down"));
+                    asked.answer(closed.as_ref().map(|()| "the localnet is down"), None);
                     return closed;
                 }
                 Ok(asked) => self.serve(asked),
@@ -216,7 +235,7 @@ impl<'a> Session<'a> {
     fn report(&mut self) -> anyhow::Result<()> {
         let Localnet { registry, processes, launcher, .. } = self.localnet;
         launcher.warnings.drain(..).for_each(|warning| self.terminal.warn(&events::warning(&warning)));
-        self.hub.show(&registry.cluster, registry.gateway.as_ref())?;
+        self.hub.show(&registry.cluster)?;
         self.unwritten |= self.watch.ready && agave_node::learn_addresses(registry);
         self.watch.look(&registry.cluster, &processes.awaited(registry), self.terminal);
         if self.watch.confirmed {
@@ -235,15 +254,12 @@ impl<'a> Session<'a> {
             conditions.poll(self.localnet, self.terminal)?;
             self.unwritten |= conditions.keep_lags(self.localnet, self.terminal);
         }
-        match (&self.reloads, &self.run.watched) {
-            (Some(reloads), _) => reloads.report(self.terminal),
-            (None, Some(builds)) if self.watch.ready => self.reloads = Some(Reloads::start(builds, &self.run.layout)?),
-            (None, _) => {}
-        }
+        let is_ready = self.follow_builds()? && self.watch.ready;
+        self.opening.take_if(|opening| is_ready || opening.is_futile(&self.localnet.registry));
         if let Some(ticker) = self.ticker.as_mut().filter(|_| self.watch.ready) {
             ticker.poll(&self.localnet.registry, self.run.started, self.terminal);
         }
-        if self.watch.ready && std::mem::take(&mut self.owes_ready) {
+        if is_ready && std::mem::take(&mut self.owes_ready) {
             Event::Ready.emit();
             if let Err(error) = systemd::notify(Notification::Ready) {
                 self.terminal.warn(&format!("cannot notify systemd ({error}); check {}", systemd::SOCKET_VARIABLE));
@@ -252,18 +268,24 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
+    /// Runs `--watch`, and returns whether the chain has the builds that existed when it began.
+    fn follow_builds(&mut self) -> anyhow::Result<bool> {
+        let Some(builds) = &self.run.watched else { return Ok(true) };
+        if self.reloads.is_none() && self.watch.ready {
+            self.reloads = Some(Reloads::start(builds, &self.run.layout)?);
+        }
+
+        let first_load = self.reloads.as_mut().and_then(|reloads| reloads.report(self.terminal));
+        if first_load == Some(FirstLoad::Refused) && self.opening.is_some() && self.run.output == Output::Background {
+            bail!("a watched program was not loaded; fix or delete its build, and start again");
+        }
+        Ok(first_load.is_some())
+    }
+
     fn serve(&mut self, asked: PendingRequest) {
         let localnet = &mut *self.localnet;
         let mut restart = None;
         let done = asked.request.order().and_then(|order| match (order, &asked.request) {
-            _ if let Some(setup) = &asked.setup => match setup {
-                SetupRequest::AddWith { sol, change } => {
-                    setups::add(localnet, *sol, change).map(|node| node.to_string())
-                }
-                SetupRequest::RestartWith { node, vote_without_tower, change } => {
-                    localnet.restart_with(*node, *vote_without_tower, change)
-                }
-            },
             (_, Request::HardFork { slot }) => {
                 Ok(restart.insert(hard_fork::restart(localnet, self.ledgers, *slot)?).to_string())
             }
@@ -272,7 +294,12 @@ impl<'a> Session<'a> {
             (None, Request::Divert { node, diversion }) => {
                 localnet.faults.divert(&mut localnet.registry, &mut localnet.processes, *node, *diversion)
             }
-            (None, Request::AddStaked { sol }) => localnet.add(Some(*sol)).map(|node| node.to_string()),
+            (None, Request::AddWith { sol, region, change }) => {
+                setups::add(localnet, *sol, *region, change).map(|node| node.to_string())
+            }
+            (None, Request::RestartWith { node, vote_without_tower, change }) => {
+                localnet.restart_with(*node, *vote_without_tower, change)
+            }
             (None, Request::SetIdentity { node, request }) => localnet.set_identity(*node, request),
             (None, _) => Ok("the localnet runs".to_owned()),
             (Some(order), Request::Undo { .. }) => localnet.undo(&order.verb),
@@ -287,7 +314,7 @@ impl<'a> Session<'a> {
             self.reloads = None;
             self.terminal.say(message);
         }
-        asked.answer_with(done.as_deref(), restart);
+        asked.answer(done.as_deref(), restart);
     }
 
     fn follow_stakes(&mut self) {
@@ -326,7 +353,7 @@ impl<'a> Session<'a> {
         }
 
         news.iter().for_each(|line| self.terminal.warn(line));
-        if registry.failed.len() == registry.count() && registry.cluster.network.faults.is_empty() {
+        if registry.cluster.failed.len() == registry.count() && registry.cluster.network.faults.is_empty() {
             bail!("all nodes exited unexpectedly; fix the causes, then run `sundog localnet` again");
         }
         if !registry.nodes().any(|node| registry.is_running(node)) {
@@ -343,7 +370,7 @@ impl<'a> Session<'a> {
         if !self.watch.ready {
             bail!("the localnet was not ready in time; increase --seconds, or see `sundog localnet logs 0`");
         }
-        match self.localnet.registry.failed.first() {
+        match self.localnet.registry.cluster.failed.first() {
             None => Ok(()),
             Some(node) => bail!("node-{node} exited unexpectedly; see `sundog localnet logs {node}`"),
         }

@@ -4,6 +4,7 @@ use super::{binary, launcher::Boot, localnet::Localnet, registry::Registry};
 use crate::directory::setups::{self, BINARY_VARIABLE, NodeSetup, SetupChange};
 use anyhow::{Context as _, bail, ensure};
 use std::path::Path;
+use sundog_faults::Region;
 
 /// Checks the remembered setups before a start, and gives every node `binary` if there is one.
 pub(super) fn prepare(localnet: &mut Localnet, binary: Option<&Path>) -> anyhow::Result<()> {
@@ -33,7 +34,8 @@ fn give_binary(registry: &mut Registry, node: usize, binary: &Path) -> anyhow::R
     // A new chain has this build's empty ledgers, which an older build may not read. It creates its own.
     let ledger = registry.layout.of_node(node, "ledger");
     if registry.plan.untried && ledger.is_dir() {
-        std::fs::remove_dir_all(&ledger).with_context(|| format!("{} cannot be removed", ledger.display()))?;
+        sundog_storage::ledger_files::ownership::erase(&ledger)
+            .with_context(|| format!("{} cannot be removed", ledger.display()))?;
     }
     registry.write_setup(node, NodeSetup { binary: Some(binary.to_owned()), ..registry.setups.of(node) })
 }
@@ -58,17 +60,22 @@ pub(super) fn restart(
         return Err(error.context(format!("node-{node} {state}, because it did not start with the new ones")));
     }
 
-    let build = localnet.registry.builds[node].name().unwrap_or_else(|| "this build".to_owned());
+    let build = localnet.registry.cluster.builds[node].name().unwrap_or_else(|| "this build".to_owned());
     Ok(format!("node-{node} has started with {build}, and will catch up"))
 }
 
 /// Adds a node with a setup of its own, and returns its number.
-pub(super) fn add(localnet: &mut Localnet, stake: Option<u64>, change: &SetupChange) -> anyhow::Result<usize> {
+pub(super) fn add(
+    localnet: &mut Localnet,
+    stake: Option<u64>,
+    region: Option<Region>,
+    change: &SetupChange,
+) -> anyhow::Result<usize> {
     let node = localnet.registry.count();
     let (old, new) = (localnet.registry.setups.of(node), checked(localnet, node, change)?);
 
     localnet.registry.write_setup(node, new)?;
-    let added = localnet.add(stake);
+    let added = localnet.add(stake, region);
     if added.is_err() {
         // Otherwise the next resume would fail on it, or the next node would inherit it.
         localnet.registry.write_setup(node, old)?;

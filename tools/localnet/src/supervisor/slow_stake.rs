@@ -1,9 +1,9 @@
 //! Says when a localnet's total stake is too small for a delegation to warm up or cool down in one epoch.
 
-use crate::genesis::LAMPORTS_PER_SOL;
 use solana_stake_interface::state::Delegation;
 use std::collections::BTreeMap;
 use sundog_net::client::VoteAccounts;
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// The share of the active stake that can warm up in an epoch. As much can cool down.
 const RATE_PERCENT: u64 = 9;
@@ -12,13 +12,13 @@ const EPOCHS_BACK: u64 = 2;
 
 /// Reports a slow warm-up and a slow cool-down, each once.
 #[derive(Default)]
-pub struct SlowStake {
+pub(crate) struct SlowStake {
     is_reported: [bool; 2],
 }
 
 impl SlowStake {
     /// New notices, given the response of `getVoteAccounts` in an epoch.
-    pub fn notices(&mut self, delegations: &[Delegation], votes: &VoteAccounts, epoch: u64) -> Vec<String> {
+    pub(crate) fn notices(&mut self, delegations: &[Delegation], votes: &VoteAccounts, epoch: u64) -> Vec<String> {
         let voters =
             BTreeMap::from_iter(votes.all().map(|account| (account.vote_pubkey.as_str(), account.activated_stake)));
         let with_voter = voters.values().copied().fold(0, u64::saturating_add);

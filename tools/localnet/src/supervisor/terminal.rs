@@ -55,7 +55,7 @@ impl Terminal {
     }
 
     /// Whether anybody reads lines about what is routine.
-    pub const fn is_read(&self) -> bool {
+    pub(crate) const fn is_read(&self) -> bool {
         !self.silent
     }
 

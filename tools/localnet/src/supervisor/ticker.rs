@@ -11,7 +11,7 @@ use sundog_net::client::Client;
 /// The supervisor takes no commands while it waits for a node.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-pub struct Ticker {
+pub(crate) struct Ticker {
     persona: Persona,
     is_done: bool,
     /// What was printed about node 0.
@@ -21,19 +21,19 @@ pub struct Ticker {
 
 impl Ticker {
     /// `None` under Sundog's own name.
-    pub fn of(persona: Persona) -> Option<Self> {
+    pub(crate) fn of(persona: Persona) -> Option<Self> {
         (persona != Persona::Sundog).then_some(Self { persona, is_done: false, overview: None, polled: None })
     }
 
     /// Prints the lines that come before the nodes start.
-    pub fn open(&self, registry: &Registry, terminal: &Terminal) {
+    pub(crate) fn open(&self, registry: &Registry, terminal: &Terminal) {
         if self.persona == Persona::TestValidator {
             agave_lines::opening(registry.layout.dir.display()).iter().for_each(|line| terminal.say(line));
         }
     }
 
     /// Prints what is due. While node 0 is silent it prints nothing, because a script takes these lines for a sign of life.
-    pub fn poll(&mut self, registry: &Registry, started: Instant, terminal: &Terminal) {
+    pub(crate) fn poll(&mut self, registry: &Registry, started: Instant, terminal: &Terminal) {
         let Some(node) = registry.cluster.awake(0) else { return };
         if self.is_done || self.polled.is_some_and(|polled| polled.elapsed() < STATUS_EVERY) {
             return;
@@ -47,7 +47,7 @@ impl Ticker {
         }
         if self.overview.is_none() {
             let Ok(overview) = Overview::ask(&client) else { return };
-            let (rpc, websocket) = match &registry.gateway {
+            let (rpc, websocket) = match &registry.cluster.gateway {
                 Some(gateway) => (&gateway.rpc, &gateway.websocket),
                 None => (&node.rpc, &node.websocket),
             };

@@ -4,14 +4,14 @@ use super::{clock_wait::ClockWait, lagging, launcher::STILL_STRANDED, terminal::
 use crate::{
     Cluster, ClusterNode, Layout,
     directory::{
-        gateway::{self, GatewayInfo},
-        overview::Overview,
+        gateway,
         urls::{self, Urls},
     },
 };
 use solana_signer::Signer as _;
 use std::time::{Duration, Instant};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_runtime::genesis::ChainSettings;
 use sundog_storage::files;
 use sundog_types::ConsensusKind;
@@ -37,6 +37,8 @@ pub struct Watch {
     first_slot: u64,
     protocol: ConsensusKind,
     reads_latest: bool,
+    /// Whether every node must know the others' addresses before the cluster counts as ready.
+    awaits_gossip: bool,
     /// `None` under Solana's drift rule, which may take hours to catch up.
     clock: Option<ClockWait>,
     asked: Option<Instant>,
@@ -68,7 +70,7 @@ impl Watch {
 
     /// The same for the process that started the nodes.
     pub(super) fn for_supervisor(self) -> Self {
-        Self { url_of: ClusterNode::supervisor_rpc, ..self }
+        Self { url_of: ClusterNode::supervisor_rpc, awaits_gossip: true, ..self }
     }
 
     /// A watch that has seen nothing yet.
@@ -81,6 +83,7 @@ impl Watch {
             first_slot,
             protocol: ConsensusKind::Tower,
             reads_latest: false,
+            awaits_gossip: false,
             clock,
             asked,
             confirmed: false,
@@ -98,18 +101,17 @@ impl Watch {
     }
 
     /// Tells it that the cluster restarts from an older block, so that later slots come again.
-    pub fn went_back(&mut self) {
+    pub(crate) fn went_back(&mut self) {
         self.printed = Printed::default();
     }
 
     /// Asks the nodes that run, and says and returns whether all of them are ready.
     pub fn sees_ready(&mut self, cluster: &Cluster, terminal: &Terminal) -> bool {
         // A node that lags on purpose may never report itself healthy.
-        let lags = GatewayInfo::read(&self.layout).unwrap_or_default().lags;
         let awaited =
-            (0..cluster.nodes.len()).filter(|node| cluster.awake(*node).is_some() && !lags.contains_key(node));
+            (0..cluster.nodes.len()).filter(|node| cluster.awake(*node).is_some() && !cluster.lags_on_purpose(*node));
         self.look(cluster, &awaited.collect::<Vec<_>>(), terminal);
-        self.ready
+        self.ready && !self.layout.starting().exists()
     }
 
     /// Asks the nodes that should answer, and prints what is new.
@@ -137,6 +139,7 @@ impl Watch {
             self.ready = self.confirmed
                 && !clients.is_empty()
                 && clients.iter().all(|client| client.is_ready(&self.faucet))
+                && !(self.awaits_gossip && lacks_addresses(cluster, &clients))
                 && self.clock.as_mut().is_none_or(|clock| clock.is_over(&clients));
             if self.ready {
                 self.print_banner(cluster, seconds, terminal);
@@ -154,11 +157,10 @@ impl Watch {
     }
 
     fn print_banner(&self, cluster: &Cluster, seconds: f64, terminal: &Terminal) {
-        let gateway = GatewayInfo::read(&self.layout);
         for node in &cluster.nodes {
             let (name, stake, identity, rpc) = (&node.name, node.stake, &node.identity, &node.rpc);
             // An app that copied a node's own URL would bypass the gateway.
-            match (terminal.is_read(), &gateway) {
+            match (terminal.is_read(), &cluster.gateway) {
                 (true, None) => terminal.say(format_args!("{name}  stake {stake:>5}  {identity}  rpc {rpc}")),
                 (true, Some(_)) => terminal.say(format_args!("{name}  stake {stake:>5}  {identity}")),
                 (false, None) => terminal.say(format_args!("{name}  rpc {rpc}")),
@@ -172,14 +174,14 @@ impl Watch {
         terminal.say(format_args!("localnet ready after {seconds:.1} s, running {}", self.protocol));
         // The live view shows these all the time.
         if terminal.is_read() {
-            for line in Urls::new(cluster, gateway.as_ref()).lines(&urls::dashboard(&self.layout, cluster)) {
+            for line in Urls::new(cluster).lines(&urls::dashboard(&self.layout, cluster)) {
                 terminal.say(line);
             }
         }
-        for line in Overview::read(&self.layout).iter().flat_map(Overview::lines) {
+        for line in cluster.chain.lines().into_iter().chain(cluster.geography()) {
             terminal.say(line);
         }
-        if let Some(gateway) = gateway {
+        if let Some(gateway) = &cluster.gateway {
             terminal.say(gateway.summary());
         }
         if self.protocol.has_lockouts() {
@@ -206,6 +208,16 @@ impl Watch {
         }
         self.printed = Printed(Some(slot));
     }
+}
+
+/// Whether any of these nodes cannot tell a TPU client where a running leader is. A fault may cause that on purpose.
+fn lacks_addresses(cluster: &Cluster, clients: &[Client]) -> bool {
+    let leaders = Vec::from_iter(cluster.nodes.iter().filter(|node| node.stake > 0 && node.pid.is_some()));
+    let knows_all = |client: &Client| {
+        let known = client.cluster_nodes().unwrap_or_default();
+        leaders.iter().all(|leader| known.iter().any(|node| node.pubkey == leader.identity && node.tpu_quic.is_some()))
+    };
+    cluster.network.is_whole() && !clients.iter().all(knows_all)
 }
 
 /// The newest slot for which a line was printed.

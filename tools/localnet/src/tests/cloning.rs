@@ -35,15 +35,18 @@ impl Progress for Recorder {
 impl Recorder {
     fn clone_from_url(&self, url: &str, flags: &str) -> Result<Brought, String> {
         let line: Vec<&str> = ["--url", url].into_iter().chain(flags.split(' ')).collect();
-        parsed(&line)?.accounts.read_and_clone(&Default::default(), self).map_err(|error| format!("{error:#}"))
+        parsed(&line)?
+            .accounts
+            .read_and_clone(&Default::default(), None, None, self)
+            .map_err(|error| format!("{error:#}"))
     }
 }
 
 /// A status with optional header lines, and a body.
-pub type Response = (&'static str, Value);
+pub(crate) type Response = (&'static str, Value);
 
 /// Serves `respond(head, call)`, and returns the server's host and port.
-pub fn provider(mut respond: impl FnMut(&str, &Value) -> Response + Send + 'static) -> String {
+pub(crate) fn provider(mut respond: impl FnMut(&str, &Value) -> Response + Send + 'static) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let host = listener.local_addr().expect("bound").to_string();
     std::thread::spawn(move || {
@@ -61,7 +64,7 @@ pub fn provider(mut respond: impl FnMut(&str, &Value) -> Response + Send + 'stat
     host
 }
 
-pub fn lookup(accounts: &BTreeMap<Address, Account>, call: &Value) -> Response {
+pub(crate) fn lookup(accounts: &BTreeMap<Address, Account>, call: &Value) -> Response {
     let find = |name: &Value| accounts.get(&name.as_str()?.parse::<Address>().ok()?).map(encoded);
     let found: Vec<_> = call["params"][0].as_array().expect("addresses").iter().map(find).collect();
     ("200 OK", json!({"result": {"value": found}}))

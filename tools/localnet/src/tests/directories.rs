@@ -4,7 +4,6 @@ use super::*;
 use crate::{
     Layout,
     genesis::{
-        LAMPORTS_PER_SOL,
         accounts::{Brought, table},
         outside_stake,
         plan::{Plan, make_genesis, tests::plan},
@@ -19,6 +18,7 @@ use solana_stake_interface::{
 use std::{cell::RefCell, fs, path::PathBuf};
 use sundog_runtime::genesis::{ChainSettings, GenesisConfig, MAX_GENESIS_BYTES};
 use sundog_storage::files;
+use sundog_types::LAMPORTS_PER_SOL;
 
 struct Project {
     directory: tempfile::TempDir,
@@ -176,13 +176,17 @@ fn the_keypair_files_follow_a_reset_and_never_replace_foreign_files() -> anyhow:
 }
 
 #[test]
-fn an_agave_ledger_is_replaced_only_by_a_reset() -> anyhow::Result<()> {
-    let project = Project::with_fixtures(&[]);
+fn an_agave_ledger_is_replaced_only_by_a_reset_of_the_test_validator() -> anyhow::Result<()> {
+    let mut project = Project::with_fixtures(&[]);
     fs::create_dir(project.file("rocksdb"))?;
     fs::write(project.file("genesis.bin"), "Agave's")?;
     fs::write(project.file("validator-keypair.json"), "Agave's")?;
-    assert!(project.start(&[]).is_err_and(|why| why.to_string().contains("contains an Agave ledger")));
-    assert_eq!(fs::read_to_string(project.file("genesis.bin"))?, "Agave's");
+    for flags in [&[][..], &["--reset"]] {
+        assert!(project.start(flags).is_err_and(|why| why.to_string().contains("contains an Agave ledger")));
+        assert_eq!(fs::read_to_string(project.file("genesis.bin"))?, "Agave's");
+    }
+
+    project.as_test_validator = true;
     project.start(&["--reset"])?;
     assert_eq!(project.key("validator-keypair.json"), project.key("node-0/identity.json"));
     project.start(&[]).map(drop)

@@ -12,14 +12,13 @@ use std::{
     path::PathBuf,
     sync::{Arc, Mutex},
 };
-use sundog_platform::lock;
 use sundog_runtime::rules::gate_address;
 use sundog_runtime::{
     Rules,
     genesis::GenesisConfig,
     rules::{Support, activation},
 };
-use sundog_types::sbpf;
+use sundog_types::{lock, sbpf};
 
 /// A gate that a new chain lacks by default, and one that it has.
 const COMING: &str = "enable_sha512_syscall";

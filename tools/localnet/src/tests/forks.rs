@@ -14,10 +14,10 @@ use std::{
     collections::BTreeMap,
     sync::{Arc, Mutex},
 };
-use sundog_net::fork::{Rule, Upstream as _};
-use sundog_platform::lock;
-use sundog_rpc::fork_source::{Scan, Selection};
+use sundog_net::fork::{Fetched, Lookup, Rule, Upstream as _};
+use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::GenesisConfig;
+use sundog_types::lock;
 
 const SLOT: u64 = 400_000_000;
 const PROGRAM: Address = address(200);
@@ -123,7 +123,25 @@ impl Rig {
 }
 
 fn lamports(source: &Source, number: u8) -> Option<u64> {
-    source.accounts(&[address(number)]).expect("a response").remove(0).account.map(|account| account.lamports)
+    fetched(source.accounts(&[address(number)])).account.map(|account| account.lamports)
+}
+
+/// The only entry of a response.
+#[track_caller]
+fn fetched(response: Result<Vec<Lookup>, String>) -> Fetched {
+    match response.expect("a response").remove(0) {
+        Lookup::Fetched(fetched) => fetched,
+        Lookup::NotFetched(reason) => panic!("not fetched: {reason}"),
+    }
+}
+
+/// Why an account was not fetched.
+#[track_caller]
+fn not_fetched(source: &Source, number: u8) -> String {
+    match source.accounts(&[address(number)]).expect("a response").remove(0) {
+        Lookup::Fetched(fetched) => panic!("it was fetched: {fetched:?}"),
+        Lookup::NotFetched(reason) => reason,
+    }
 }
 
 fn whole_program() -> Scan {
@@ -134,12 +152,12 @@ fn whole_program() -> Scan {
 fn a_run_fetches_once_and_again_after_a_reset_of_the_account_its_program_or_the_chain() {
     let rig = Rig::new();
     let source = rig.start();
-    assert_eq!(source.accounts(&[address(1)]).expect("an account")[0].slot, SLOT);
+    assert_eq!(fetched(source.accounts(&[address(1)])).slot, SLOT);
     assert_eq!(lamports(&source, 2), None);
     rig.set(1, 11);
     rig.set(2, 20);
     assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(10), None]);
-    assert_eq!(source.latest(&[address(1)]).expect("an account")[0].account.as_ref().map(|it| it.lamports), Some(11));
+    assert_eq!(fetched(source.latest(&[address(1)])).account.map(|it| it.lamports), Some(11));
 
     source.apply(Rule::Forget(Selection::new(address(1), false))).expect("applied");
     assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(11), None]);
@@ -155,7 +173,7 @@ fn a_run_fetches_once_and_again_after_a_reset_of_the_account_its_program_or_the_
 }
 
 #[test]
-fn a_pinned_cache_keeps_its_data_and_slot_and_serves_offline_with_new_addresses_absent() {
+fn a_pinned_cache_keeps_its_data_and_slot_and_serves_only_what_it_has_offline() {
     let rig = Rig::new();
     let (source, _) = rig.start_pinned(&rig.host).expect("a fork");
     lock(&rig.cluster).slot += 5;
@@ -172,11 +190,29 @@ fn a_pinned_cache_keeps_its_data_and_slot_and_serves_offline_with_new_addresses_
     for host in [&rig.host, UNREACHABLE, &hangs_up] {
         let (source, start) = rig.start_pinned(host).expect("a fork");
         assert_eq!((start.first_slot(), start.slots_per_epoch()), (Some(SLOT + 5), Some(432_000)));
-        assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(10), None]);
+        assert_eq!(lamports(&source, 1), Some(10));
         assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
         assert_eq!(rig.notices.take().concat().contains("running offline"), host != rig.host);
+        if host != rig.host {
+            assert!(not_fetched(&source, 2).contains("unreachable"));
+            let other = Scan::ProgramAccounts { program: address(7), filters: Vec::new() };
+            assert!(source.scan(&other).is_err_and(|why| why.contains("unreachable")));
+        }
     }
     assert_eq!(lock(&rig.cluster).scans, 1);
+}
+
+#[test]
+fn a_cache_that_is_named_as_the_source_has_every_account_that_exists() {
+    let rig = Rig::new();
+    assert!(rig.start_pinned("cache").is_err_and(|why| why.contains("--fork-cache")));
+    assert_eq!(lamports(&rig.start_pinned(&rig.host).expect("a fork").0, 1), Some(10));
+    rig.set(2, 20);
+
+    let (source, start) = rig.start_pinned("cache").expect("a fork");
+    assert_eq!(start.first_slot(), Some(SLOT));
+    assert_eq!([1, 2].map(|number| lamports(&source, number)), [Some(10), None]);
+    assert_eq!(source.scan(&whole_program()), Ok(Vec::new()));
 }
 
 #[test]
@@ -185,7 +221,7 @@ fn an_unreachable_source_without_a_cache_fails_calls_instead_of_hiding_its_accou
     for _ in 0..2 {
         let (source, start) = rig.start_pinned(UNREACHABLE).expect("a fork");
         assert_eq!(start.first_slot(), None);
-        assert!(source.accounts(&[address(1)]).is_err_and(|why| why.contains("check --fork")));
+        assert!(not_fetched(&source, 1).contains("check --fork"));
         assert!(rig.notices.take().concat().contains("starts at slot 0"));
     }
 }
@@ -210,7 +246,7 @@ fn offline_accounts_are_absent_until_they_are_reset_and_their_number_is_limited(
     for selection in [Selection::new(address(1), false), Selection::new(PROGRAM, true)] {
         source.apply(Rule::Offline(selection)).expect("room");
         assert_eq!(lamports(&source, 1), None);
-        assert_eq!(source.latest(&[address(1)]).expect("a response")[0].account, None);
+        assert_eq!(fetched(source.latest(&[address(1)])).account, None);
         assert_eq!(source.scan(&whole_program()).map(|found| found.is_empty()), Ok(selection.includes_owned));
         source.apply(Rule::Forget(selection)).expect("applied");
         assert_eq!(lamports(&source, 1), Some(10));
@@ -235,8 +271,7 @@ fn a_providers_batch_limit_is_learned_once_from_its_error() {
 }
 
 #[test]
-fn a_scan_brings_its_accounts_along_and_one_that_the_provider_refuses_is_local() {
-    sundog_terminal::mute();
+fn a_scan_brings_its_accounts_along_and_a_refusal_is_fine_only_for_a_local_program() {
     let rig = Rig::new();
     let source = rig.start();
     assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
@@ -256,9 +291,9 @@ fn a_scan_brings_its_accounts_along_and_one_that_the_provider_refuses_is_local()
 }
 
 #[test]
-fn a_refused_scan_is_never_cached_and_other_errors_fail_the_call() {
-    sundog_terminal::mute();
+fn a_refused_or_failed_scan_is_an_error_and_is_never_cached() {
     let rig = Rig::new();
+    rig.set(200, 1);
     let (source, _) = rig.start_pinned(&rig.host).expect("a fork");
     for refusal in [
         error("200 OK", -32_602, "filter by mint or owner"),
@@ -267,7 +302,7 @@ fn a_refused_scan_is_never_cached_and_other_errors_fail_the_call() {
         error("500 Error", -32_603, "use getProgramAccountsV2"),
     ] {
         rig.script("getProgramAccounts", refusal);
-        assert_eq!(source.scan(&whole_program()), Ok(Vec::new()));
+        assert!(source.scan(&whole_program()).is_err_and(|why| why.contains("refuses this getProgramAccounts")));
     }
     for (failure, remedy) in
         [(error("401 No", -32_600, "who?"), "API key"), (error("200 OK", -32_603, "oops"), "limits")]
@@ -276,7 +311,7 @@ fn a_refused_scan_is_never_cached_and_other_errors_fail_the_call() {
         assert!(source.scan(&whole_program()).is_err_and(|why| why.contains(remedy)), "{remedy}");
     }
     lock(&rig.cluster).scripted.clear();
-    assert_eq!(source.scan(&whole_program()), Ok(vec![address(1)]));
+    assert_eq!(source.scan(&whole_program()), Ok(vec![address(1), PROGRAM]));
 }
 
 #[test]

@@ -21,12 +21,12 @@ use solana_account_decoder::{UiAccountEncoding, encode_ui_account};
 use solana_address::Address;
 use std::path::Path;
 
-pub fn in_directory(directory: &Path, line: &[&str]) -> Result<StartArgs, String> {
+pub(crate) fn in_directory(directory: &Path, line: &[&str]) -> Result<StartArgs, String> {
     Ok(StartArgs { dir: Some(directory.to_owned()), ..parsed(line)? })
 }
 
 /// Takes a start as far as a prepared directory.
-pub fn prepare(args: StartArgs, notify: &dyn Fn(&str)) -> anyhow::Result<(Plan, RunSpec)> {
+pub(crate) fn prepare(args: StartArgs, notify: &dyn Fn(&str)) -> anyhow::Result<(Plan, RunSpec)> {
     let LocalnetSpec { chain, run, .. } = LocalnetSpec::resolve(args, &Environment::default(), &Interrupt::default())?;
     run.notices.iter().for_each(|line| notify(line));
     let plan = directory::prepare(&Claim::take(&run.layout, &Interrupt::default())?, chain, notify)?;
@@ -34,7 +34,7 @@ pub fn prepare(args: StartArgs, notify: &dyn Fn(&str)) -> anyhow::Result<(Plan, 
 }
 
 /// Writes the files of a localnet that serves RPC on port 21300.
-pub fn pretend_running(run: &RunSpec) {
+pub(crate) fn pretend_running(run: &RunSpec) {
     control::listen(&run.layout, control::token(), run.fingerprints.clone()).expect("a port");
     let node = ClusterNode { rpc: "http://127.0.0.1:21300".to_owned(), ..ClusterNode::default() };
     let cluster = Cluster { nodes: vec![node], ..Cluster::default() };

@@ -48,6 +48,7 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::RpcPort => ["$PORT", "", "--rpc-port $PORT"],
         Flag::WebsocketPort => ["$PORT", "", "--websocket-port $PORT"],
         Flag::TpuQuicPort => ["$PORT", "", "--tpu-quic-port $PORT"],
+        Flag::GeyserPluginConfig => ["$DIR/geyser", "", "--grpc-port $PORT"],
         Flag::GossipPort => ["$PORT", "", "--gossip-port $PORT"],
         Flag::DynamicPortRange => ["$PORT-$END", "", "-port $PORT"],
         Flag::FaucetPort => ["$PORT", "", "FaucetPort: $PORT"],
@@ -55,6 +56,7 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::DashboardBindAddress => ["0.0.0.0", "", "dashboard 0.0.0.0:"],
         Flag::BindAddress => ["0.0.0.0", "", "--bind-address 0.0.0.0"],
         Flag::Record => ["9", "", "--record-mib=9"],
+        Flag::SharedMachine => ["false", "", "--shared-machine=false"],
         Flag::Watch => ["$DIR/built", "--cheatcodes", "deploy_dir: $DIR/built"],
 
         Flag::Fork => ["$SOURCE", "--cheatcodes", "SUNDOG_FORK_SOURCE="],
@@ -62,6 +64,7 @@ fn example(flag: Flag) -> [&'static str; 3] {
         Flag::Conditions => ["outage", "", "mode: conditions"],
         Flag::Faults => ["", "", "mode: faults"],
         Flag::Fanout => ["2", "", "--turbine-fanout=2"],
+        Flag::Regions => ["tokyo,London", "", "region: Some(London)"],
         Flag::LimitLedgerSize => ["500000000", "", "false --limit-ledger-size=500000000 --fetch"],
         Flag::LimitBlockstoreSize => ["800", "", "--limit-ledger-size=400"],
         Flag::LedgerSlots => ["900000", "", "--ledger-slots=900000"],
@@ -126,7 +129,6 @@ fn example(flag: Flag) -> [&'static str; 3] {
         | Flag::FaucetPerRequestSolCap
         | Flag::FaucetPerTimeSolCap
         | Flag::FaucetTimeSliceSecs
-        | Flag::GeyserPluginConfig
         | Flag::BlockSubscription
         | Flag::VoteSubscription
         | Flag::MaxActiveSubscriptions
@@ -180,6 +182,8 @@ impl Rig {
         });
 
         let ports = PortClaim::take(u16::from_le_bytes([key.as_array()[0], key.as_array()[1]])).unwrap();
+        fs::write(file("geyser"), json!({"grpc": {"address": format!("0.0.0.0:{}", ports.port(0))}}).to_string())
+            .unwrap();
         let gate = |name| sundog_runtime::rules::gate_address(name, Rules::default()).unwrap().to_string();
         let placeholders = vec![
             ("$DIR", directory.path().display().to_string()),
@@ -236,7 +240,7 @@ impl Rig {
         for (address, account) in std::mem::take(&mut genesis.accounts) {
             shown += &format!("{address}={} ", account.lamports);
         }
-        shown += &format!("{:?}", (genesis, registry.settings, &registry.cluster, registry.overview.lines()));
+        shown += &format!("{:?}", (genesis, registry.settings, &registry.cluster, registry.cluster.chain.lines()));
         shown += &format!("{:?}", (launcher.command(&registry, 0, Boot::Normal)?, &launcher.fork_cache));
         shown += &format!("dashboard {} waits {waits:?}", run.ports.dashboard()?.local_addr()?);
         shown += &format!("streams {}", run.streams_log);

@@ -8,6 +8,7 @@ use crate::{
     links::{Links, Packet, Traffic},
 };
 use rand::distributions::{Distribution as _, WeightedIndex};
+use std::ops::Range;
 use sundog_types::{Slot, shred::variant::CODE_SHRED_SIZE};
 use trees::{Tree, Trees};
 
@@ -40,6 +41,8 @@ struct FecSet {
     slot: Slot,
     index: u32,
     leader: usize,
+    /// The leader of the next window, which gets a copy of every shred, unless it is the same.
+    next_leader: Option<usize>,
     /// By shred.
     trees: Vec<Tree>,
     /// By node: a bitmap of the shreds that it has.
@@ -87,8 +90,9 @@ impl Turbine {
         }
     }
 
-    /// Has a leader send a block's FEC sets at an even pace, the last one at `ends`.
-    pub(crate) fn produce(&mut self, slot: Slot, leader: usize, now: Ms, ends: Ms) {
+    /// Has a leader send a block's FEC sets at an even pace, the last one at the end of `time`.
+    pub(crate) fn produce(&mut self, slot: Slot, leader: usize, next_leader: Option<usize>, time: Range<Ms>) {
+        let Range { start: now, end: ends } = time;
         let count = self.plan.sets();
         for index in 0..count {
             let id = self.sets.len() as u32;
@@ -98,6 +102,7 @@ impl Turbine {
                 slot,
                 index,
                 leader,
+                next_leader: next_leader.filter(|next| *next != leader),
                 trees: Vec::new(),
                 held: vec![0; self.nodes],
                 relays: vec![0; self.nodes],
@@ -161,8 +166,10 @@ impl Turbine {
     fn broadcast(&mut self, set: &mut FecSet, links: &mut Links) {
         for shred in 0..self.plan.erasure.total() {
             let tree = self.trees.draw(set.leader, &self.trees.shred_id(set.slot, set.index, shred));
-            if let Some(at) = links.send(set.leader, tree.root(), SHRED) {
-                self.calendar.push(at, (set.id, Event::Shred { node: tree.root() as u16, shred }));
+            for node in set.next_leader.filter(|next| *next != tree.root()).into_iter().chain([tree.root()]) {
+                if let Some(at) = links.send(set.leader, node, SHRED) {
+                    self.calendar.push(at, (set.id, Event::Shred { node: node as u16, shred }));
+                }
             }
             for relay in tree.relays() {
                 set.relays[relay] |= 1 << shred;

@@ -95,7 +95,7 @@ pub(crate) struct Attachment {
 
 impl Attachment {
     /// Unpacks them in a temporary directory whose `bin` comes first in the app's `PATH`.
-    pub fn unpack(directory: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn unpack(directory: &Path) -> anyhow::Result<Self> {
         let attachment = Self { directory: directory.to_owned(), is_enabled: true };
         for (path, text) in FILES.iter().chain(&ENTRY_POINT) {
             attachment.write(path, text)?;
@@ -141,7 +141,7 @@ impl Attachment {
     }
 
     /// The variables that load them, on top of the user's own values.
-    pub fn environment(&self, is_quick: bool) -> Vec<(&'static str, String)> {
+    pub(crate) fn environment(&self, is_quick: bool) -> Vec<(&'static str, String)> {
         let joined = |name: &'static str, separator: &str, ours: String| match std::env::var(name) {
             Ok(theirs) if !theirs.is_empty() => (name, format!("{ours}{separator}{theirs}")),
             _ => (name, ours),
@@ -177,7 +177,7 @@ impl Attachment {
     }
 
     /// Prepares a run, and opens the file that it will append its results to.
-    pub fn begin(&self, settings: &Settings<'_>) -> anyhow::Result<File> {
+    pub(crate) fn begin(&self, settings: &Settings<'_>) -> anyhow::Result<File> {
         self.write("settings.json", &serde_json::to_string(settings)?)?;
         self.write("running", "")?;
         Ok(File::open(self.write("events.jsonl", "")?)?)

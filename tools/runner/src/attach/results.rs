@@ -46,7 +46,7 @@ pub(crate) struct Test {
 
 impl Test {
     /// How long it has run by the app's clock.
-    pub fn app_time(&self) -> Duration {
+    pub(crate) fn app_time(&self) -> Duration {
         if self.status == Status::Running {
             self.since.elapsed() + self.skipped
         } else {
@@ -130,7 +130,7 @@ pub(crate) struct Results {
 
 impl Results {
     /// Reads what was appended since the last call.
-    pub fn read(&mut self, file: impl Read) -> std::io::Result<()> {
+    pub(crate) fn read(&mut self, file: impl Read) -> std::io::Result<()> {
         let mut file = BufReader::new(file);
         while (&mut file).take(LINE_BYTES_MAX).read_until(b'\n', &mut self.partial)? > 0 {
             let is_whole = self.partial.ends_with(b"\n") || self.partial.len() as u64 >= LINE_BYTES_MAX;
@@ -203,32 +203,32 @@ impl Results {
     }
 
     /// Starts the one test that stands for the whole command.
-    pub fn start_only_test(&mut self) {
+    pub(crate) fn start_only_test(&mut self) {
         self.add(Line::Start { test: ONLY_TEST.to_owned(), file: None }, 0);
     }
 
-    pub fn end_only_test(&mut self, error: Option<String>, duration: Duration) {
+    pub(crate) fn end_only_test(&mut self, error: Option<String>, duration: Duration) {
         let status = if error.is_some() { Status::Failed } else { Status::Passed };
         let ms = Some(duration.as_millis() as u64);
         // An exit code does not show that the product threw.
         self.add(Line::End { test: ONLY_TEST.to_owned(), status, ms, error, is_assertion: Some(true) }, 0);
     }
 
-    pub fn test(&self, id: &str) -> Option<&Test> {
+    pub(crate) fn test(&self, id: &str) -> Option<&Test> {
         self.tests.iter().rfind(|test| test.id == id)
     }
 
-    pub fn with_status(&self, status: Status) -> impl Iterator<Item = &Test> {
+    pub(crate) fn with_status(&self, status: Status) -> impl Iterator<Item = &Test> {
         self.tests.iter().filter(move |test| test.status == status)
     }
 
     /// The tests that `--test NAME` selects.
-    pub fn named(&self, name: &str) -> Vec<&Test> {
+    pub(crate) fn named(&self, name: &str) -> Vec<&Test> {
         self.tests.iter().filter(|test| names_test(name, &test.id)).collect()
     }
 
     /// The fewest last parts of an id that name no other test.
-    pub fn short_name<'a>(&self, id: &'a str) -> &'a str {
+    pub(crate) fn short_name<'a>(&self, id: &'a str) -> &'a str {
         let mut names = id.rmatch_indices(" > ").map(|(at, separator)| &id[at + separator.len()..]);
         names.find(|name| self.named(name).len() == 1).unwrap_or(id)
     }

@@ -1,6 +1,6 @@
 //! Decides which cluster of a run may use a port or a ledger.
 
-use super::{POLL_INTERVAL, lock, ports::Relay};
+use super::{POLL_INTERVAL, ports::Relay};
 use anyhow::{bail, ensure};
 use std::{
     io::{ErrorKind, Read as _},
@@ -10,6 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_localnet::Interrupt;
+use sundog_types::lock;
 
 /// Clusters that run at once. A further one fails to start.
 const CLUSTERS_MAX: usize = 32;
@@ -32,7 +33,7 @@ pub(super) struct Lease {
 }
 
 impl Lease {
-    pub fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         let is_open =
             |mut owner: &UnixStream| owner.read(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
         let has_lost_port = lock(&self.relays).iter().any(|relay| relay.has_ended());
@@ -40,7 +41,7 @@ impl Lease {
     }
 
     /// Closes its ports, so that the next validator can have them while this chain is still being read.
-    pub fn close_ports(&self) {
+    pub(crate) fn close_ports(&self) {
         self.end.ask();
         lock(&self.relays).clear();
     }
@@ -68,7 +69,7 @@ pub(super) struct Held<'a> {
 
 impl Leases {
     /// Waits for conflicting clusters that are about to end. The default cluster gives way to any other.
-    pub fn take(&self, lease: Lease) -> anyhow::Result<Held<'_>> {
+    pub(crate) fn take(&self, lease: Lease) -> anyhow::Result<Held<'_>> {
         let (lease, deadline) = (Arc::new(lease), Instant::now() + HANDOVER_WAIT);
         loop {
             let mut held = lock(&self.0);
@@ -88,12 +89,12 @@ impl Leases {
         }
     }
 
-    pub fn any(&self, matches: impl Fn(&Lease) -> bool) -> bool {
+    pub(crate) fn any(&self, matches: impl Fn(&Lease) -> bool) -> bool {
         lock(&self.0).iter().any(|lease| matches(lease))
     }
 
     /// Ends the matching clusters, and waits for them. Returns whether there were any.
-    pub fn end(&self, matches: impl Fn(&Lease) -> bool) -> bool {
+    pub(crate) fn end(&self, matches: impl Fn(&Lease) -> bool) -> bool {
         let ended = lock(&self.0).iter().filter(|lease| matches(lease)).inspect(|lease| lease.end.ask()).count();
         while self.any(|lease| matches(lease) && lease.is_over()) {
             std::thread::sleep(POLL_INTERVAL);

@@ -26,16 +26,16 @@ pub(super) struct Ledgers {
 }
 
 impl Ledgers {
-    pub fn new(scratch: &Path) -> Self {
+    pub(crate) fn new(scratch: &Path) -> Self {
         Self { scratch: scratch.to_owned(), stopped: VecDeque::new(), cleanup: Cleanup::new(scratch) }
     }
 
-    pub fn create(&self) -> anyhow::Result<TempDir> {
+    pub(crate) fn create(&self) -> anyhow::Result<TempDir> {
         TempDir::with_prefix_in("localnet-", &self.scratch).context("cannot create a temporary directory")
     }
 
     /// The ledger behind the directory that a suite named.
-    pub fn open(&mut self, named: &Path, resets: bool, notify: &dyn Fn(String)) -> anyhow::Result<TempDir> {
+    pub(crate) fn open(&mut self, named: &Path, resets: bool, notify: &dyn Fn(String)) -> anyhow::Result<TempDir> {
         let linked = fs::read_link(named.join(LINK)).unwrap_or_default();
         let index = self.stopped.iter().position(|ledger| ledger.path() == linked);
         if let Some(ledger) = index.and_then(|index| self.stopped.remove(index)).filter(|_| !resets) {
@@ -59,7 +59,7 @@ impl Ledgers {
     }
 
     /// Keeps a ledger for the next validator in its directory.
-    pub fn keep(&mut self, ledger: TempDir) {
+    pub(crate) fn keep(&mut self, ledger: TempDir) {
         self.stopped.push_front(ledger);
         self.stopped.truncate(STOPPED_MAX);
     }

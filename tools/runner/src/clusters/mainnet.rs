@@ -13,10 +13,10 @@ pub(crate) enum Difference {
 
 impl Difference {
     /// Those that most often break a test come first.
-    pub const ALL: [Self; 3] = [Self::Rent, Self::Consensus, Self::BlockhashLifetime];
+    pub(crate) const ALL: [Self; 3] = [Self::Rent, Self::Consensus, Self::BlockhashLifetime];
 
     /// Its name among the faults of a finding.
-    pub const fn label(self) -> &'static str {
+    pub(crate) const fn label(self) -> &'static str {
         match self {
             Self::Rent => "mainnet-rent",
             Self::Consensus => "mainnet-consensus",
@@ -24,7 +24,7 @@ impl Difference {
         }
     }
 
-    pub fn describe(self) -> anyhow::Result<String> {
+    pub(crate) fn describe(self) -> anyhow::Result<String> {
         let (rent, date) = Like::Mainnet.dated_rent();
         Ok(match self {
             Self::Rent => format!("mainnet's rent of {rent} lamports per byte (as of {date})"),
@@ -34,7 +34,7 @@ impl Difference {
     }
 
     /// The flags that give a cluster this difference alone, beside any slot time that the user has chosen.
-    pub fn flags(self, users_slot: Option<Duration>) -> anyhow::Result<Vec<String>> {
+    pub(crate) fn flags(self, users_slot: Option<Duration>) -> anyhow::Result<Vec<String>> {
         Ok(match self {
             Self::Rent => vec![format!("--lamports-per-byte={}", Like::Mainnet.dated_rent().0)],
             Self::Consensus => Vec::from_iter(Like::Mainnet.runs_alpenglow().then(|| "--alpenglow".to_owned())),

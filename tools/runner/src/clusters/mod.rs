@@ -26,7 +26,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     os::unix::net::UnixListener,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
     time::Duration,
 };
 use sundog_debug::coverage::Collector;
@@ -36,6 +36,7 @@ use sundog_localnet::{
     collecting::{self, Collecting},
 };
 use sundog_terminal::tell;
+use sundog_types::lock;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Notices that are remembered, so that each is printed once. Further ones may repeat.
@@ -85,7 +86,7 @@ pub(crate) struct Clusters<'a> {
 }
 
 impl<'a> Clusters<'a> {
-    pub fn new(
+    pub(crate) fn new(
         given: &LocalnetFlags,
         rpc_port: Option<u16>,
         interrupt: &'a Interrupt,
@@ -97,7 +98,7 @@ impl<'a> Clusters<'a> {
     }
 
     /// The clusters of a further job, which have ports of their own.
-    pub fn sibling(&self, given: &LocalnetFlags, scratch: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn sibling(&self, given: &LocalnetFlags, scratch: &Path) -> anyhow::Result<Self> {
         let sibling = Self::on_port(given, self.interrupt, scratch, AnchorSetup::read()?, Some(0))?;
         let redirects = lock(&sibling.ports).stand_in_for(&lock(&self.ports))?;
         Ok(Self {
@@ -112,7 +113,7 @@ impl<'a> Clusters<'a> {
     }
 
     /// Whether the suite starts validators, whose ports and directories two runs would fight over.
-    pub const fn has_own_validators(&self) -> bool {
+    pub(crate) const fn has_own_validators(&self) -> bool {
         self.habits.spawns
     }
 
@@ -168,7 +169,7 @@ impl<'a> Clusters<'a> {
     }
 
     /// Has every transaction traced into the returned collector, whose warnings are the caller's to print.
-    pub fn collect_quietly(&mut self) -> Arc<Mutex<Collector>> {
+    pub(crate) fn collect_quietly(&mut self) -> Arc<Mutex<Collector>> {
         self.is_collector_quiet = true;
         Arc::clone(self.collector.get_or_insert_default())
     }
@@ -179,12 +180,18 @@ impl<'a> Clusters<'a> {
     }
 
     /// The slot time of the slowest cluster that the app used in its last run, or else of the default cluster.
-    pub const fn slot_time(&self) -> Duration {
+    pub(crate) const fn slot_time(&self) -> Duration {
         self.slot_time
     }
 
     /// Runs the app, and repeats a run whose result says nothing about the app.
-    pub fn host(&mut self, plan: &Plan, lifetime: Lifetime, speed: Speed, app: &mut App<'_>) -> anyhow::Result<Hosted> {
+    pub(crate) fn host(
+        &mut self,
+        plan: &Plan,
+        lifetime: Lifetime,
+        speed: Speed,
+        app: &mut App<'_>,
+    ) -> anyhow::Result<Hosted> {
         loop {
             anyhow::ensure!(!self.interrupt.is_asked(), "interrupted");
             lock(&self.ports).restore()?;
@@ -203,8 +210,7 @@ impl<'a> Clusters<'a> {
 
             if !must_repeat {
                 // A run that needed no cluster has missed nothing.
-                let mut empty = Record::default();
-                empty.is_complete = true;
+                let empty = Record { is_complete: true, ..Record::default() };
                 let record = seen.record.unwrap_or(empty);
                 return Ok(Hosted { ending, record, warnings: seen.warnings, can_fork: seen.can_fork });
             }
@@ -239,11 +245,6 @@ impl<'a> Clusters<'a> {
 
 fn is_new(notices: &mut BTreeSet<String>, notice: &str) -> bool {
     if notices.len() < NOTICES_MAX { notices.insert(notice.to_owned()) } else { !notices.contains(notice) }
-}
-
-/// A panic on another thread ends the command anyway, once the clusters have stopped.
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

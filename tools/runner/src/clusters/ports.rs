@@ -43,7 +43,7 @@ pub(super) fn asked_by(spawn: &Spawn) -> Vec<u16> {
 }
 
 impl Ports {
-    pub fn bind(rpc_port: Option<u16>, usual: [u16; 2], scratch: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn bind(rpc_port: Option<u16>, usual: [u16; 2], scratch: &Path) -> anyhow::Result<Self> {
         let directory = scratch.join("ports");
         std::fs::create_dir_all(&directory)?;
         let named = rpc_port.filter(|port| *port != 0);
@@ -61,7 +61,7 @@ impl Ports {
     }
 
     /// The RPC and WebSocket URLs for the app's environment.
-    pub fn urls(&self) -> [String; 2] {
+    pub(crate) fn urls(&self) -> [String; 2] {
         if self.are_named {
             [format!("http://{LOCALHOST}:{}", self.main[0]), format!("ws://{LOCALHOST}:{}", self.main[1])]
         } else {
@@ -70,29 +70,29 @@ impl Ports {
     }
 
     /// Opens the main ports again if the suite has ended their owner.
-    pub fn restore(&mut self) -> anyhow::Result<()> {
+    pub(crate) fn restore(&mut self) -> anyhow::Result<()> {
         if self.relay.as_ref().is_some_and(|relay| relay.has_ended()) { self.hold_main() } else { Ok(()) }
     }
 
     /// Leaves the usual ports to a suite that expects them to be closed between its validators. Returns whether they
     /// were held.
-    pub fn release_usual(&mut self) -> bool {
+    pub(crate) fn release_usual(&mut self) -> bool {
         !self.are_named && self.relay.take().is_some()
     }
 
     /// Maps another job's ports to ours. Either of ours serves both HTTP and WebSocket.
-    pub fn stand_in_for(&self, other: &Self) -> anyhow::Result<BTreeMap<u16, u16>> {
+    pub(crate) fn stand_in_for(&self, other: &Self) -> anyhow::Result<BTreeMap<u16, u16>> {
         self.publish(&other.held())?;
         let own = self.gateway.ports()[0];
         Ok(other.held().into_iter().map(|port| (port, own)).collect())
     }
 
-    pub fn is_main(&self, spawn: &Spawn) -> bool {
+    pub(crate) fn is_main(&self, spawn: &Spawn) -> bool {
         asked_by(spawn).iter().any(|port| self.main.contains(port))
     }
 
     /// Opens the ports of a suite's validator. Returns those for its gateway, and the relays that lead there.
-    pub fn open(&mut self, spawn: &Spawn) -> anyhow::Result<(Listeners, Vec<Arc<Relay>>)> {
+    pub(crate) fn open(&mut self, spawn: &Spawn) -> anyhow::Result<(Listeners, Vec<Arc<Relay>>)> {
         let mut asked = asked_by(spawn);
         let mut relays = Vec::new();
         let listeners = if self.is_main(spawn) {
@@ -167,16 +167,16 @@ mod tests {
     use sundog_net::port_claim::PortClaim;
 
     /// Only holds the ports, because the real one needs the `sundog` binary.
-    pub struct Relay {
+    pub(crate) struct Relay {
         _listeners: Vec<TcpListener>,
     }
 
     impl Relay {
-        pub fn open(ip: IpAddr, ports: &[u16], _: &[u16]) -> anyhow::Result<Self> {
+        pub(crate) fn open(ip: IpAddr, ports: &[u16], _: &[u16]) -> anyhow::Result<Self> {
             Ok(Self { _listeners: ports.iter().map(|port| TcpListener::bind((ip, *port))).collect::<Result<_, _>>()? })
         }
 
-        pub const fn has_ended(&self) -> bool {
+        pub(crate) const fn has_ended(&self) -> bool {
             false
         }
     }

@@ -4,7 +4,7 @@ use super::{
     App, Clusters, Lifetime, POLL_INTERVAL, flags,
     leases::{Held, Lease, Leases},
     ledgers::Ledgers,
-    lock, mainnet, ports,
+    mainnet, ports,
     shortcuts::{self, Speed},
 };
 use crate::{
@@ -31,6 +31,7 @@ use sundog_localnet::{
     open_gateway,
     stand_in::{Reply, Request, Spawn},
 };
+use sundog_types::lock;
 
 /// How long a client waits for the validator that its suite usually starts, before it gets the default cluster.
 const SPAWN_WAIT: Duration = Duration::from_secs(3);
@@ -103,7 +104,7 @@ impl Drop for EndOnDrop<'_> {
 }
 
 impl<'a> Run<'a> {
-    pub fn new(clusters: &'a Clusters<'a>, plan: &'a Plan, lifetime: Lifetime, speed: Speed) -> Self {
+    pub(crate) fn new(clusters: &'a Clusters<'a>, plan: &'a Plan, lifetime: Lifetime, speed: Speed) -> Self {
         let (leases, seen, end) = Default::default();
         Self {
             clusters,
@@ -118,7 +119,7 @@ impl<'a> Run<'a> {
     }
 
     /// Runs the app once, and returns when all of its clusters have ended.
-    pub fn host(self, app: &mut App<'_>) -> anyhow::Result<(Ending, Seen)> {
+    pub(crate) fn host(self, app: &mut App<'_>) -> anyhow::Result<(Ending, Seen)> {
         // The previous run's last requests must not reach this run's chain.
         lock(&self.clusters.ports).gateway.drop_clients();
         let (run, habits) = (&self, self.clusters.habits);

@@ -1,8 +1,9 @@
 //! The report for a pull request.
 
-use super::words::{CAUSES_SHOWN, Findings, changes, one_line};
+use super::words::{CAUSES_SHOWN, Findings, changes};
+use sundog_types::quote::printable;
 
-pub fn render(findings: &Findings<'_>) -> String {
+pub(crate) fn render(findings: &Findings<'_>) -> String {
     let mut blocks = vec![format!("### {}", escaped(&findings.headline()))];
     for why in &findings.comparison.incomplete {
         blocks.push(format!("**The comparison is incomplete:** {}", escaped(why)));
@@ -36,7 +37,7 @@ fn table(heads: &[&str], rows: Vec<Vec<String>>) -> Option<String> {
 
 /// An account's data must not end a cell, or become a link or a tag.
 fn escaped(text: &str) -> String {
-    let letters = Vec::from_iter(one_line(text).chars());
+    let letters = Vec::from_iter(printable(text).chars());
     let mut escaped = String::new();
     for (index, letter) in letters.iter().enumerate() {
         // Markdown leaves an underscore within a word alone.

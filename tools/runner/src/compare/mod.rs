@@ -5,7 +5,6 @@ mod text;
 mod words;
 
 use crate::{
-    clusters::lock,
     coverage::suite::SuiteArgs,
     report::without_controls,
     session::{BROKEN, exit_code_of},
@@ -19,12 +18,14 @@ use std::{
     sync::{Arc, Mutex},
 };
 use sundog_debug::{
-    compare::{Build, Comparer, Pubkey, report::Comparison},
+    compare::{Build, Comparer, report::Comparison},
     coverage::Collector,
 };
 use sundog_localnet::Interrupt;
+use sundog_queries::text::counted;
 use sundog_storage::files;
-use sundog_terminal::{invocation::meant, say, say_json, tell, text::counted};
+use sundog_terminal::{invocation::meant, say, say_json, tell};
+use sundog_types::{Pubkey, lock};
 use words::Findings;
 
 const CHANGED: u8 = 1;

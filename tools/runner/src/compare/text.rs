@@ -1,14 +1,16 @@
 //! The report for a terminal.
 
-use super::words::{CAUSES_SHOWN, Findings, changes, example, one_line};
+use super::words::{CAUSES_SHOWN, Findings, changes, example};
+use sundog_queries::text::counted;
 use sundog_terminal::{
     table::{Column, Table},
-    text::{counted, wrapped_with_indent},
+    text::wrapped,
 };
+use sundog_types::quote::printable;
 
 const NOTE_COLUMNS: usize = 100;
 
-pub fn render(findings: &Findings<'_>) -> String {
+pub(crate) fn render(findings: &Findings<'_>) -> String {
     let mut lines = vec![findings.headline()];
     for (index, cause) in findings.comparison.causes.iter().take(CAUSES_SHOWN).enumerate() {
         let (count, first) = (counted(cause.transactions.len(), "transaction"), &cause.transactions[0]);
@@ -34,7 +36,7 @@ pub fn render(findings: &Findings<'_>) -> String {
     }
 
     for note in findings.notes() {
-        lines.extend(wrapped_with_indent(&note, NOTE_COLUMNS, "  "));
+        lines.extend(wrapped(&note, NOTE_COLUMNS, "  "));
     }
-    Vec::from_iter(lines.iter().map(|line| one_line(line))).join("\n")
+    Vec::from_iter(lines.iter().map(|line| printable(line))).join("\n")
 }

@@ -2,16 +2,16 @@
 
 use std::path::Path;
 use sundog_debug::compare::report::{Cause, Comparison, Difference, Units, Values};
-use sundog_terminal::text::counted;
+use sundog_queries::text::counted;
 
 /// The causes that a report lists. The JSON has them all.
-pub const CAUSES_SHOWN: usize = 20;
+pub(crate) const CAUSES_SHOWN: usize = 20;
 /// The same for the accounts of a transaction.
 const ACCOUNTS_SHOWN: usize = 4;
 /// The same for the characters of return data.
 const RETURNED_SHOWN: usize = 130;
 
-pub struct Findings<'a> {
+pub(crate) struct Findings<'a> {
     pub comparison: &'a Comparison,
     /// The other build, unless gates were compared.
     pub file: Option<&'a Path>,
@@ -20,7 +20,7 @@ pub struct Findings<'a> {
 }
 
 impl<'a> Findings<'a> {
-    pub fn headline(&self) -> String {
+    pub(crate) fn headline(&self) -> String {
         let Comparison { transactions, changed, program, .. } = self.comparison;
         let change = match (self.file, program) {
             (Some(file), Some(program)) => format!("from {} to the suite's build of {}", file.display(), program.name),
@@ -34,13 +34,13 @@ impl<'a> Findings<'a> {
         self.limit.is_some_and(|limit| units.growth_max > limit)
     }
 
-    pub fn over_limit(&self) -> Vec<&'a str> {
+    pub(crate) fn over_limit(&self) -> Vec<&'a str> {
         let over = self.comparison.units.iter().filter(|units| self.is_over_limit(units));
         over.map(|units| units.instruction.as_str()).collect()
     }
 
     /// For each instruction whose units changed: its name, calls, mean units before and after, and largest growth.
-    pub fn unit_rows(&self) -> Vec<[String; 5]> {
+    pub(crate) fn unit_rows(&self) -> Vec<[String; 5]> {
         let mut rows = Vec::new();
         for units in self.comparison.units.iter().filter(|units| units.before != units.after || units.growth_max > 0.0)
         {
@@ -52,7 +52,7 @@ impl<'a> Findings<'a> {
         rows
     }
 
-    pub fn place(&self, cause: &Cause) -> Option<String> {
+    pub(crate) fn place(&self, cause: &Cause) -> Option<String> {
         let location = cause.location.as_ref()?;
         let place = match (&location.file, location.line) {
             (Some(file), Some(line)) => format!("{file}:{line}"),
@@ -63,7 +63,7 @@ impl<'a> Findings<'a> {
     }
 
     /// What the reader must know to judge the result.
-    pub fn notes(&self) -> Vec<String> {
+    pub(crate) fn notes(&self) -> Vec<String> {
         let mut notes = Vec::new();
         if let Some(hidden @ 1..) = self.comparison.causes.len().checked_sub(CAUSES_SHOWN) {
             notes.push(format!("This leaves out {}; --json lists all.", counted(hidden, "cause")));
@@ -85,7 +85,7 @@ impl<'a> Findings<'a> {
 }
 
 /// Each change of a transaction: what changed, and how.
-pub fn changes(difference: &Difference) -> Vec<(&'static str, String)> {
+pub(crate) fn changes(difference: &Difference) -> Vec<(&'static str, String)> {
     let mut changes = Vec::new();
     if let Some(Values { before, after, .. }) = &difference.error {
         let [before, after] = [before, after].map(|error| error.as_deref().unwrap_or("success"));
@@ -109,13 +109,8 @@ pub fn changes(difference: &Difference) -> Vec<(&'static str, String)> {
     changes
 }
 
-pub fn example(difference: &Difference) -> String {
+pub(crate) fn example(difference: &Difference) -> String {
     let signature = difference.signature.as_deref().unwrap_or("an unsigned transaction");
     let how = if difference.landed { "in" } else { "simulated on" };
     format!("{signature} {how} slot {}", difference.slot)
-}
-
-/// IDLs and sources are untrusted, and must neither add lines nor control the terminal.
-pub fn one_line(text: &str) -> String {
-    text.replace(char::is_control, " ")
 }

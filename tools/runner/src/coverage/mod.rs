@@ -25,6 +25,8 @@ use verdict::{FAILED, Thresholds};
 
 const LCOV_FILE: &str = "lcov.info";
 const PAGE_FILE: &str = "index.html";
+/// Tells our page from another `index.html`.
+const PAGE_TITLE: &str = "<title>Program coverage · Sundog</title>";
 
 /// Arguments of `sundog coverage`.
 #[derive(Args)]
@@ -59,6 +61,7 @@ pub fn coverage(args: &CoverageArgs) -> ExitCode {
         let directory = args.report.as_deref().map_or_else(|| workspace.target().join("coverage"), meant);
         // A bad path must not cost a whole run.
         files::make_directory(&directory)?;
+        files::check_replaceable(&[directory.join(PAGE_FILE), directory.join(LCOV_FILE)], PAGE_TITLE)?;
 
         let (ending, coverage) = measure(args, &workspace, interrupt)?;
         let written = write_files(&directory, &coverage);
@@ -109,6 +112,6 @@ fn measure(args: &CoverageArgs, workspace: &Workspace, interrupt: &Interrupt) ->
 /// Even an empty result is written, so that CI never uploads that of an earlier run.
 fn write_files(directory: &Path, coverage: &Coverage) -> anyhow::Result<()> {
     files::make_directory(directory)?;
-    files::write_whole(&directory.join(LCOV_FILE), coverage.lcov().as_bytes())?;
-    Ok(files::write_whole(&directory.join(PAGE_FILE), page::render(coverage).as_bytes())?)
+    files::write_whole(&directory.join(PAGE_FILE), page::render(coverage).as_bytes())?;
+    Ok(files::write_whole(&directory.join(LCOV_FILE), coverage.lcov().as_bytes())?)
 }

@@ -7,7 +7,7 @@ use sundog_debug::coverage::{Coverage, FileCoverage};
 /// The callers that a line names. A helper may be inlined into hundreds.
 const CALLERS_SHOWN: usize = 5;
 
-pub fn render(coverage: &Coverage) -> String {
+pub(crate) fn render(coverage: &Coverage) -> String {
     let (mut rows, mut sources) = (String::new(), String::new());
     for (index, file) in coverage.files.iter().enumerate() {
         rows += &summary_row(index, file);

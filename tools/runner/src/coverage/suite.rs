@@ -3,7 +3,7 @@
 use crate::{
     app::{self, Ending, Launch},
     args::LocalnetFlags,
-    clusters::{Clusters, Lifetime, Speed, lock},
+    clusters::{Clusters, Lifetime, Speed},
     scratch::Scratch,
     trial::BLOCKHASH_TIME,
 };
@@ -22,6 +22,7 @@ use sundog_localnet::{
     debugging,
 };
 use sundog_terminal::invocation::meant;
+use sundog_types::lock;
 
 const TIMEOUT_SECONDS_MAX: u64 = 1_000_000;
 
@@ -102,7 +103,7 @@ impl SuiteArgs {
             }
 
             let launch = Launch { words: &self.command, environment: &environment, limit };
-            app::run_with_echo(&launch, interrupt, &mut || is_void(), Some(&mut *output))
+            app::run(&launch, interrupt, &mut || is_void(), Some(&mut *output))
         })?;
 
         let mut collector = std::mem::take(&mut *lock(&collector));

@@ -3,10 +3,8 @@
 use crate::{app::Ending, report::without_controls};
 use serde_json::{Value, json};
 use sundog_debug::coverage::{BranchShare, Coverage, Share};
-use sundog_terminal::{
-    table::{Column, Table},
-    text::counted,
-};
+use sundog_queries::text::counted;
+use sundog_terminal::table::{Column, Table};
 
 /// The stretches of a file that its row names. The page has them all.
 const STRETCHES_SHOWN: usize = 6;
@@ -15,7 +13,7 @@ const PARTIAL_SHOWN: usize = 20;
 /// The rest of a quoted line is cut off.
 const QUOTE_CHARS_MAX: usize = 80;
 
-pub fn summary(coverage: &Coverage) -> String {
+pub(crate) fn summary(coverage: &Coverage) -> String {
     format!("{}{}\n{}", partial_lines(coverage), table(coverage), headline(coverage))
 }
 
@@ -79,7 +77,7 @@ fn table(coverage: &Coverage) -> String {
     Table::new(columns, rows).lines(usize::MAX).join("\n")
 }
 
-pub fn headline(coverage: &Coverage) -> String {
+pub(crate) fn headline(coverage: &Coverage) -> String {
     let (share, branches) = (coverage.share(), coverage.branch_share());
     let transactions = counted(coverage.transactions, "transaction");
     let lines = format!("{transactions} ran {} of {} ({share})", share.covered, counted(share.lines, "line"));
@@ -89,15 +87,15 @@ pub fn headline(coverage: &Coverage) -> String {
     format!("{lines} and took {} of {} ({branches})", branches.covered, counted(branches.branches, "branch"))
 }
 
-pub fn taken(share: BranchShare) -> String {
+pub(crate) fn taken(share: BranchShare) -> String {
     format!("{}/{}", share.covered, share.branches)
 }
 
-pub fn stretch(&(first, last): &(u32, u32)) -> String {
+pub(crate) fn stretch(&(first, last): &(u32, u32)) -> String {
     if first == last { first.to_string() } else { format!("{first}-{last}") }
 }
 
-pub fn json(coverage: &Coverage, ending: &Ending) -> Value {
+pub(crate) fn json(coverage: &Coverage, ending: &Ending) -> Value {
     let mut files = Vec::new();
     for file in &coverage.files {
         let Share { covered, lines, .. } = file.share();

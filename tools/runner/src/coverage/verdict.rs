@@ -4,10 +4,10 @@ use crate::session::BROKEN;
 use clap::Args;
 use sundog_debug::coverage::Coverage;
 
-pub const FAILED: u8 = 1;
+pub(crate) const FAILED: u8 = 1;
 
 #[derive(Args)]
-pub struct Thresholds {
+pub(crate) struct Thresholds {
     /// Fail if less than this share of the lines ran.
     #[arg(long, value_name = "PERCENT", value_parser = percent)]
     fail_under: Option<f64>,
@@ -17,7 +17,7 @@ pub struct Thresholds {
 }
 
 /// An exit code, and the error that explains it.
-pub type Objection = (u8, String);
+pub(crate) type Objection = (u8, String);
 
 fn percent(text: &str) -> Result<f64, &'static str> {
     let number = text.strip_suffix('%').unwrap_or(text).parse().ok();
@@ -25,7 +25,7 @@ fn percent(text: &str) -> Result<f64, &'static str> {
 }
 
 /// Why a run has no result at all. `build_command` builds the workspace with line tables.
-pub fn emptiness(coverage: &Coverage, build_command: &str) -> Option<Objection> {
+pub(crate) fn emptiness(coverage: &Coverage, build_command: &str) -> Option<Objection> {
     let share = coverage.share();
     let why = if share.lines == 0 && !coverage.warnings.is_empty() {
         // Each program's warning has its own remedy, which need not be another build.
@@ -44,7 +44,7 @@ pub fn emptiness(coverage: &Coverage, build_command: &str) -> Option<Objection> 
 
 impl Thresholds {
     /// One for each threshold that is missed or cannot be checked.
-    pub fn objections(&self, coverage: &Coverage) -> Vec<Objection> {
+    pub(crate) fn objections(&self, coverage: &Coverage) -> Vec<Objection> {
         let (lines, branches) = (coverage.share(), coverage.branch_share());
         let incomplete = |flag| {
             (BROKEN, format!("{flag} cannot be checked, because the result is incomplete; the warnings above say why"))

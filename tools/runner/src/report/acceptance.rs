@@ -8,7 +8,8 @@ use super::{
     place::{Place, is_caller_gone},
 };
 use std::collections::BTreeSet;
-use sundog_terminal::{say, text::counted};
+use sundog_queries::text::counted;
+use sundog_terminal::say;
 
 /// Accepts a check's verdict if an entry covers it, and returns whether one does.
 pub(crate) fn accept(check: &mut Check, accepted: &Accepted) -> bool {

@@ -142,9 +142,10 @@ fn reasons_and_comments_survive_however_the_file_was_saved() {
     accept_all(&mut failing("drop", FalseFailure), &mut load(&path).expect("empty")).expect("written");
     let text = fs::read_to_string(&path).expect("written").replace("reason = \"\"\n", "reason = \"café\" # Ask Kim.");
 
-    let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let crlf = text.replace('\n', "\r\n");
+    let marked = format!("\u{feff}{crlf}");
     let utf16 = Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes));
-    for (saved, kept) in [(text.as_bytes(), &text), (marked.as_bytes(), &marked), (&utf16, &text)] {
+    for (saved, kept) in [(text.as_bytes(), &text), (marked.as_bytes(), &crlf), (&utf16, &crlf)] {
         // The file changes while the search runs.
         let mut accepted = load(&path).expect("valid");
         fs::write(&path, saved).expect("saved");
@@ -156,6 +157,12 @@ fn reasons_and_comments_survive_however_the_file_was_saved() {
         let reasons = Vec::from_iter(load(&path).expect("valid").entries.into_iter().map(|entry| entry.reason));
         assert_eq!(reasons, ["café", ""]);
     }
+
+    let windows_1252 = b"# Ask Ren\xE9.\n";
+    fs::write(&path, windows_1252).expect("saved");
+    let refused = accept_all(&mut failing("drop", PaidTwice), &mut load(&path).expect("valid"));
+    assert!(refused.is_err_and(|error| format!("{error:#}").contains("save it as UTF-8")));
+    assert_eq!(fs::read(&path).expect("a file"), windows_1252);
 }
 
 #[test]
@@ -249,7 +256,7 @@ fn a_caller_is_named_by_its_function_and_its_entry_is_reported_once_it_is_gone()
 fn an_unsettled_lead_passes_neither_the_search_nor_junit_nor_a_merge() {
     let open = report(&[("drop", None, State::Settled), ("delay", Some(PaidTwice), State::Lead)]);
     assert!(open.doubt().is_some_and(|doubt| doubt.ends_with("sundog test --inject delay")));
-    assert!(junit::render(&open).contains(r#"failures="0" errors="1""#));
+    assert!(junit::render(&open).contains(r#"errors="1" failures="0""#));
     let directory = tempfile::tempdir().expect("a directory");
     Report { shard: "1/1".parse().ok(), ..open }.write(directory.path()).expect("written");
     assert!(merge(&parse([directory.path().to_str().expect("UTF-8")]).expect("valid")).is_err());
@@ -262,7 +269,7 @@ fn an_unsettled_lead_passes_neither_the_search_nor_junit_nor_a_merge() {
 }
 
 #[test]
-fn a_merge_accepts_the_findings_of_an_earlier_releases_shard() {
+fn a_merge_accepts_the_findings_of_a_shard_that_does_not_mark_them() {
     let directory = tempfile::tempdir().expect("a directory");
     let mut stored =
         serde_json::to_value(Report { shard: "1/1".parse().ok(), ..failing("drop", PaidTwice) }).expect("JSON");
@@ -360,7 +367,7 @@ fn junit_has_one_case_for_each_fault_and_site_with_its_final_verdict() {
         ("slow", Some(FalseFailure), State::Accepted("<later>".to_owned())),
         ("quota", None, State::Settled),
     ]));
-    assert!(xml.contains(r#"tests="4" failures="1" errors="0" skipped="2""#), "{xml}");
+    assert!(xml.contains(r#"tests="4" skipped="2" errors="0" failures="1""#), "{xml}");
     let cases = Vec::from_iter(xml.split("<testcase").skip(1));
     assert!(cases[0].contains(r#"<failure message="paid twice">"#));
     assert!(cases[1].contains(r#"<skipped message="not repeated: paid twice">"#));
@@ -368,7 +375,7 @@ fn junit_has_one_case_for_each_fault_and_site_with_its_final_verdict() {
 }
 
 #[test]
-fn a_stored_finding_has_its_fields_and_the_released_lines_and_is_read_from_either() {
+fn a_stored_finding_has_its_fields_and_the_printed_lines_and_is_read_from_either() {
     let finding = finding(FalseFailure, "drop");
     let mut stored = serde_json::to_value(&finding).expect("JSON");
     let lines = ["test     pays", "result   landed", "told     504", "fix      poll", "repeat   sundog test"];

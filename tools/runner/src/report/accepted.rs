@@ -39,7 +39,7 @@ pub(crate) struct AcceptArgs {
 
 impl AcceptArgs {
     /// For a run that has no findings, on which these flags would have no effect.
-    pub fn refuse(&self) -> anyhow::Result<()> {
+    pub(crate) fn refuse(&self) -> anyhow::Result<()> {
         let flag = if self.accept { "--accept" } else { "--accepted" };
         ensure!(!self.accept && self.accepted.is_none(), "only a suite's findings can be accepted; remove {flag}");
         Ok(())
@@ -59,7 +59,7 @@ pub(crate) struct Entry {
     #[serde(skip_serializing_if = "Option::is_none")]
     occurrence: Option<usize>,
     method: String,
-    /// The functions that the test called. An entry without them, as earlier releases wrote it, covers every caller.
+    /// The functions that the test called. An entry without them covers every caller.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub callers: BTreeSet<String>,
     #[serde(default)]
@@ -67,7 +67,7 @@ pub(crate) struct Entry {
 }
 
 impl Entry {
-    pub fn new(verdict: Verdict, fault: &str, place: Place) -> Self {
+    pub(crate) fn new(verdict: Verdict, fault: &str, place: Place) -> Self {
         let Place { file, function, code, twins_before, method } = place;
         let (faults, occurrence) = (vec![fault.to_owned()], (twins_before > 0).then_some(twins_before + 1));
         Self {
@@ -83,7 +83,7 @@ impl Entry {
         }
     }
 
-    pub fn place(&self) -> Place {
+    pub(crate) fn place(&self) -> Place {
         let Self { file, function, code, occurrence, method, .. } = self.clone();
         Place { file, function, code, twins_before: occurrence.unwrap_or(1).saturating_sub(1), method }
     }
@@ -93,7 +93,7 @@ impl Entry {
     }
 
     /// Whether it is about a run with this fault, place and callers, whatever that run's verdict.
-    pub fn is_about(&self, check: &Check) -> bool {
+    pub(crate) fn is_about(&self, check: &Check) -> bool {
         let has_callers = self.callers.is_empty() || check.callers.is_subset(&self.callers);
         self.has_fault(&check.fault) && has_callers && self.place() == check.place
     }
@@ -115,7 +115,7 @@ pub(crate) struct Accepted {
 
 impl Accepted {
     /// Only a file that the user has named for reading must exist.
-    pub fn load(args: &AcceptArgs) -> anyhow::Result<Self> {
+    pub(crate) fn load(args: &AcceptArgs) -> anyhow::Result<Self> {
         let path = args.accepted.clone().unwrap_or_else(|| DEFAULT_FILE.into());
         ensure!(
             args.accepted.is_none() || args.accept || meant(&path).exists(),
@@ -126,13 +126,13 @@ impl Accepted {
     }
 
     /// Any other verdict, fault or caller is another bug.
-    pub fn covering(&self, check: &Check) -> Option<&Entry> {
+    pub(crate) fn covering(&self, check: &Check) -> Option<&Entry> {
         let (verdict, _) = check.verdict.as_ref()?;
         self.entries.iter().find(|entry| entry.verdict == *verdict && entry.is_about(check))
     }
 
     /// The site's place, if an entry is about this fault there. `lines` are where the test enters the product.
-    pub fn place_of(&self, fault: &str, site: &Site, lines: &[String]) -> Option<Place> {
+    pub(crate) fn place_of(&self, fault: &str, site: &Site, lines: &[String]) -> Option<Place> {
         let file = file_and_line(site).0;
         let mut near = self.entries.iter().filter(|entry| entry.file == file && entry.has_fault(fault)).peekable();
         near.peek()?;
@@ -144,10 +144,10 @@ impl Accepted {
     }
 
     /// Appends what the file lacks, replaces it in one step, and returns how many entries that took.
-    pub fn append(&mut self, found: &[&Check]) -> anyhow::Result<usize> {
+    pub(crate) fn append(&mut self, found: &[&Check]) -> anyhow::Result<usize> {
         // The user may have edited the file during the search.
-        let mut bytes = read(&self.path)?;
-        self.entries = parse(&self.path, &bytes)?;
+        let saved = read(&self.path)?;
+        self.entries = parse(&self.path, &saved)?;
         let mut new: Vec<Entry> = Vec::new();
         for check @ Check { fault, place, callers, verdict, .. } in found.iter().copied() {
             let Some((verdict, _)) = verdict.as_ref().filter(|_| self.covering(check).is_none()) else { continue };
@@ -164,14 +164,13 @@ impl Accepted {
             return Ok(0);
         }
 
-        // Only UTF-16 has zeros, and UTF-8 cannot be appended to it.
-        if bytes.contains(&0) {
-            bytes = Text::decode(&bytes).text.into_bytes();
-        }
-        let header = if bytes.is_empty() { HEADER } else { "" };
-        let text = format!("{header}\n{}", toml::to_string(&Contents { finding: new })?);
-        let ending = if bytes.contains(&b'\r') { "\r\n" } else { "\n" };
-        bytes.extend(text.replace('\n', ending).into_bytes());
+        // The file is written back as UTF-8, which must not damage the user's reasons and comments.
+        let Text { text, is_lossy } = Text::decode(&saved);
+        ensure!(!is_lossy, "{} is not UTF-8; save it as UTF-8 in your editor", self.path.display());
+        let kept = if text.is_empty() { HEADER } else { &text };
+        let text = format!("{kept}\n{}", toml::to_string(&Contents { finding: new })?);
+        let ending = if saved.contains(&b'\r') { "\r\n" } else { "\n" };
+        let bytes = text.replace('\n', ending).into_bytes();
         ensure!(bytes.len() as u64 <= FILE_BYTES_MAX, "{} is full; remove its fixed entries", self.path.display());
         self.entries = parse(&self.path, &bytes)?;
 
@@ -195,7 +194,7 @@ fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
 }
 
 fn parse(path: &Path, bytes: &[u8]) -> anyhow::Result<Vec<Entry>> {
-    let contents: Contents = toml::from_str(&Text::decode(bytes).text).with_context(|| {
+    let contents: Contents = Text::decode(bytes).toml().map_err(anyhow::Error::msg).with_context(|| {
         format!(
             "{} is not a valid list of accepted findings; correct it, or delete it and use --accept",
             path.display()

@@ -18,7 +18,7 @@ pub(crate) struct Cause {
 }
 
 impl Cause {
-    pub fn new(test: &str, lines: impl IntoIterator<Item = Line>) -> Self {
+    pub(crate) fn new(test: &str, lines: impl IntoIterator<Item = Line>) -> Self {
         let mut cause = Self { test: test.to_owned(), ..Self::default() };
         for line in lines {
             match line {
@@ -32,7 +32,7 @@ impl Cause {
     }
 
     /// As it is printed, ending with the command that repeats it.
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines = vec![Line::Other(format!("test     {}", self.test))];
         lines.extend(self.result.clone().map(Line::Result));
         lines.extend(self.story.iter().cloned().map(Line::Other));
@@ -42,7 +42,7 @@ impl Cause {
     }
 }
 
-/// A report has the printed lines beside the fields. That of an earlier release has only the lines.
+/// A report has the printed lines beside the fields. If it has only the lines, the fields are read from them.
 pub(super) mod stored {
     use super::{Cause, Line};
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -54,12 +54,12 @@ pub(super) mod stored {
         explanation: Option<Cause>,
     }
 
-    pub fn serialize<S: Serializer>(cause: &Cause, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(cause: &Cause, serializer: S) -> Result<S::Ok, S::Error> {
         Stored { test: cause.test.clone(), cause: cause.lines(), explanation: Some(cause.clone()) }
             .serialize(serializer)
     }
 
-    pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Cause, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Cause, D::Error> {
         let Stored { test, mut cause, explanation } = Stored::deserialize(deserializer)?;
         cause.retain(|line| *line != format!("test     {test}"));
         Ok(explanation.unwrap_or_else(|| Cause::new(&test, cause.into_iter().map(Line::from))))

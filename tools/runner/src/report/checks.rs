@@ -41,7 +41,7 @@ pub(crate) enum State {
 
 impl Check {
     /// Why it has neither passed nor failed.
-    pub fn excuse(&self) -> Option<String> {
+    pub(crate) fn excuse(&self) -> Option<String> {
         let verdict = self.verdict.as_ref().map_or(DENIED, |(verdict, _)| verdict.name());
         match &self.state {
             State::Settled => None,
@@ -52,7 +52,7 @@ impl Check {
     }
 
     /// Whether it looked like a bug, and was neither confirmed, refuted nor accepted.
-    pub const fn is_open(&self) -> bool {
+    pub(crate) const fn is_open(&self) -> bool {
         matches!(self.state, State::Lead | State::Likely)
     }
 }

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt};
 use sundog_gateway::journal::Event;
-use sundog_terminal::text::counted;
+use sundog_queries::text::counted;
 
 /// A line of the product, and a method that it calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -13,7 +13,7 @@ pub(crate) struct Site {
 }
 
 impl Site {
-    pub fn of(request: &Event) -> Self {
+    pub(crate) fn of(request: &Event) -> Self {
         let line = request.origin.as_ref().and_then(|origin| origin.site.clone());
         Self { line: line.unwrap_or_else(|| "(unknown line)".to_owned()), method: request.method.clone() }
     }
@@ -38,13 +38,13 @@ pub(crate) struct SiteCoverage {
 
 /// A fault is in one set only, which is the furthest that any of its runs has come.
 impl SiteCoverage {
-    pub fn note_planned(&mut self, fault: &str) {
+    pub(crate) fn note_planned(&mut self, fault: &str) {
         if !self.tried.contains(fault) && !self.not_reached.contains(fault) {
             self.not_tried.insert(fault.to_owned());
         }
     }
 
-    pub fn note_not_reached(&mut self, fault: &str) {
+    pub(crate) fn note_not_reached(&mut self, fault: &str) {
         self.not_tried.remove(fault);
         if !self.tried.contains(fault) {
             self.not_reached.insert(fault.to_owned());
@@ -52,12 +52,12 @@ impl SiteCoverage {
     }
 
     /// Overrules other runs that passed, because one that looked like a bug was never confirmed or refuted.
-    pub fn note_unsettled(&mut self, fault: &str) {
+    pub(crate) fn note_unsettled(&mut self, fault: &str) {
         self.tried.remove(fault);
         self.note_planned(fault);
     }
 
-    pub fn note_tried(&mut self, fault: &str) {
+    pub(crate) fn note_tried(&mut self, fault: &str) {
         self.not_tried.remove(fault);
         self.not_reached.remove(fault);
         self.tried.insert(fault.to_owned());
@@ -69,7 +69,7 @@ impl SiteCoverage {
 pub(crate) struct Coverage(Vec<SiteCoverage>);
 
 impl Coverage {
-    pub fn at(&mut self, site: &Site) -> &mut SiteCoverage {
+    pub(crate) fn at(&mut self, site: &Site) -> &mut SiteCoverage {
         let index = self.0.binary_search_by(|known| known.site.cmp(site)).unwrap_or_else(|index| {
             self.0.insert(index, SiteCoverage { site: site.clone(), ..SiteCoverage::default() });
             index
@@ -77,7 +77,7 @@ impl Coverage {
         &mut self.0[index]
     }
 
-    pub fn merge(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         for theirs in other.0 {
             let ours = self.at(&theirs.site);
             theirs.tried.iter().for_each(|fault| ours.note_tried(fault));
@@ -87,25 +87,25 @@ impl Coverage {
     }
 
     /// How many faults were tried, and how many were planned.
-    pub fn totals(&self) -> (usize, usize) {
+    pub(crate) fn totals(&self) -> (usize, usize) {
         let tried: usize = self.0.iter().map(|each| each.tried.len()).sum();
         let left: usize = self.0.iter().map(|each| each.not_reached.len() + each.not_tried.len()).sum();
         (tried, tried + left)
     }
 
     /// How many faults the time did not suffice for.
-    pub fn untried(&self) -> usize {
+    pub(crate) fn untried(&self) -> usize {
         self.0.iter().map(|each| each.not_tried.len()).sum()
     }
 
     /// Rounded down. A shard with nothing to try has left nothing out.
-    pub fn percent(&self) -> usize {
+    pub(crate) fn percent(&self) -> usize {
         let (tried, planned) = self.totals();
         (100 * tried).checked_div(planned).unwrap_or(100)
     }
 
     /// A headline, and a line for each site.
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         let Some(width) = self.0.iter().map(|each| each.site.to_string().chars().count()).max() else {
             return Vec::new();
         };

@@ -29,7 +29,7 @@ pub(crate) enum Verdict {
 }
 
 impl Verdict {
-    pub const fn name(self) -> &'static str {
+    pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::PaidTwice => "paid twice",
             Self::FalseSuccess => "false success",
@@ -46,7 +46,7 @@ impl Verdict {
     }
 
     /// Whether it is a finding, which fails the command. Otherwise it is a note.
-    pub fn fails(self, is_strict: bool) -> bool {
+    pub(crate) fn fails(self, is_strict: bool) -> bool {
         self <= if is_strict { Self::TestFailed } else { Self::Hung }
     }
 }
@@ -78,7 +78,7 @@ pub(crate) struct Finding {
 }
 
 impl Finding {
-    pub fn new(verdict: Verdict, site: Site, fault: &str, cause: Cause, is_strict: bool) -> Self {
+    pub(crate) fn new(verdict: Verdict, site: Site, fault: &str, cause: Cause, is_strict: bool) -> Self {
         let (is_note, faults) = (!verdict.fails(is_strict), [fault.to_owned()].into());
         let (callers, likely_sites) = Default::default();
         let (is_shared, has_advice, is_quoted) = Default::default();
@@ -86,12 +86,12 @@ impl Finding {
     }
 
     /// Lower is worse.
-    pub const fn rank(&self) -> (bool, bool, Verdict) {
+    pub(crate) const fn rank(&self) -> (bool, bool, Verdict) {
         (self.is_note, self.is_shared, self.verdict)
     }
 
     /// The note that is left of it if it does not repeat.
-    pub fn unrepeated(mut self, why: &str) -> Self {
+    pub(crate) fn unrepeated(mut self, why: &str) -> Self {
         self.cause.result = Some(format!("one run showed `{}`, but {why}", self.verdict.name()));
         Self { verdict: Verdict::NotRepeated, is_note: true, is_shared: false, has_advice: false, ..self }
     }
@@ -113,7 +113,7 @@ impl Finding {
 pub(crate) struct Findings(Vec<Finding>);
 
 impl Findings {
-    pub fn add(&mut self, finding: Finding) {
+    pub(crate) fn add(&mut self, finding: Finding) {
         match self.0.iter().position(|known| known.is_same(&finding)) {
             Some(index) => {
                 self.0[index].faults.extend(finding.faults);
@@ -124,36 +124,36 @@ impl Findings {
         }
     }
 
-    pub fn merge(&mut self, other: Self) {
+    pub(crate) fn merge(&mut self, other: Self) {
         for finding in other.0 {
             self.add(finding);
         }
     }
 
     /// Takes one fault away from a finding, which goes when it has none left.
-    pub fn withdraw(&mut self, verdict: Verdict, line: &str, fault: &str) {
+    pub(crate) fn withdraw(&mut self, verdict: Verdict, line: &str, fault: &str) {
         for known in self.0.iter_mut().filter(|known| known.verdict == verdict && known.site.line == line) {
             known.faults.remove(fault);
         }
         self.0.retain(|known| !known.faults.is_empty());
     }
 
-    pub fn has(&self, finding: &Finding) -> bool {
+    pub(crate) fn has(&self, finding: &Finding) -> bool {
         self.0.iter().any(|known| known.is_same(finding))
     }
 
     /// Whether any finding goes beyond the weaknesses of a stock client.
-    pub fn has_products_own(&self) -> bool {
+    pub(crate) fn has_products_own(&self) -> bool {
         self.0.iter().any(|known| !known.is_note && !known.is_shared)
     }
 
     /// Whether the same bug is listed, at any line.
-    pub fn has_alike(&self, finding: &Finding) -> bool {
+    pub(crate) fn has_alike(&self, finding: &Finding) -> bool {
         self.0.iter().any(|known| !known.is_note && known.is_alike(finding))
     }
 
     /// Mentions the line of an unconfirmed finding under the same bug. Returns whether that is listed.
-    pub fn add_likely_site(&mut self, finding: &Finding) -> bool {
+    pub(crate) fn add_likely_site(&mut self, finding: &Finding) -> bool {
         let is_new = !self.has(finding);
         let Some(known) = self.0.iter_mut().find(|known| known.is_alike(finding)) else { return false };
         known.likely_sites.extend(is_new.then(|| finding.site.line.clone()));
@@ -161,13 +161,13 @@ impl Findings {
     }
 
     /// How many findings and notes are listed.
-    pub fn counts(&self) -> (usize, usize) {
+    pub(crate) fn counts(&self) -> (usize, usize) {
         let notes = self.0.iter().filter(|finding| finding.is_note).count();
         (self.groups().len(), notes)
     }
 
     /// Notes are brief. Findings come last, where a terminal leaves them in view.
-    pub fn lines(&self) -> Vec<String> {
+    pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for note in self.0.iter().filter(|finding| finding.is_note) {
             lines.push(format!("note: {} at {} ({})", note.verdict.name(), note.site.line, listed(&note.faults)));
@@ -185,7 +185,7 @@ impl Findings {
     }
 
     /// The findings without the notes.
-    pub fn bug_lines(&self) -> Vec<String> {
+    pub(crate) fn bug_lines(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for (number, group) in (1..).zip(self.groups()) {
             let first = group[0];

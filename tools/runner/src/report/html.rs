@@ -3,6 +3,8 @@
 use super::{Report, Row, Run, escape};
 use crate::warnings::short;
 
+/// It also tells a report from another page of the same name.
+pub(super) const TITLE: &str = "<title>Sundog report</title>";
 const STYLE: &str = "\
 :root { color-scheme: light dark; --bad: light-dark(#b3261e, #ff8a80); --line: #8884 }
 body { font: 15px/1.45 system-ui, sans-serif; max-width: 80rem; margin: 2rem auto; padding: 0 1rem }
@@ -30,7 +32,7 @@ pub(super) fn render(report: &Report) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-         <title>Sundog report</title>\n<style>\n{STYLE}\n</style>\n\
+         {TITLE}\n<style>\n{STYLE}\n</style>\n\
          <h1>{}{unfinished}</h1>\n<p><code>{}</code>{shard}</p>\n{conclusion}{runs}</html>\n",
         report.summary(),
         escape(&report.command)

@@ -1,45 +1,55 @@
 //! A report as JUnit XML: one test case for each fault and site, and for each other run.
 
-use super::{Report, Run, escape};
-use std::collections::BTreeMap;
-use sundog_terminal::junit;
+use super::{Report, Run, without_controls};
+use quick_junit::{NonSuccessKind, Property, TestCase, TestCaseStatus, TestSuite};
+use std::{collections::BTreeMap, time::Duration};
 
 pub(super) fn render(report: &Report) -> String {
-    let mut cases = properties(report);
-    let decisive = decisive_runs(report);
-    for (run, seconds) in &decisive {
-        let mut content = String::new();
-        if let Some(why) = &run.failure {
-            content += &format!(r#"<failure message="{}">{}</failure>"#, escape(why), escape(&run.cause.join("\n")));
-        }
-        if let Some(why) = run.excuse() {
-            content += &format!(r#"<skipped message="{}">{}</skipped>"#, escape(&why), escape(&run.cause.join("\n")));
-        }
-        let warnings: String = run.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
-        content += &format!("<system-out>{}{}</system-out>", escape(&warnings), escape(&run.output));
-        cases += &junit::case("sundog", &escape(&run.name), Some(*seconds), &content);
+    let mut suite = TestSuite::new(without_controls(&report.command));
+    suite.set_time(duration(report.runs.iter().map(|run| run.seconds).sum()));
+    suite.add_properties(coverage(report));
+    for (run, seconds) in decisive_runs(report) {
+        suite.add_test_case(case_of(run, seconds));
     }
 
     // The file of a killed command must not look like a pass.
-    let mut errors = usize::from(!report.is_finished);
-    if errors > 0 {
-        cases += &junit::case("sundog", "remaining runs", None, r#"<error message="did not finish"/>"#);
-    }
-    if let Some(why) = report.shortfall() {
-        errors += 1;
-        cases += &junit::case("sundog", "coverage", None, &format!(r#"<error message="{why}"/>"#));
-    }
-    if let Some(why) = report.doubt() {
-        errors += 1;
-        cases += &junit::case("sundog", "unsettled runs", None, &format!(r#"<error message="{}"/>"#, escape(&why)));
+    let unfinished = (!report.is_finished).then(|| "did not finish".to_owned());
+    let errors = [("remaining runs", unfinished), ("coverage", report.shortfall()), ("unsettled runs", report.doubt())];
+    for (name, why) in errors {
+        let Some(why) = why else { continue };
+        let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
+        status.set_message(without_controls(&why));
+        suite.add_test_case(case(name, status));
     }
 
-    let failures = decisive.iter().filter(|(run, _)| run.failure.is_some()).count();
-    let skipped = decisive.iter().filter(|(run, _)| run.excuse().is_some()).count();
-    let mut counts = vec![("tests", decisive.len() + errors), ("failures", failures), ("errors", errors)];
-    counts.extend((skipped > 0).then_some(("skipped", skipped)));
-    let seconds = report.runs.iter().fold(0.0, |sum, run| sum + run.seconds);
-    junit::document(&junit::suite(&escape(&report.command), &counts, seconds, &cases))
+    quick_junit::Report::unnamed().add_test_suite(suite).to_string().expect("writing to memory does not fail")
+}
+
+fn case(name: &str, status: TestCaseStatus) -> TestCase {
+    let mut case = TestCase::new(without_controls(name), status);
+    case.set_classname("sundog");
+    case
+}
+
+fn case_of(run: &Run, seconds: f64) -> TestCase {
+    let (mut status, why) = match (&run.failure, run.excuse()) {
+        (Some(why), _) => (TestCaseStatus::non_success(NonSuccessKind::Failure), Some(why.clone())),
+        (None, Some(why)) => (TestCaseStatus::skipped(), Some(why)),
+        (None, None) => (TestCaseStatus::success(), None),
+    };
+    if let Some(why) = why {
+        status.set_message(without_controls(&why)).set_description(without_controls(&run.cause.join("\n")));
+    }
+
+    let warnings: String = run.warnings.iter().map(|warning| format!("warning: {warning}\n")).collect();
+    let mut case = case(&run.name, status);
+    case.set_time(duration(seconds)).set_system_out(without_controls(&(warnings + &run.output)));
+    case
+}
+
+/// A stored report may hold any number.
+fn duration(seconds: f64) -> Duration {
+    Duration::try_from_secs_f64(seconds).unwrap_or_default()
 }
 
 /// The worst run of each fault and site, with the time of them all. Some CI systems show only the first of equal names.
@@ -63,13 +73,12 @@ fn decisive_runs(report: &Report) -> Vec<(&Run, f64)> {
 }
 
 /// The coverage of a planned search.
-fn properties(report: &Report) -> String {
+fn coverage(report: &Report) -> Vec<Property> {
     let (tried, planned) = report.coverage.totals();
     if planned == 0 {
-        return String::new();
+        return Vec::new();
     }
     let values =
         [("faults_tried", tried), ("faults_planned", planned), ("coverage_percent", report.coverage.percent())];
-    let elements = values.map(|(name, value)| format!(r#"<property name="{name}" value="{value}"/>"#));
-    format!("<properties>{}</properties>\n", elements.concat())
+    values.map(|(name, value)| Property::new(name, value.to_string())).into()
 }

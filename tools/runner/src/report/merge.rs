@@ -3,7 +3,6 @@
 use super::{
     Report, acceptance,
     accepted::{AcceptArgs, Accepted},
-    compat,
 };
 use crate::shard::SHARDS_MAX;
 use anyhow::{Context as _, bail, ensure};
@@ -57,7 +56,7 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
         reports.push(report.with_context(|| format!("{} is not a Sundog report; remove it", path.display()))?);
     }
     let (mut report, incomplete) = join(reports).with_context(|| format!("cannot merge {}", directory.display()))?;
-    compat::mark_findings(&mut report);
+    mark_findings(&mut report);
     acceptance::honor(&mut report, &accepted);
     if args.acceptance.accept {
         acceptance::accept_all(&mut report, &mut accepted)?;
@@ -84,6 +83,17 @@ pub fn merge(args: &MergeArgs) -> anyhow::Result<()> {
         bail!(why);
     }
     Ok(())
+}
+
+/// A stored report may lack `is_finding`. Its findings are then the runs whose failure is their verdict's name.
+fn mark_findings(report: &mut Report) {
+    for run in &mut report.runs {
+        if let Some(check) = &mut run.check
+            && let Some((verdict, _)) = &check.verdict
+        {
+            check.is_finding |= run.failure.as_deref() == Some(verdict.name());
+        }
+    }
 }
 
 fn shard_files(directory: &Path, descends: bool) -> anyhow::Result<Vec<PathBuf>> {

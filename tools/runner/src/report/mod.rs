@@ -6,7 +6,6 @@ mod acceptance_tests;
 pub(crate) mod accepted;
 pub(crate) mod cause;
 pub(crate) mod checks;
-mod compat;
 pub(crate) mod coverage;
 pub(crate) mod findings;
 mod html;
@@ -25,8 +24,10 @@ use std::{
     time::Instant,
 };
 use sundog_gateway::journal::Record;
+use sundog_queries::text::counted;
 use sundog_storage::files;
-use sundog_terminal::text::{counted, escape_xml};
+use sundog_terminal::text::escape_xml;
+use sundog_types::quote::printable_lines;
 
 /// Rows of one timeline. The earliest are left out.
 const ROWS_MAX: usize = 500;
@@ -89,7 +90,7 @@ pub(crate) struct Row {
 }
 
 impl Run {
-    pub fn of(name: &str, trial: &Trial, cause: Vec<String>) -> Self {
+    pub(crate) fn of(name: &str, trial: &Trial, cause: Vec<String>) -> Self {
         Self {
             name: name.to_owned(),
             seconds: trial.duration.as_secs_f64(),
@@ -130,11 +131,11 @@ fn timeline(record: &Record) -> Vec<Row> {
 }
 
 impl Report {
-    pub fn new(command: String, shard: Option<Shard>) -> Self {
+    pub(crate) fn new(command: String, shard: Option<Shard>) -> Self {
         Self { command, shard, ..Self::default() }
     }
 
-    pub fn add(&mut self, mut run: Run) {
+    pub(crate) fn add(&mut self, mut run: Run) {
         let is_clean = run.failure.is_none() && run.warnings.is_empty();
         let timelines = self.runs.iter().filter(|run| !run.timeline.is_empty()).count();
         if timelines >= if is_clean { CLEAN_TIMELINES_MAX } else { TIMELINES_MAX } {
@@ -147,18 +148,18 @@ impl Report {
     }
 
     /// Says what became of the lead that a run showed.
-    pub fn mark(&mut self, run: usize, state: State) {
+    pub(crate) fn mark(&mut self, run: usize, state: State) {
         if let Some(check) = &mut self.runs[run].check {
             check.state = state;
         }
     }
 
-    pub fn has_failures(&self) -> bool {
+    pub(crate) fn has_failures(&self) -> bool {
         self.runs.iter().any(|run| run.failure.is_some())
     }
 
     /// The coverage, the accepted findings, the notes and the findings, between blank lines.
-    pub fn conclusion(&self) -> Vec<String> {
+    pub(crate) fn conclusion(&self) -> Vec<String> {
         let accepted = acceptance::excused_lines(self).into_iter().chain(self.fixed.iter().cloned()).collect();
         let lines = [self.coverage.lines(), accepted, self.findings.lines()].concat();
         if lines.is_empty() { lines } else { [vec![String::new()], lines, vec![String::new()]].concat() }
@@ -169,7 +170,7 @@ impl Report {
     }
 
     /// Says how to settle the runs that looked like bugs, unless a finding fails the command anyway.
-    pub fn doubt(&self) -> Option<String> {
+    pub(crate) fn doubt(&self) -> Option<String> {
         if self.checks().any(|check| check.is_finding) {
             return None;
         }
@@ -184,13 +185,13 @@ impl Report {
     }
 
     /// Says so if the search was thinner than the user allows.
-    pub fn shortfall(&self) -> Option<String> {
+    pub(crate) fn shortfall(&self) -> Option<String> {
         let percent = self.coverage.percent();
         let least = self.min_coverage.filter(|least| percent < usize::from(*least))?;
         Some(format!("the coverage of {percent}% is below --min-coverage {least}; raise --budget, or use --shard"))
     }
 
-    pub fn summary(&self) -> String {
+    pub(crate) fn summary(&self) -> String {
         if self.coverage != Coverage::default() {
             let (findings, notes) = self.findings.counts();
             let (tried, planned) = self.coverage.totals();
@@ -209,7 +210,7 @@ impl Report {
     }
 
     /// Shards have different names, so they can share a directory.
-    pub fn path(&self, directory: &Path, extension: &str) -> PathBuf {
+    pub(crate) fn path(&self, directory: &Path, extension: &str) -> PathBuf {
         match self.shard {
             Some(Shard { index, count }) => directory.join(format!("shard-{index}-of-{count}.{extension}")),
             None => directory.join(format!("report.{extension}")),
@@ -217,11 +218,15 @@ impl Report {
     }
 
     /// Writes all three files. Each replaces its predecessor in one step.
-    pub fn write(&self, directory: &Path) -> anyhow::Result<()> {
+    pub(crate) fn write(&self, directory: &Path) -> anyhow::Result<()> {
         files::make_directory(directory)?;
-        files::write_whole(&self.path(directory, "json"), &serde_json::to_vec(self)?)?;
-        files::write_whole(&self.path(directory, "xml"), junit::render(self).as_bytes())?;
-        Ok(files::write_whole(&self.path(directory, "html"), html::render(self).as_bytes())?)
+        let paths = ["html", "json", "xml"].map(|extension| self.path(directory, extension));
+        files::check_replaceable(&paths, html::TITLE)?;
+
+        let [page, json, xml] = paths;
+        files::write_whole(&page, html::render(self).as_bytes())?;
+        files::write_whole(&json, &serde_json::to_vec(self)?)?;
+        Ok(files::write_whole(&xml, junit::render(self).as_bytes())?)
     }
 }
 
@@ -246,24 +251,14 @@ pub fn write_search_report(
     report.write(directory).and(result)
 }
 
-/// Text as XML or HTML.
+/// Text as HTML.
 pub(crate) fn escape(text: &str) -> String {
     escape_xml(&without_controls(text))
 }
 
-/// Text without terminal colors and the control characters that XML forbids.
+/// The output of a program, without its colors and control characters.
 pub(crate) fn without_controls(text: &str) -> String {
-    let (mut escaped, mut chars) = (String::with_capacity(text.len()), text.chars());
-    while let Some(c) = chars.next() {
-        match c {
-            '\u{1b}' if chars.as_str().starts_with('[') => drop(chars.find(char::is_ascii_alphabetic)),
-            '\n' | '\t' => escaped.push(c),
-            '\u{fffe}' | '\u{ffff}' => {}
-            c if c.is_control() => {}
-            c => escaped.push(c),
-        }
-    }
-    escaped
+    printable_lines(&console::strip_ansi_codes(text))
 }
 
 #[cfg(test)]
@@ -295,7 +290,9 @@ mod tests {
             check: None,
         });
         for page in [junit::render(&report), html::render(&report)] {
-            assert!(page.contains("&lt;script&gt;&quot;&amp;red") && !page.contains("<script") && !page.contains('\0'));
+            assert!(
+                page.contains("&lt;script&gt;&quot;&amp; red") && !page.contains("<script") && !page.contains('\0')
+            );
         }
     }
 
@@ -304,9 +301,9 @@ mod tests {
         let mut report = Report::new("sundog test".into(), None);
         report.add(Run::default());
         report.add(Run { failure: Some("exit code 1".into()), ..Run::default() });
-        assert!(junit::render(&report).contains(r#"tests="3" failures="1" errors="1""#));
+        assert!(junit::render(&report).contains(r#"tests="3" skipped="0" errors="1" failures="1""#));
         report.is_finished = true;
-        assert!(junit::render(&report).contains(r#"tests="2" failures="1" errors="0""#));
+        assert!(junit::render(&report).contains(r#"tests="2" skipped="0" errors="0" failures="1""#));
     }
 
     #[test]
@@ -319,7 +316,7 @@ mod tests {
         assert!(junit::render(&report).contains(r#"<property name="coverage_percent" value="50"/>"#));
 
         report.min_coverage = Some(51);
-        assert!(junit::render(&report).contains(r#"tests="1" failures="0" errors="1""#));
+        assert!(junit::render(&report).contains(r#"tests="1" skipped="0" errors="1" failures="0""#));
     }
 
     #[test]

@@ -28,12 +28,12 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    pub fn of(site: &Site) -> Self {
+    pub(crate) fn of(site: &Site) -> Self {
         Self::within(site, &read_source(file_and_line(site).0))
     }
 
     /// Without its source, a site is known only by its line's number.
-    pub fn within(site: &Site, source: &str) -> Self {
+    pub(crate) fn within(site: &Site, source: &str) -> Self {
         let (file, number) = file_and_line(site);
         let place = Self { file: file.to_owned(), method: site.method.clone(), ..Self::default() };
         let lines = Vec::from_iter(source.lines());
@@ -46,7 +46,7 @@ impl Place {
     }
 
     /// Whether its file no longer has this line. That cannot be known of a place that never had a source.
-    pub fn is_gone(&self) -> bool {
+    pub(crate) fn is_gone(&self) -> bool {
         let had_source = self.code.strip_prefix("line ").is_none_or(|number| number.parse::<usize>().is_err());
         had_source && self.count_in(&Vec::from_iter(read_source(&self.file).lines())) <= self.twins_before
     }

@@ -30,7 +30,7 @@ pub(super) struct Batch {
 
 impl Batch {
     /// `None` if nothing in the queue fits into the remaining time.
-    pub fn pack(queue: &mut Queue, suite: &Suite<'_>, may_be_costly: bool) -> Option<Self> {
+    pub(crate) fn pack(queue: &mut Queue, suite: &Suite<'_>, may_be_costly: bool) -> Option<Self> {
         let first =
             queue.take(|next| (may_be_costly || !next.is_costly()) && suite.has_time_for(suite.least_time(next)))?;
         let mut batch = Self { speed: suite.speed_for(&first), experiments: vec![first] };
@@ -69,7 +69,7 @@ impl Batch {
     }
 
     /// The run that carries out these experiments.
-    pub fn setup(&self, suite: &Suite<'_>, trials: &Trials<'_>) -> Setup {
+    pub(crate) fn setup(&self, suite: &Suite<'_>, trials: &Trials<'_>) -> Setup {
         let patience = if suite.calm.results.runner.as_deref() == Some("pytest") { PYTHON_PATIENCE } else { PATIENCE };
         let slowdown = if self.experiments[0].needs_mainnet_pace() { MAINNET_SLOWDOWN_MAX } else { 1 };
         let mut ids = BTreeSet::new();
@@ -87,7 +87,7 @@ impl Batch {
         Setup { plan, selection: suite.select(&ids), watched, deadline: suite.deadline, speed: self.speed }
     }
 
-    pub fn plan(&self) -> Plan {
+    pub(crate) fn plan(&self) -> Plan {
         if let [only] = self.experiments.as_slice() {
             return Plan::exactly(only.faults.clone()).within(Scope::Test(only.test.clone()));
         }
@@ -109,7 +109,7 @@ impl Batch {
     }
 
     /// Whether another test's fault may explain how this experiment went.
-    pub fn has_disturbed(&self, experiment: &Experiment, trial: &Trial, suite: &Suite<'_>) -> bool {
+    pub(crate) fn has_disturbed(&self, experiment: &Experiment, trial: &Trial, suite: &Suite<'_>) -> bool {
         let went_as_usual = |id: &str| trial.has_passed(id) && have_same_effects(suite.calm, trial, id);
         let mut suspects = self.experiments.iter().filter(|other| may_disturb(other, experiment, &suite.dependencies));
         suspects.any(|other| !went_as_usual(&other.test))

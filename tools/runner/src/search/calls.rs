@@ -18,7 +18,7 @@ pub(crate) struct Call<'a> {
 
 impl<'a> Call<'a> {
     /// Each test's calls, in the order of their first requests.
-    pub fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Vec<Self>> {
+    pub(crate) fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Vec<Self>> {
         let mut tests: BTreeMap<&str, Vec<Self>> = BTreeMap::new();
         let (mut indexes, mut signatures) = (BTreeMap::new(), BTreeSet::new());
         for event in &trial.record.events {
@@ -46,7 +46,7 @@ impl<'a> Call<'a> {
     }
 
     /// The same call in another run of its test. Concurrent calls start in any order, so each function counts its own.
-    pub fn counterpart(calls: &[Self], index: usize, others: &[Call<'_>]) -> Option<usize> {
+    pub(crate) fn counterpart(calls: &[Self], index: usize, others: &[Call<'_>]) -> Option<usize> {
         let entry = calls[index].entry();
         let earlier = calls[..index].iter().filter(|call| call.entry() == entry).count();
         let mut alike = (0..others.len()).filter(|other| others[*other].entry() == entry);
@@ -54,20 +54,20 @@ impl<'a> Call<'a> {
     }
 
     /// The line of the function that the test called, from which its first request came.
-    pub fn entry(&self) -> Option<&'a str> {
+    pub(crate) fn entry(&self) -> Option<&'a str> {
         self.requests.first().copied()?.origin.as_deref()?.entry.as_deref()
     }
 
-    pub fn has_failed(&self) -> bool {
+    pub(crate) fn has_failed(&self) -> bool {
         self.result.is_some_and(|result| result.has_failed)
     }
 
-    pub fn last_send(&self) -> Option<&'a Event> {
+    pub(crate) fn last_send(&self) -> Option<&'a Event> {
         self.requests.iter().copied().rfind(|event| event.transaction().is_some() && !event.contents.is_only_tip())
     }
 
     /// Whether it looked at the chain after sending.
-    pub fn checks_its_send(&self) -> bool {
+    pub(crate) fn checks_its_send(&self) -> bool {
         self.requests
             .iter()
             .skip_while(|event| event.transaction().is_none())
@@ -84,7 +84,7 @@ pub(crate) struct Tally<'a> {
 }
 
 impl<'a> Tally<'a> {
-    pub fn by_name<'b>(calls: impl IntoIterator<Item = &'b Call<'a>>) -> BTreeMap<&'static str, Self>
+    pub(crate) fn by_name<'b>(calls: impl IntoIterator<Item = &'b Call<'a>>) -> BTreeMap<&'static str, Self>
     where
         'a: 'b,
     {

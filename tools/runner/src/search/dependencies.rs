@@ -14,7 +14,7 @@ pub(super) struct Dependencies<'a> {
 }
 
 impl<'a> Dependencies<'a> {
-    pub fn of(calm: &'a Trial) -> Self {
+    pub(crate) fn of(calm: &'a Trial) -> Self {
         let mut writers: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
         let mut last_writers: BTreeMap<&String, &str> = BTreeMap::new();
         for (event, fact) in calm.record.facts() {
@@ -33,17 +33,17 @@ impl<'a> Dependencies<'a> {
         Self { tests: &calm.results.tests, writers, entangled: BTreeSet::new() }
     }
 
-    pub fn entangle(&mut self, test: &str) {
+    pub(crate) fn entangle(&mut self, test: &str) {
         self.entangled.insert(test.to_owned());
     }
 
     /// The tests that start before this one.
-    pub fn earlier(&self, id: &str) -> &'a [Test] {
+    pub(crate) fn earlier(&self, id: &str) -> &'a [Test] {
         &self.tests[..self.tests.iter().position(|test| test.id == id).unwrap_or(0)]
     }
 
     /// The tests that must run before this one.
-    pub fn needed_by(&self, id: &str) -> BTreeSet<&'a str> {
+    pub(crate) fn needed_by(&self, id: &str) -> BTreeSet<&'a str> {
         let mut needed = self.writers.get(id).cloned().unwrap_or_default();
         let mut needs_all = self.entangled.contains(id);
         for test in self.earlier(id).iter().rev().map(|test| test.id.as_str()) {

@@ -63,7 +63,7 @@ pub(crate) struct Experiment {
 }
 
 impl Experiment {
-    pub fn add_alternative(&mut self, other: Self) {
+    pub(crate) fn add_alternative(&mut self, other: Self) {
         let is_known = other.test == self.test || self.alternatives.iter().any(|(test, _)| *test == other.test);
         if !is_known && self.after.is_none() && other.after.is_none() && self.alternatives.len() < ALTERNATIVES_MAX {
             self.alternatives.push((other.test, other.faults));
@@ -71,7 +71,7 @@ impl Experiment {
     }
 
     /// Moves it to the first of its tests in which it fits. Returns whether there is one.
-    pub fn fit(&mut self, fits: impl Fn(&Self) -> bool) -> bool {
+    pub(crate) fn fit(&mut self, fits: impl Fn(&Self) -> bool) -> bool {
         for _ in 0..=self.alternatives.len() {
             if fits(self) {
                 return true;
@@ -83,7 +83,7 @@ impl Experiment {
     }
 
     /// The same with the longest lag, if this run was so slow that the lagging node already had the call's write.
-    pub fn with_longer_lag(&self, record: &Record) -> Option<Self> {
+    pub(crate) fn with_longer_lag(&self, record: &Record) -> Option<Self> {
         let read = record.events.iter().rfind(|event| event.fault.is_some())?;
         if !self.has_failed_to_hide(read) {
             return None;
@@ -95,7 +95,7 @@ impl Experiment {
     }
 
     /// Whether the app really experienced every fault. Only then does a run without a finding count as coverage.
-    pub fn was_met(&self, record: &Record) -> bool {
+    pub(crate) fn was_met(&self, record: &Record) -> bool {
         let met = record.events.iter().filter(|event| record.has_met(event) && !self.has_failed_to_hide(event));
         met.count() >= self.faults.len()
     }
@@ -106,37 +106,37 @@ impl Experiment {
             && matches!(self.priority, Priority::OwnWrite | Priority::FalseEvidence | Priority::ReadAfterWrite)
     }
 
-    pub fn has_any(&self, kinds: &[Kind]) -> bool {
+    pub(crate) fn has_any(&self, kinds: &[Kind]) -> bool {
         self.faults.iter().any(|fault| kinds.contains(&fault.kind))
     }
 
     /// Its last attempt has no shortcuts, in case they are why its request never came.
-    pub const fn needs_real_time(&self) -> bool {
+    pub(crate) const fn needs_real_time(&self) -> bool {
         self.misses >= QUICK_ATTEMPTS
     }
 
     /// Whether it needs several leaders, full blocks or real finality.
-    pub fn needs_usual_cluster(&self) -> bool {
+    pub(crate) fn needs_usual_cluster(&self) -> bool {
         self.has_any(&[Kind::Fork, Kind::Skip, Kind::Congestion, Kind::UnrootedTable])
     }
 
     /// Whether its run gets mainnet's slot time, so that its faults last as many seconds as they would there.
-    pub fn needs_mainnet_pace(&self) -> bool {
+    pub(crate) fn needs_mainnet_pace(&self) -> bool {
         self.faults.iter().all(|fault| fault.kind.is_lateness())
     }
 
     /// A gRPC stream belongs to no test, and a lag reaches an earlier test's write only if little comes between.
-    pub fn needs_own_run(&self) -> bool {
+    pub(crate) fn needs_own_run(&self) -> bool {
         self.needs_real_time() || self.after.is_some() || self.has_any(&[Kind::StreamDrop])
     }
 
     /// A client whose WebSocket has closed often spins, and then no time can be skipped.
-    pub fn is_costly(&self) -> bool {
+    pub(crate) fn is_costly(&self) -> bool {
         self.needs_real_time() || self.needs_usual_cluster() || self.has_any(&[Kind::Hang, Kind::Disconnect])
     }
 
     /// The names of its faults.
-    pub fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         let name =
             |fault: &Fault| format!("{}{}", fault.kind.name(), if fault.member.is_some() { "/member" } else { "" });
         self.faults.iter().map(name).collect::<Vec<_>>().join("+")

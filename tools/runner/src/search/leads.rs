@@ -45,13 +45,13 @@ pub(super) struct Leads {
 }
 
 impl Leads {
-    pub fn add(&mut self, lead: Lead) {
+    pub(crate) fn add(&mut self, lead: Lead) {
         self.open.push(lead);
         self.open.sort_by_key(|lead| (lead.finding.is_none(), lead.finding.as_ref().map(Finding::rank), lead.duration));
     }
 
     /// The worst lead that promises a new bug. With nothing else to do, one that promises a new line will do.
-    pub fn next(&self, findings: &Findings, is_idle: bool, fits: impl Fn(Duration) -> bool) -> Option<usize> {
+    pub(crate) fn next(&self, findings: &Findings, is_idle: bool, fits: impl Fn(Duration) -> bool) -> Option<usize> {
         self.open.iter().position(|lead| {
             let is_credible = self.fruitless.iter().filter(|kind| **kind == lead.kind()).count() < REFUTALS_MAX;
             let is_wanted = match &lead.finding {
@@ -66,19 +66,19 @@ impl Leads {
     }
 
     /// The worst lead that would stay unsettled, because it resembles no finding.
-    pub fn next_unlisted(&self, findings: &Findings, fits: impl Fn(Duration) -> bool) -> Option<usize> {
+    pub(crate) fn next_unlisted(&self, findings: &Findings, fits: impl Fn(Duration) -> bool) -> Option<usize> {
         self.open.iter().position(|lead| {
             let is_listed = lead.finding.as_ref().is_some_and(|finding| findings.has_alike(finding));
             !is_listed && lead.misses < MISSES_MAX && fits(lead.duration)
         })
     }
 
-    pub fn remove(&mut self, index: usize) -> Lead {
+    pub(crate) fn remove(&mut self, index: usize) -> Lead {
         self.open.remove(index)
     }
 
     /// Takes in a rerun, whose last fault `hit` a site or none. Only one that met the lead's fault can acquit it.
-    pub fn settle(&mut self, lead: Lead, hit: Option<&Site>, has_repeated: bool, report: &mut Report) {
+    pub(crate) fn settle(&mut self, lead: Lead, hit: Option<&Site>, has_repeated: bool, report: &mut Report) {
         if hit != Some(&lead.site) && !(has_repeated && hit.is_none()) {
             return self.add(Lead { misses: lead.misses + 1, ..lead });
         }
@@ -93,7 +93,7 @@ impl Leads {
     }
 
     /// Lists the open leads beside the findings that they resemble, or else as notes, whose faults count as untried.
-    pub fn close(self, report: &mut Report) {
+    pub(crate) fn close(self, report: &mut Report) {
         let mut unsettled = Vec::new();
         for lead in self.open {
             if lead.finding.as_ref().is_some_and(|finding| report.findings.add_likely_site(finding)) {

@@ -50,7 +50,8 @@ use sundog_gateway::{
     Profile,
     origin::{Role, names_test},
 };
-use sundog_terminal::{say, text::counted};
+use sundog_queries::text::counted;
+use sundog_terminal::say;
 
 /// The default budget is this many calm runs, and at least [`BUDGET_MIN`].
 const CALM_RUNS: u32 = 10;
@@ -80,7 +81,7 @@ pub(crate) struct Search<'a, 'b> {
 }
 
 impl<'a, 'b> Search<'a, 'b> {
-    pub fn new(args: &'a TestArgs, profile: &'b Profile, logbook: &'b mut Logbook<'a>, calm: &'b Trial) -> Self {
+    pub(crate) fn new(args: &'a TestArgs, profile: &'b Profile, logbook: &'b mut Logbook<'a>, calm: &'b Trial) -> Self {
         let planner = Planner::new(profile, calm.can_fork);
         Self {
             suite: Suite::new(args, calm),
@@ -98,7 +99,7 @@ impl<'a, 'b> Search<'a, 'b> {
     }
 
     /// Plans and runs the experiments. The budget includes the calm run.
-    pub fn run(mut self, trials: &mut Trials<'a>) -> anyhow::Result<()> {
+    pub(crate) fn run(mut self, trials: &mut Trials<'a>) -> anyhow::Result<()> {
         let Suite { args, calm, .. } = self.suite;
         let budget = args.budget.map_or(BUDGET_MIN.max(CALM_RUNS * calm.app_duration), Duration::from_secs);
         self.suite.deadline = Some(Instant::now() + budget.saturating_sub(calm.duration + SHUTDOWN));
@@ -138,7 +139,7 @@ impl<'a, 'b> Search<'a, 'b> {
     }
 
     /// Runs the one experiment of `--test NAME --inject FAULTS`.
-    pub fn repeat(self, trials: &mut Trials<'a>, test: &str) -> anyhow::Result<()> {
+    pub(crate) fn repeat(self, trials: &mut Trials<'a>, test: &str) -> anyhow::Result<()> {
         let args = self.suite.args;
         let experiment = Experiment { test: test.to_owned(), faults: args.inject.clone(), ..Experiment::default() };
         let trial = self.run_alone(trials, &experiment, Selection::of(args))?;
@@ -276,7 +277,7 @@ impl<'a, 'b> Search<'a, 'b> {
                 {
                     show_progress(&batch.experiments[0].label());
                     let setup = batch.setup(&self.suite, job);
-                    running.push((batch, scope.spawn(move || (job.run(&setup), job))));
+                    running.push((batch, scope.spawn(move || (job.run(&setup, &[]), job))));
                 }
                 if running.is_empty() {
                     return Ok(());
@@ -413,6 +414,6 @@ impl<'a, 'b> Search<'a, 'b> {
         selection: Selection,
     ) -> anyhow::Result<Trial> {
         let batch = Batch { experiments: vec![experiment.clone()], speed: Speed::RealTime };
-        trials.run(&Setup { selection, ..batch.setup(&self.suite, trials) })
+        trials.run(&Setup { selection, ..batch.setup(&self.suite, trials) }, &[])
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct Outcome {
 
 impl Outcome {
     /// `trial` has no faults but the experiment's, and `flags` select its tests.
-    pub fn of(suite: &Suite<'_>, experiment: &Experiment, trial: &Trial, flags: &str) -> Self {
+    pub(crate) fn of(suite: &Suite<'_>, experiment: &Experiment, trial: &Trial, flags: &str) -> Self {
         let judgment = judge(suite.calm, trial, &experiment.test).filter(|_| trial.is_complete());
         let counts = trial.is_complete() && (judgment.is_some() || experiment.was_met(&trial.record));
         let mut faulted = trial.record.events.iter().filter(|event| event.fault.is_some());
@@ -68,7 +68,7 @@ impl Outcome {
     }
 
     /// A difference of mainnet is no planned fault, so it adds nothing to the coverage.
-    pub fn of_breakage(suite: &Suite<'_>, breakage: Breakage) -> Self {
+    pub(crate) fn of_breakage(suite: &Suite<'_>, breakage: Breakage) -> Self {
         let Breakage { label, site, verdict, cause, trial } = breakage;
         let (fault, place) = (label.to_owned(), Place::of(&site));
         let check = Check { fault, place, verdict: Some((verdict, site.line.clone())), ..Check::default() };
@@ -78,7 +78,7 @@ impl Outcome {
     }
 
     /// Excuses its finding if the team has accepted it.
-    pub fn honoring(mut self, accepted: &Accepted) -> Self {
+    pub(crate) fn honoring(mut self, accepted: &Accepted) -> Self {
         if self.bug().is_some() {
             acceptance::accept(&mut self.check, accepted);
         }
@@ -90,17 +90,17 @@ impl Outcome {
     }
 
     /// Its finding, unless that is only a note or is accepted.
-    pub fn bug(&self) -> Option<&Finding> {
+    pub(crate) fn bug(&self) -> Option<&Finding> {
         self.finding.as_ref().filter(|finding| !finding.is_note && !self.is_accepted())
     }
 
     /// Whether the verdict comes from the test's result, as opposed to the chain and the call's.
-    pub fn rests_on_test(&self) -> bool {
+    pub(crate) fn rests_on_test(&self) -> bool {
         let verdict = self.finding.as_ref().map(|finding| finding.verdict);
         matches!(verdict, Some(Verdict::FailedOnValidData | Verdict::Hung | Verdict::Unclear | Verdict::TestFailed))
     }
 
-    pub fn fails(&self) -> bool {
+    pub(crate) fn fails(&self) -> bool {
         self.check.is_denied || self.bug().is_some()
     }
 
@@ -115,7 +115,7 @@ impl Outcome {
     }
 
     /// Prints a line, and adds it to the report. A failure counts only if it `is_confirmed`.
-    pub fn keep(mut self, logbook: &mut Logbook<'_>, is_confirmed: bool) {
+    pub(crate) fn keep(mut self, logbook: &mut Logbook<'_>, is_confirmed: bool) {
         let is_lead = self.fails() && !is_confirmed;
         let name = format!("{}{}", self.name(), if is_lead { "?" } else { "" });
         say(format_args!("{name:<21} {:>5.1} s  {}", self.run.seconds, self.run.name));

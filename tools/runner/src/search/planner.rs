@@ -44,12 +44,12 @@ pub(crate) struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
-    pub const fn new(profile: &'a Profile, can_fork: bool) -> Self {
+    pub(crate) const fn new(profile: &'a Profile, can_fork: bool) -> Self {
         Self { profile, can_fork, callers: BTreeMap::new(), calm_sites: BTreeSet::new(), total: 0, planned: Vec::new() }
     }
 
     /// Plans for the tests that passed the calm run.
-    pub fn plan(&mut self, calm: &Trial, is_wanted: impl Fn(&str) -> bool) -> Vec<Experiment> {
+    pub(crate) fn plan(&mut self, calm: &Trial, is_wanted: impl Fn(&str) -> bool) -> Vec<Experiment> {
         let (stories, writes) = (Stories::by_test(calm), Writes::of(&calm.record));
         let mut tests: Vec<_> = calm.results.with_status(Status::Passed).filter(|test| is_wanted(&test.id)).collect();
         // A site goes to the first test that reaches it: the quickest one that does not expect an error.
@@ -176,7 +176,7 @@ impl<'a> Planner<'a> {
     }
 
     /// Plans a second fault for each request with which the product recovered from a fault on a send.
-    pub fn plan_pairs(&mut self, first: &Experiment, trial: &Trial) -> Vec<Experiment> {
+    pub(crate) fn plan_pairs(&mut self, first: &Experiment, trial: &Trial) -> Vec<Experiment> {
         let [fault @ Fault { kind: Kind::GatewayTimeout | Kind::Drop | Kind::LostAuction, .. }] =
             first.faults.as_slice()
         else {

@@ -38,31 +38,31 @@ pub(super) struct Queue {
 }
 
 impl Queue {
-    pub fn extend(&mut self, experiments: Vec<Experiment>) {
+    pub(crate) fn extend(&mut self, experiments: Vec<Experiment>) {
         self.waiting.extend(experiments);
     }
 
-    pub const fn is_empty(&self) -> bool {
+    pub(crate) const fn is_empty(&self) -> bool {
         self.waiting.is_empty()
     }
 
     /// Returns an experiment that got no result.
-    pub fn put_back(&mut self, experiment: Experiment) {
+    pub(crate) fn put_back(&mut self, experiment: Experiment) {
         self.taken.entry(experiment.label()).and_modify(|count| *count -= 1);
         self.waiting.push(experiment);
     }
 
     /// Puts a site's other faults first, apart from the slow ones.
-    pub fn favor(&mut self, site: &Site) {
+    pub(crate) fn favor(&mut self, site: &Site) {
         self.favored.insert(site.clone());
     }
 
-    pub fn learn(&mut self, experiment: &Experiment, verdict: Option<Verdict>) {
+    pub(crate) fn learn(&mut self, experiment: &Experiment, verdict: Option<Verdict>) {
         *self.results.entry(lesson_of(experiment)).or_default().entry(verdict).or_default() += 1;
     }
 
     /// Removes the most promising experiment that fits. A kind's debut is kept for its likeliest site.
-    pub fn take(&mut self, fits: impl Fn(&Experiment) -> bool) -> Option<Experiment> {
+    pub(crate) fn take(&mut self, fits: impl Fn(&Experiment) -> bool) -> Option<Experiment> {
         let mut order = Vec::from_iter(0..self.waiting.len());
         order.sort_by_cached_key(|index| self.rank(&self.waiting[*index]));
 

@@ -70,7 +70,7 @@ pub(crate) struct Stories<'a> {
 
 impl<'a> Stories<'a> {
     /// Those of every test.
-    pub fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Self> {
+    pub(crate) fn by_test(trial: &'a Trial) -> BTreeMap<&'a str, Self> {
         let mut interests = BTreeMap::<&str, TestInterest>::new();
         for event in &trial.record.events {
             if event.origin.as_ref().is_some_and(|origin| origin.role != Role::Product) {
@@ -88,7 +88,7 @@ impl<'a> Stories<'a> {
     }
 
     /// Those of one test.
-    pub fn of(trial: &'a Trial, test: &str) -> Self {
+    pub(crate) fn of(trial: &'a Trial, test: &str) -> Self {
         Self::by_test(trial).remove(test).unwrap_or_default()
     }
 
@@ -132,12 +132,12 @@ impl<'a> Stories<'a> {
     }
 
     /// The transactions that a call sent first.
-    pub fn sent_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
+    pub(crate) fn sent_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
         self.involving(call).filter(move |story| story.sender == call)
     }
 
     /// The transactions of other calls that it asked about.
-    pub fn followed_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
+    pub(crate) fn followed_by(&self, call: usize) -> impl DoubleEndedIterator<Item = &Story<'a>> {
         self.involving(call).filter(move |story| story.sender != call)
     }
 
@@ -146,7 +146,7 @@ impl<'a> Stories<'a> {
     }
 
     /// What a call has taken on.
-    pub fn duty(&self, call: usize) -> Duty {
+    pub(crate) fn duty(&self, call: usize) -> Duty {
         let Some(story) = self.sent_by(call).next_back() else {
             let is_awaiting = self.followed_by(call).any(|story| self.is_awaited_by(story, call));
             return if is_awaiting { Duty::Awaits } else { Duty::Reads };
@@ -163,7 +163,7 @@ impl<'a> Stories<'a> {
     }
 
     /// The first call to find out about a transaction, unless that is its sender or the test's own code.
-    pub fn awaiter(&self, story: &Story<'a>) -> Option<usize> {
+    pub(crate) fn awaiter(&self, story: &Story<'a>) -> Option<usize> {
         let first = story.mentions.iter().find(|mention| can_learn(mention.request) || mention.call == story.sender)?;
         let is_ahead_of_test = story.test.learned_at.is_none_or(|learned| first.request.began < learned);
         (first.call != story.sender && is_ahead_of_test).then_some(first.call)
@@ -175,14 +175,14 @@ impl<'a> Stories<'a> {
     }
 
     /// Whether a call is its function's last word on the transactions that it follows.
-    pub fn is_last_word(&self, call: usize) -> bool {
+    pub(crate) fn is_last_word(&self, call: usize) -> bool {
         let is_repeat =
             |mention: &Mention<'_>| mention.call > call && self.calls[mention.call].entry() == self.calls[call].entry();
         self.followed_by(call).all(|story| !story.mentions.iter().any(is_repeat))
     }
 
     /// The calls that dealt with a call's transactions before it did.
-    pub fn predecessors(&self, call: usize) -> Vec<usize> {
+    pub(crate) fn predecessors(&self, call: usize) -> Vec<usize> {
         let mut calls = Vec::new();
         for story in self.followed_by(call) {
             calls.push(story.sender);
@@ -194,7 +194,7 @@ impl<'a> Stories<'a> {
     }
 
     /// The same call in another run of the test. Polls differ in number, so a follower stands for its last one there.
-    pub fn counterpart(&self, call: usize, other: &Stories<'_>) -> Option<usize> {
+    pub(crate) fn counterpart(&self, call: usize, other: &Stories<'_>) -> Option<usize> {
         let by_order = |call| Call::counterpart(&self.calls, call, &other.calls);
         let last_word = |story: &Story<'_>| {
             let mentions = other.sent_by(by_order(story.sender)?).flat_map(|story| &story.mentions);

@@ -36,7 +36,7 @@ pub(super) struct Rerun {
 }
 
 impl<'a> Suite<'a> {
-    pub fn new(args: &'a TestArgs, calm: &'a Trial) -> Self {
+    pub(crate) fn new(args: &'a TestArgs, calm: &'a Trial) -> Self {
         let mut dependencies = Dependencies::of(calm);
         if args.whole_suite {
             for test in &calm.results.tests {
@@ -47,19 +47,19 @@ impl<'a> Suite<'a> {
         Self { args, calm, dependencies, quick_tests, deadline: None }
     }
 
-    pub fn has_time_for(&self, duration: Duration) -> bool {
+    pub(crate) fn has_time_for(&self, duration: Duration) -> bool {
         self.deadline.is_none_or(|deadline| Instant::now() + duration < deadline)
     }
 
-    pub fn least_time(&self, experiment: &Experiment) -> Duration {
+    pub(crate) fn least_time(&self, experiment: &Experiment) -> Duration {
         if experiment.has_any(&[Kind::Hang]) { HANG_TIME } else { self.calm_time(&experiment.test) }
     }
 
-    pub fn calm_time(&self, test: &str) -> Duration {
+    pub(crate) fn calm_time(&self, test: &str) -> Duration {
         self.calm.results.test(test).map_or(Duration::ZERO, |test| test.duration)
     }
 
-    pub fn speed_for(&self, experiment: &Experiment) -> Speed {
+    pub(crate) fn speed_for(&self, experiment: &Experiment) -> Speed {
         if experiment.needs_real_time() || !self.quick_tests.contains(experiment.test.as_str()) {
             Speed::RealTime
         } else if experiment.needs_usual_cluster() {
@@ -70,23 +70,23 @@ impl<'a> Suite<'a> {
     }
 
     /// The tests that passed in this run with the effects that they had in the calm run.
-    pub fn unchanged_in(&self, trial: &Trial) -> BTreeSet<&'a str> {
+    pub(crate) fn unchanged_in(&self, trial: &Trial) -> BTreeSet<&'a str> {
         let ids = self.calm.results.with_status(Status::Passed).map(|test| test.id.as_str());
         ids.filter(|id| trial.has_passed(id) && have_same_effects(self.calm, trial, id)).collect()
     }
 
-    pub fn select(&self, ids: &BTreeSet<&str>) -> Selection {
+    pub(crate) fn select(&self, ids: &BTreeSet<&str>) -> Selection {
         Selection::of_tests(self.calm.results.tests.iter().filter(|test| ids.contains(test.id.as_str())))
     }
 
     /// A run of these tests without faults.
-    pub fn calm_setup(&self, ids: &BTreeSet<&str>, speed: Speed) -> Setup {
+    pub(crate) fn calm_setup(&self, ids: &BTreeSet<&str>, speed: Speed) -> Setup {
         let watched = ids.iter().map(|id| (id.to_string(), CALM_PATIENCE + 2 * self.calm_time(id))).collect();
         Setup { plan: Plan::CALM, selection: self.select(ids), watched, deadline: self.deadline, speed }
     }
 
     /// Selects a test alone if it passes alone with the same effects, and otherwise with all tests before it.
-    pub fn isolate(&self, experiment: &Experiment, trials: &mut Trials<'_>) -> anyhow::Result<Rerun> {
+    pub(crate) fn isolate(&self, experiment: &Experiment, trials: &mut Trials<'_>) -> anyhow::Result<Rerun> {
         let id = experiment.test.as_str();
         let in_order = Vec::from_iter(experiment.after.as_deref().into_iter().chain([id]));
         let mut ids = BTreeSet::from_iter(in_order.iter().copied());
@@ -95,7 +95,7 @@ impl<'a> Suite<'a> {
         let mut passes_alone = earlier.iter().all(|test| ids.contains(test.id.as_str()));
         if !passes_alone && !self.args.whole_suite {
             let speed = if self.quick_tests.contains(id) { Speed::Instant } else { Speed::RealTime };
-            passes_alone = self.unchanged_in(&trials.run(&self.calm_setup(&ids, speed))?).contains(id);
+            passes_alone = self.unchanged_in(&trials.run(&self.calm_setup(&ids, speed), &[])?).contains(id);
         }
         if passes_alone {
             let flags = Vec::from_iter(in_order.into_iter().map(|id| self.test_flag(id))).join(" ");
@@ -106,7 +106,7 @@ impl<'a> Suite<'a> {
         Ok(Rerun { selection: self.select(&ids), flags: self.whole_suite_flags(id) })
     }
 
-    pub fn whole_suite_flags(&self, id: &str) -> String {
+    pub(crate) fn whole_suite_flags(&self, id: &str) -> String {
         format!("--whole-suite {}", self.test_flag(id))
     }
 

@@ -1,17 +1,18 @@
 //! What a scenario file holds. docs/reference/scenarios.md describes each key.
 
-mod tables;
+mod node_settings;
 
-use crate::{Action, Cheating, CommandStep, Consensus, Protocol, Rule};
+use crate::{Action, CommandStep, Consensus, Protocol, Rule};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr, time::Duration};
-use sundog_faults::{FaultCommand, Order, Refusal, Span, in_words};
+use sundog_faults::{FaultCommand, Order, Refusal, Region, Span, in_words};
 use sundog_types::ConsensusKind;
-use tables::{RulesTable, ScenarioFile};
+
+pub(crate) use node_settings::NodeSettings;
 
 /// A cluster, what happens to it, and what must hold.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(from = "ScenarioFile", into = "ScenarioFile")]
+#[serde(default, deny_unknown_fields, expecting = "a scenario")]
 pub struct Scenario {
     pub title: String,
     pub about: String,
@@ -21,13 +22,14 @@ pub struct Scenario {
     pub sim: Sim,
     pub consensus: Option<Consensus>,
     pub load: Option<Load>,
+    #[serde(rename = "step", alias = "steps")]
     pub steps: Vec<Step>,
     pub rules: Rules,
 }
 
 /// The validators and their timing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "the table [cluster]")]
 pub struct Cluster {
     /// Stands for the usual stakes. Reading a file turns it into those.
     pub nodes: Option<u8>,
@@ -35,11 +37,27 @@ pub struct Cluster {
     pub stakes: Vec<u64>,
     pub slot_ms: u64,
     pub slots_per_epoch: u64,
+    /// Whether leaders end their blocks early while transactions await finality, as with `localnet --instant`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub instant: bool,
+    /// The regions that the nodes take in turn, as with `localnet --regions`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub regions: Vec<Region>,
+    #[serde(with = "node_settings", skip_serializing_if = "NodeSettings::is_empty")]
+    pub settings: NodeSettings,
 }
 
 impl Default for Cluster {
     fn default() -> Self {
-        Self { nodes: None, stakes: Vec::new(), slot_ms: 100, slots_per_epoch: 8_192 }
+        Self {
+            nodes: None,
+            stakes: Vec::new(),
+            slot_ms: 100,
+            slots_per_epoch: 8_192,
+            instant: false,
+            regions: Vec::new(),
+            settings: NodeSettings::new(),
+        }
     }
 }
 
@@ -79,7 +97,7 @@ pub struct Step {
     pub after: Option<Span>,
     pub when: Option<Rule>,
     #[serde(rename = "do")]
-    pub deed: Option<Action>,
+    pub action: Option<Action>,
     #[serde(rename = "for")]
     pub span: Option<Span>,
     pub expect: Option<Rule>,
@@ -87,10 +105,15 @@ pub struct Step {
 
 /// What must hold.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(from = "RulesTable", into = "RulesTable")]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case", expecting = "the table [rules]")]
 pub struct Rules {
     pub always: Vec<Rule>,
     pub end: Vec<Rule>,
+    /// Whether the run may end with a halted cluster.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub allow_halt: bool,
+    /// The only protocol that the scenario applies to.
+    pub protocol: Option<Protocol>,
 }
 
 /// A slot, written as `slot 40`.
@@ -119,21 +142,21 @@ impl Step {
     /// A verb at a slot, for so many slots.
     #[must_use]
     pub fn timed(at: u64, verb: FaultCommand, slots: Option<u64>) -> Self {
-        let (deed, span) =
-            (Some(Action::Order(Order { verb, span: None })), slots.map(|slots| Span::Slots(slots as u32)));
-        Self { at: Some(At(at as u32)), deed, span, ..Self::default() }
+        let action = Some(Action::Order(Order { verb, span: None }));
+        let span = slots.map(|slots| Span::Slots(slots as u32));
+        Self { at: Some(At(at as u32)), action, span, ..Self::default() }
     }
 
     /// What it does to the cluster.
     #[must_use]
     pub const fn verb(&self) -> Option<&FaultCommand> {
-        if let Some(Action::Order(order)) = &self.deed { Some(&order.verb) } else { None }
+        if let Some(Action::Order(order)) = &self.action { Some(&order.verb) } else { None }
     }
 
     /// What it does with the user's command.
     #[must_use]
     pub const fn command(&self) -> Option<&CommandStep> {
-        if let Some(Action::Cheat(Cheating::Command(step))) = &self.deed { Some(step) } else { None }
+        if let Some(Action::Command(step)) = &self.action { Some(step) } else { None }
     }
 }
 
@@ -141,19 +164,19 @@ impl Scenario {
     /// The protocol that it runs under.
     #[must_use]
     pub fn consensus_kind(&self) -> ConsensusKind {
-        self.rules.protocol().map_or(ConsensusKind::Tower, ConsensusKind::from)
+        self.rules.protocol.map_or(ConsensusKind::Tower, ConsensusKind::from)
     }
 
     /// Whether it runs under Alpenglow instead of Tower BFT.
     #[must_use]
     pub fn is_alpenglow(&self) -> bool {
-        self.rules.protocol() == Some(Protocol::Alpenglow)
+        self.rules.protocol == Some(Protocol::Alpenglow)
     }
 
     /// The only protocol that it applies to. A `[consensus]` table describes Tower BFT unless the file says otherwise.
     #[must_use]
     pub fn only_under(&self) -> Option<Protocol> {
-        self.rules.protocol().or(self.consensus.as_ref().map(|_| Protocol::Tower))
+        self.rules.protocol.or(self.consensus.as_ref().map(|_| Protocol::Tower))
     }
 
     /// The length of a slot.
@@ -170,7 +193,7 @@ impl Scenario {
     /// Whether its chain needs cheatcodes.
     #[must_use]
     pub fn cheats(&self) -> bool {
-        self.steps.iter().any(|step| matches!(step.deed, Some(Action::Cheat(_))) && step.command().is_none())
+        self.steps.iter().any(|step| matches!(step.action, Some(Action::Cheat(_))))
     }
 
     /// Whether any of its steps runs the user's command.
@@ -182,7 +205,7 @@ impl Scenario {
     /// What in it the simulator cannot do, if anything. The words follow "cannot".
     #[must_use]
     pub fn needs_processes(&self) -> Option<&'static str> {
-        let has_settings = !self.node_settings().is_empty();
+        let has_settings = !self.cluster.settings.is_empty();
         self.runs_command().then_some("run your command").or(has_settings.then_some("give settings to single nodes"))
     }
 
@@ -206,7 +229,21 @@ impl Scenario {
     /// Its nodes, with those that are added.
     #[must_use]
     pub fn nodes(&self) -> usize {
-        self.cluster.stakes.len() + self.verbs().filter(|verb| **verb == FaultCommand::Add).count()
+        self.cluster.stakes.len() + self.verbs().filter(|verb| matches!(verb, FaultCommand::Add(_))).count()
+    }
+
+    /// The region of each node, with those that are added. Empty if the cluster has none.
+    #[must_use]
+    pub fn regions(&self) -> Vec<Region> {
+        let mut chosen = vec![None; self.cluster.stakes.len()];
+        for verb in self.verbs() {
+            if let FaultCommand::Add(region) = verb {
+                chosen.push(*region);
+            }
+        }
+
+        let in_turn = |node| Region::in_turn(&self.cluster.regions, node);
+        chosen.into_iter().enumerate().filter_map(|(node, region)| region.or(in_turn(node))).collect()
     }
 
     /// What in it a localnet cannot do, if anything.
@@ -221,5 +258,23 @@ impl Scenario {
 impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&toml::to_string(self).or(Err(fmt::Error))?)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn instant_is_off_by_default_and_survives_a_round_trip() {
+        for (line, is_instant) in [("", false), ("instant = false", false), ("instant = true", true)] {
+            let file = format!("slots = 9\n[cluster]\n{line}\n[rules]\nallow-halt = true\nprotocol = 'alpenglow'");
+            let scenario: Scenario = file.parse().unwrap();
+            assert_eq!(scenario.cluster.instant, is_instant);
+            assert_eq!(scenario.to_string().contains("instant"), is_instant);
+            assert_eq!(scenario.to_string().parse(), Ok(scenario));
+        }
+        let error = "slots = 9\n[cluster]\ninstant = 1".parse::<Scenario>().unwrap_err();
+        assert_eq!((error.line, &*error.key), (3, "instant"));
     }
 }

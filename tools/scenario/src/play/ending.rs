@@ -1,7 +1,7 @@
 //! The end of a run: recovery, `always` rules that have no verdict yet, and the check for a halt.
 
 use super::{PATIENCE_SLOTS, Run};
-use crate::{Broken, NO_HALT, Rule, Verdict, check::SLOTS_MAX, measures::Gauge};
+use crate::{Broken, NO_HALT, Period, Rule, Verdict, check::SLOTS_MAX, measures::Gauge};
 use std::time::Duration;
 use sundog_faults::{Act, FaultCommand, Timers};
 use sundog_telemetry::{Batch, Cause};
@@ -111,10 +111,10 @@ impl Run<'_> {
         self.facts.picture.nodes[self.facts.best()].state.finalized
     }
 
-    /// Returns the period to measure. Given a minimum, it first runs on until all blocks of that period are decided.
-    pub(super) fn finish_period(&mut self, min_ms: Option<u64>) -> Result<u64, Broken> {
+    /// Runs on as long as `period` requires, and returns the time to measure, in milliseconds.
+    pub(super) fn finish_period(&mut self, period: Period) -> Result<u64, Broken> {
         let ended = self.gauge.now();
-        let Some(min_ms) = min_ms else { return Ok(ended) };
+        let Period::Decided { min_ms } = period else { return Ok(ended) };
         // Skipped slots are counted with the next finalized block, so the period must include that one.
         let period = |gauge: &Gauge| gauge.first_finalized_from(ended).unwrap_or(ended).max(min_ms);
         let patience = if self.report.has_allowed_halt() { 0 } else { PATIENCE_SLOTS };

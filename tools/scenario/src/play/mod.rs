@@ -11,14 +11,17 @@ use crate::{
     check::SLOTS_MAX,
     client::Client,
     facts::{Facts, Since},
-    measures::{Gauge, Measures},
+    measures::{Gauge, Period},
     picture::{Picture, Seen},
     rule::{Fact, When},
     runs::Runs,
 };
 use std::{collections::BTreeSet, time::Duration};
 use sundog_faults::{Act, Fault, FaultCommand, Network, Refusal, Timers};
-use sundog_telemetry::{Glance, event::Code};
+use sundog_telemetry::{
+    Glance,
+    event::{Code, Event},
+};
 
 /// How many slots a rule is waited for that names no time. Forks part nodes for at most 512.
 const PATIENCE_SLOTS: u64 = 1_000;
@@ -74,40 +77,12 @@ struct Run<'a> {
 }
 
 /// Plays a scenario until its end or its first broken rule. `tell` gets each line of the report's log at once.
-pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)) -> Report {
-    play_measured(scenario, stage, tell).0
-}
-
-/// Like [`play`], and also measures the blocks that are finalized or rolled back by the end of the scenario. Under Tower
-/// BFT that leaves out at least the last 32, so use [`play_compared`] for figures that include the faults.
-pub fn play_measured(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str)) -> (Report, Measures) {
-    play_for(scenario, stage, tell, None)
-}
-
-/// Like [`play_measured`], but runs on until every block of the scenario is finalized or rolled back. The figures cover
-/// at least `period_ms`, so that they can be compared with those of a longer run.
-pub fn play_compared(
-    scenario: &Scenario,
-    stage: &mut dyn Stage,
-    tell: &dyn Fn(u64, &str),
-    period_ms: u64,
-) -> (Report, Measures) {
-    play_for(scenario, stage, tell, Some(period_ms))
-}
-
-fn play_for(
-    scenario: &Scenario,
-    stage: &mut dyn Stage,
-    tell: &dyn Fn(u64, &str),
-    period_min_ms: Option<u64>,
-) -> (Report, Measures) {
+pub fn play(scenario: &Scenario, stage: &mut dyn Stage, tell: &dyn Fn(u64, &str), period: Period) -> Report {
     let client = Client::new(stage.faucet());
     let clock = Clock { slot: 0, mark: (stage.first_slot(), Duration::ZERO, 0) };
     let of_steps = scenario.steps.iter().flat_map(|step| step.when.iter().chain(&step.expect));
-    let rules = of_steps
-        .chain(&scenario.rules.end)
-        .chain(scenario.rules.always_rules())
-        .filter(|rule| rule.fact != Fact::Invariant);
+    let rules =
+        of_steps.chain(&scenario.rules.end).chain(&scenario.rules.always).filter(|rule| rule.fact != Fact::Invariant);
     let runs = Runs::new(rules.clone());
     let facts = Facts { picture: Picture::new(scenario.nodes()), client, stage, lagging: BTreeSet::new(), runs };
     let mut run = Run {
@@ -132,7 +107,7 @@ fn play_for(
     let implied = scenario.runs_command().then_some(NO_COMMAND_FAILS).into_iter().chain(invariants);
     let rules = rules.map(Rule::to_string).chain(implied.map(str::to_owned));
     run.report.rules = rules.map(|rule| Check { rule, verdict: Verdict::Unchecked }).collect();
-    let period_ms = match run.all().and_then(|()| run.finish_period(period_min_ms)) {
+    let period_ms = match run.all().and_then(|()| run.finish_period(period)) {
         Ok(period_ms) => {
             invariants.iter().for_each(|rule| run.report.note(rule, Verdict::Held));
             period_ms
@@ -143,13 +118,13 @@ fn play_for(
         }
     };
     run.diagnose();
-    let report = Report {
+    Report {
         slot: run.clock.slot,
         seconds: run.facts.stage.now().as_secs_f64(),
         transfers: run.facts.client.transfers,
+        measures: run.gauge.finish(period_ms),
         ..run.report
-    };
-    (report, run.gauge.finish(period_ms))
+    }
 }
 
 impl Run<'_> {
@@ -164,7 +139,7 @@ impl Run<'_> {
         self.wait_for(&"confirmed".parse().expect("it is a rule")).map_err(named)?;
         // Transfers are always under way, and a percentile is one of the whole run.
         let (sums, always): (Vec<_>, Vec<_>) =
-            rules.always_rules().partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));
+            rules.always.iter().partition(|rule| matches!(rule.fact, Fact::LoadLands { .. } | Fact::RpcBelow(_)));
         let always = always.into_iter().filter(|rule| rule.fact != Fact::Invariant);
         self.always = always.map(|rule| Always::new(rule, self.since(), self.scenario.slot())).collect();
         self.loaded = Some(self.facts.stage.now());
@@ -185,7 +160,7 @@ impl Run<'_> {
         self.pass_to(step.at.map_or(0, |at| at.0.into()))?;
         self.pass_to(self.clock.slot + step.after.map_or(0, |after| after.slots(self.scenario.slot())))?;
         step.when.iter().try_for_each(|rule| self.expect(rule))?;
-        if let Some((action, narration)) = step.deed.as_ref().zip(step.narration()) {
+        if let Some((action, narration)) = step.action.as_ref().zip(step.narration()) {
             self.event = self.facts.picture.events;
             self.narrated.clear();
             self.log(narration);
@@ -206,7 +181,7 @@ impl Run<'_> {
         let refused = |why: Refusal| Broken::new(action, why);
         match action {
             Action::Order(order) => self.act(&order.verb, slots),
-            Action::Cheat(Cheating::Command(step)) => self.command(step, slots),
+            Action::Command(step) => self.command(step, slots),
             Action::Cheat(cheating) => {
                 let node = self.facts.best();
                 let sent = self.facts.client.cheat(self.facts.stage, node, cheating, self.report.log.len() as u64);
@@ -278,7 +253,7 @@ impl Run<'_> {
             Fact::RpcBelow(_) if self.facts.stage.rpc_p99().is_none() => return Ok(()),
             Fact::Recovers => {
                 if !self.recover(rule)? {
-                    return self.halted(self.scenario.settings().allow_halt, "");
+                    return self.halted(self.scenario.rules.allow_halt, "");
                 }
             }
             _ => self.wait_for(rule)?,
@@ -368,7 +343,7 @@ impl Run<'_> {
             {
                 return Err(Broken::new(NO_NODE_FAILS, format!("node-{node} exited: {why}")));
             }
-            self.facts.picture.hear(node, &why);
+            self.facts.picture.hear(node, Event::plain(&why));
             self.log(format!("node-{node} exited: {why}"));
         }
         Ok(())

@@ -10,11 +10,11 @@ use sundog_scenario::{Action, Protocol, Scenario};
 #[must_use]
 pub fn alpenglow_scenario(config: &ChaosConfig) -> Scenario {
     let mut scenario = super::scenario(config);
-    scenario.rules.set_protocol(Some(Protocol::Alpenglow));
+    scenario.rules.protocol = Some(Protocol::Alpenglow);
     let stakes = scenario.cluster.stakes.clone();
     let mut byzantine = BTreeSet::new();
     scenario.steps.retain(|step| {
-        let Some(Action::Order(Order { verb: FaultCommand::Fault(one), .. })) = &step.deed else { return true };
+        let Some(Action::Order(Order { verb: FaultCommand::Fault(one), .. })) = &step.action else { return true };
         if !one.fault.is_lie() || byzantine.contains(&one.node) {
             return true;
         }

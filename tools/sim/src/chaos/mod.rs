@@ -22,7 +22,7 @@ pub use plan::scenario;
 use super::{SimStage, World};
 use serde::Serialize;
 use sundog_faults::{Act, Fault, FaultCommand, Flaw, NodeFault};
-use sundog_scenario::{Report, Scenario};
+use sundog_scenario::{Period, Report, Scenario};
 use sundog_types::compact::CompactCollect;
 
 /// The settings of a run. What is left open is drawn from the seed.
@@ -85,9 +85,9 @@ pub fn run(config: &ChaosConfig) -> ChaosOutcome {
 #[must_use]
 pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
     let mut stage = SimStage::new(scenario);
-    let report = stage.play(scenario, &|_, _| {});
+    let report = stage.play(scenario, &|_, _| {}, Period::Scenario);
     let SimStage { world, recovery, .. } = stage;
-    let blocks = world.hosts.iter().flat_map(|host| host.blocks.iter().chain(&host.lost));
+    let blocks = world.hosts.iter().flat_map(|host| host.observed.blocks.iter().chain(&host.observed.lost));
     let count = |is: fn(&&FaultCommand) -> bool| scenario.verbs().filter(is).count() as u64;
     let outcome = ChaosOutcome {
         seed: scenario.sim.seed,
@@ -95,7 +95,7 @@ pub fn play(scenario: &Scenario) -> (ChaosOutcome, Report, World) {
         lie: scenario.verbs().find_map(leader_fault),
         slots: world.clock_slot().get(),
         blocks: blocks.collect_set().len(),
-        votes: world.hosts.iter().map(|host| host.voted.len()).sum(),
+        votes: world.hosts.iter().map(|host| host.observed.voted.len()).sum(),
         crashes: count(|command| matches!(command, FaultCommand::Act(_, Act::Kill | Act::PowerCut { .. }))),
         cuts: count(|command| {
             matches!(command, FaultCommand::Partition(_))

@@ -5,7 +5,7 @@ use super::{
     tally::{CLASSES, KINDS, Probe, Tally, Traffic},
     world::GossipWorld,
 };
-use crate::{Network, page::percentile};
+use crate::{Network, Play as _, page::percentile};
 use serde::Serialize;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_types::compact::{CompactCollect, CompactSort};

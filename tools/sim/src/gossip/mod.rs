@@ -26,11 +26,5 @@ pub use host::GossipHost;
 pub use measure::{Plan, Row, Spread, measure};
 pub use plot::plot;
 pub use table::{COLUMNS, MARKERS};
-pub use tally::{CLASSES, KINDS, Probe, Tally, Traffic};
+pub use tally::{Probe, Tally, Traffic};
 pub use world::GossipWorld;
-
-#[doc(hidden)]
-pub use crate::{
-    SHRED_VERSION as CHAIN,
-    compat::gossip::{PLACE, stakes, table},
-};

@@ -7,12 +7,12 @@ use sundog_gossip::wire::{
 use sundog_types::Now;
 
 /// The classes of datagrams whose bytes are counted.
-pub const CLASSES: [&str; 5] = ["pull request", "pull response", "push", "prune", "ping, pong"];
+pub(crate) const CLASSES: [&str; 5] = ["pull request", "pull response", "push", "prune", "ping, pong"];
 
 /// The kinds of values whose copies are counted.
-pub const KINDS: [&str; 4] = ["Vote", "ContactInfo", "EpochSlots", "other"];
+pub(crate) const KINDS: [&str; 4] = ["Vote", "ContactInfo", "EpochSlots", "other"];
 
-/// Bytes of datagram payloads, by [`CLASSES`].
+/// Bytes of datagram payloads, by `CLASSES`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     /// Bytes sent.
@@ -29,15 +29,15 @@ pub(super) fn class(bytes: &[u8]) -> usize {
 /// What arrived, for all nodes together.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tally {
-    /// Values that arrived by push, including duplicates, by [`KINDS`].
+    /// Values that arrived by push, including duplicates, by `KINDS`.
     pub pushed: [u64; KINDS.len()],
-    /// Values that arrived in pull responses, by [`KINDS`].
+    /// Values that arrived in pull responses, by `KINDS`.
     pub pulled: [u64; KINDS.len()],
     /// New values that arrived by push.
     pub news_pushed: u64,
     /// New values that arrived in pull responses.
     pub news_pulled: u64,
-    /// Values published, by [`KINDS`].
+    /// Values published, by `KINDS`.
     pub published: [u64; KINDS.len()],
 }
 

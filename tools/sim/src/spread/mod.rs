@@ -38,17 +38,8 @@ mod world;
 
 pub use actor::{Actor, Datagram, Sending};
 pub use config::{Block, SpreadConfig};
-pub use host::{Completed, Contradiction, Reports, SpreadHost, Traffic};
+pub(crate) use host::Contradiction;
+pub use host::{Completed, SpreadHost, Traffic};
 pub use measure::{Plan, Row, measure};
 pub use table::{COLUMNS, MARKERS};
-pub use world::{PassedOn, SpreadWorld};
-
-#[doc(hidden)]
-pub use crate::{
-    SHRED_VERSION,
-    compat::{
-        shreds::{Library, Shelf, Work},
-        spread::{PLACE, stakes, table},
-    },
-    spread::Reports as Told,
-};
+pub use world::SpreadWorld;

@@ -4,11 +4,11 @@
 use bytes::Bytes;
 use std::{
     collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex},
 };
 use sundog_turbine::ShredSource;
 use sundog_types::{
-    FecSetIndex, Hash, ShredIndex, Slot,
+    FecSetIndex, Hash, ShredIndex, Slot, lock,
     shred::{Kind, Shred, Signed},
 };
 
@@ -25,10 +25,6 @@ pub(crate) struct StoredShreds {
     pub(crate) sets: Mutex<BTreeMap<(Slot, FecSetIndex), (Hash, u32)>>,
 }
 
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl StoredShreds {
     /// A ledger without shreds.
     pub(crate) fn new(shared: Arc<SharedShreds>) -> Self {
@@ -38,7 +34,7 @@ impl StoredShreds {
     /// Stores data shreds. Coding shreds are left out, since no node asks for them. A second version of a set replaces
     /// the first.
     pub(crate) fn store(&self, shreds: &[Shred<Signed>]) {
-        let (mut sets, mut books) = (locked(&self.sets), locked(&self.shared));
+        let (mut sets, mut books) = (lock(&self.sets), lock(&self.shared));
         for shred in shreds.iter().filter(|shred| shred.kind() == Kind::Data) {
             let root = shred.merkle_root();
             let key = (shred.slot(), shred.fec_set_index());
@@ -53,7 +49,7 @@ impl StoredShreds {
 
     /// Forgets slots below this one, which no node serves any more.
     pub(crate) fn forget_below(&self, slot: Slot) {
-        let (mut sets, mut books) = (locked(&self.sets), locked(&self.shared));
+        let (mut sets, mut books) = (lock(&self.sets), lock(&self.shared));
         *sets = sets.split_off(&(slot, FecSetIndex::ZERO));
         *books = books.split_off(&(slot, ShredIndex::ZERO, Hash::default()));
     }
@@ -62,15 +58,15 @@ impl StoredShreds {
 impl ShredSource for StoredShreds {
     fn data_shred(&self, slot: Slot, index: ShredIndex) -> Option<Bytes> {
         let offset = index.get() % SET;
-        let (root, stored_bits) = *locked(&self.sets).get(&(slot, FecSetIndex::new(index.get() - offset)))?;
+        let (root, stored_bits) = *lock(&self.sets).get(&(slot, FecSetIndex::new(index.get() - offset)))?;
         let held = stored_bits & 1 << offset != 0;
-        held.then(|| locked(&self.shared).get(&(slot, index, root)).cloned()).flatten()
+        held.then(|| lock(&self.shared).get(&(slot, index, root)).cloned()).flatten()
     }
 
     fn highest_data_shred(&self, slot: Slot) -> Option<Bytes> {
         let end = (slot.next(), FecSetIndex::ZERO);
         let highest = {
-            let sets = locked(&self.sets);
+            let sets = lock(&self.sets);
             let ((_, set), (_, stored_bits)) = sets.range((slot, FecSetIndex::ZERO)..end).next_back()?;
             set.get() + stored_bits.checked_ilog2()?
         };

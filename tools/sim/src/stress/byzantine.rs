@@ -42,8 +42,8 @@ pub(super) fn start_twin(world: &mut World, host: usize, twin: usize) {
     copy.vote = Arc::clone(&original.vote);
     copy.is_voter = true;
     copy.tower.clone_from(&original.tower);
-    copy.blocks.clone_from(&original.blocks);
-    copy.parents.clone_from(&original.parents);
+    copy.observed.blocks.clone_from(&original.observed.blocks);
+    copy.observed.parents.clone_from(&original.observed.parents);
 
     world.checkers.add_twin(host, twin);
     restart(world, twin);

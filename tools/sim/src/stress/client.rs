@@ -108,7 +108,7 @@ impl Client {
 
     /// Settles the transactions whose fate is known by now. Those of a host that `is_obstructed` may expire.
     pub(super) fn poll(&mut self, world: &World, is_obstructed: &dyn Fn(usize) -> bool) {
-        let views = world.hosts.iter().filter_map(|host| host.view.as_ref());
+        let views = world.hosts.iter().filter_map(|host| host.observed.view.as_ref());
         let Some(newest) = views.map(|view| &view.confirmed).max_by_key(|bank| bank.slot()) else { return };
 
         for mut sent in std::mem::take(&mut self.pending) {
@@ -176,14 +176,14 @@ impl Client {
 /// The bank whose blockhash a client signs with. A node that is down or unhealthy accepts no transaction.
 fn confirmed_bank(world: &World, host: usize) -> Option<Arc<Bank>> {
     let host = &world.hosts[host];
-    let view = host.view.as_ref().filter(|view| host.is_up() && view.health() == Health::Ok)?;
+    let view = host.observed.view.as_ref().filter(|view| host.is_up() && view.health() == Health::Ok)?;
     Some(Arc::clone(&view.confirmed))
 }
 
 /// Whether the node that accepted a transaction has reported that it ran out of time.
 fn has_expired(world: &World, sent: &Sent) -> bool {
     if let Kind::Bundle(ticket) = sent.kind {
-        let status = world.hosts[sent.host].view.as_ref().and_then(|view| view.bundles().get(&ticket));
+        let status = world.hosts[sent.host].observed.view.as_ref().and_then(|view| view.bundles.get(&ticket));
         // A leader rejects a bundle whose blockhash has expired.
         return matches!(status, Some(Status::Expired { .. } | Status::Rejected { .. }));
     }

@@ -37,7 +37,8 @@ impl DelayWatch {
         let now = world.engine.now();
         let until = now.after(plan.slot_time() * plan.minority_alone_until());
         let observer = plan.healthy_host();
-        let confirmed = world.hosts[observer].view.as_ref().map(|view| view.confirmed.slot()).unwrap_or_default();
+        let confirmed =
+            world.hosts[observer].observed.view.as_ref().map(|view| view.confirmed.slot()).unwrap_or_default();
         let (watched, worst_excess) = (until.since(now), Duration::ZERO);
         let confirmed = (confirmed, now);
         Self { observer, until, confirmed, is_split: false, has_split: false, watched, worst_excess, complaint: None }
@@ -45,7 +46,9 @@ impl DelayWatch {
 
     pub(super) fn check(&mut self, plan: &Plan, world: &World) {
         let now = world.engine.now();
-        let Some(view) = world.hosts[self.observer].view.as_ref().filter(|_| !now.reached(self.until)) else { return };
+        let Some(view) = world.hosts[self.observer].observed.view.as_ref().filter(|_| !now.reached(self.until)) else {
+            return;
+        };
         let (slot, since) = self.confirmed;
         if view.confirmed.slot() > slot {
             self.confirmed = (view.confirmed.slot(), now);

@@ -7,9 +7,7 @@ use solana_stake_interface::{
     instruction as stake,
     state::{Authorized, Lockup, StakeStateV2},
 };
-use sundog_types::{Epoch, Pubkey, Slot};
-
-const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
+use sundog_types::{Epoch, LAMPORTS_PER_SOL, Pubkey, Slot};
 
 /// Creates a stake account of the faucet's, and delegates it to a host.
 pub(super) fn delegate(world: &World, host: usize, sol: u64) -> Vec<Instruction> {
@@ -25,7 +23,7 @@ pub(super) fn delegate(world: &World, host: usize, sol: u64) -> Vec<Instruction>
 /// Takes that delegation back, if it has landed.
 pub(super) fn deactivate(world: &World, host: usize) -> Option<Vec<Instruction>> {
     let (faucet, _, account) = stake_account(world, host);
-    let views = world.hosts.iter().filter_map(|host| host.view.as_ref());
+    let views = world.hosts.iter().filter_map(|host| host.observed.view.as_ref());
     views.map(|view| &view.finalized).max_by_key(|bank| bank.slot())?.account(&account)?;
     Some(vec![stake::deactivate_stake(&account, &faucet)])
 }
@@ -40,7 +38,7 @@ fn stake_account(world: &World, host: usize) -> (Pubkey, String, Pubkey) {
 /// Gives the checkers the stakes of every epoch that the newest confirmed block has fixed. Returns whether any differ from
 /// the first epoch's.
 pub(super) fn follow_stakes(world: &mut World) -> bool {
-    let views = world.hosts.iter().filter_map(|host| host.view.as_ref());
+    let views = world.hosts.iter().filter_map(|host| host.observed.view.as_ref());
     let Some(bank) = views.map(|view| &view.confirmed).max_by_key(|bank| bank.slot()).cloned() else { return false };
 
     let mut has_changed = false;

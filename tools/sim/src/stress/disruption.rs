@@ -5,14 +5,10 @@ use serde::Serialize;
 use std::fmt;
 use sundog_faults::{Fault, NodeFault, Withheld};
 
-// Released signatures fix the name of the definition.
-pub use self::Trouble as Disruption;
-
 /// Something that must not stop the chain.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Trouble {
+pub enum Disruption {
     /// A node's RPC receives `count` equal calls at once.
     Burst { host: usize, count: u32, call: HeavyCall },
     /// A node's RPC receives a bundle of four calls and a tip.

@@ -24,10 +24,7 @@ pub use crate::world::heavy_call::HeavyCall;
 pub use all_faults::draw_all_faults;
 pub use disruption::Disruption;
 pub use outcome::{Finding, Rule, StressOutcome};
-pub use plan::{Episode, Plan};
+pub use plan::Plan;
 pub use run::run;
 pub use shrink::shrink;
 pub use state_sync::offer_state;
-
-#[doc(hidden)]
-pub use crate::compat::names::Trouble;

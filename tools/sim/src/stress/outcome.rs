@@ -7,7 +7,6 @@ use std::{collections::BTreeMap, fmt};
 /// What load and slow hosts must not break. `tools/sim/README.md` has the limits of each rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Rule {
     Safety,
     Finality,
@@ -36,7 +35,6 @@ impl fmt::Display for Rule {
 
 /// A broken rule.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Finding {
     pub rule: Rule,
     /// What happened instead.
@@ -57,7 +55,7 @@ impl Finding {
 
     /// Whether the two break the same rule for the same cause, and so show the same bug.
     #[must_use]
-    pub fn is_like(&self, other: &Self) -> bool {
+    pub(crate) fn is_like(&self, other: &Self) -> bool {
         self.rule == other.rule && self.cause == other.cause
     }
 }
@@ -70,7 +68,6 @@ impl fmt::Display for Finding {
 
 /// The results of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct StressOutcome {
     pub seed: u64,
     /// The slots that were rooted since the disruptions began, and how many of them have no block.

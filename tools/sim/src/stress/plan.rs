@@ -21,7 +21,6 @@ const LONG_EPOCH_SLOTS: u64 = 8_192;
 
 /// What a run consists of.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Plan {
     /// Seeds the network, the keys and the stalls.
     pub seed: u64,
@@ -48,7 +47,6 @@ pub struct Plan {
 
 /// A disruption and its time. Both numbers count slot lengths, which a slow chain takes more of than it makes slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Episode {
     pub start: u32,
     pub length: u32,

@@ -9,14 +9,14 @@ type Probe = fn(&Host, &View) -> bool;
 
 /// The paths of both protocols, of Tower BFT alone, and of Alpenglow alone.
 const COMMON: [(&str, Probe); 9] = [
-    ("dead block", |host, _| !host.dead.is_empty()),
-    ("duplicate proof", |host, _| !host.duplicates.is_empty()),
-    ("dumped block", |host, _| !host.lost.is_empty()),
+    ("dead block", |host, _| !host.observed.dead.is_empty()),
+    ("duplicate proof", |host, _| !host.observed.duplicates.is_empty()),
+    ("dumped block", |host, _| !host.observed.lost.is_empty()),
     ("bulk sync", |_, view| view.catching_up.is_some()),
     ("stranded", |_, view| view.stranded.is_some()),
     ("no leader schedule", |_, view| view.leaderless.is_some()),
-    ("slow slots", |_, view| view.holds().iter().any(|hold| hold.cause == Cause::SlowSlots)),
-    ("lost tower", |_, view| view.holds().iter().any(|hold| hold.cause == Cause::LostTower)),
+    ("slow slots", |_, view| view.holds.iter().any(|hold| hold.cause == Cause::SlowSlots)),
+    ("lost tower", |_, view| view.holds.iter().any(|hold| hold.cause == Cause::LostTower)),
     ("node exited", |host, _| host.has_failed()),
 ];
 const TOWER: [(&str, Probe); 4] = [
@@ -49,7 +49,10 @@ impl Reached {
     pub(super) fn look(&mut self, world: &World) {
         let own: &[(&str, Probe)] = if self.is_tower { &TOWER } else { &ALPENGLOW };
         for (path, probe) in COMMON.iter().chain(own) {
-            self.note(path, world.hosts.iter().any(|host| host.view.as_ref().is_some_and(|view| probe(host, view))));
+            self.note(
+                path,
+                world.hosts.iter().any(|host| host.observed.view.as_ref().is_some_and(|view| probe(host, view))),
+            );
         }
     }
 

@@ -68,7 +68,7 @@ fn new_world(plan: &Plan) -> World {
         slot_hashing: Duration::from_millis(plan.hashing_ms),
     };
 
-    let mut world = World::with_setup(config, setup);
+    let mut world = World::new(WorldConfig { setup, ..config });
     if plan.needs_entrypoint_names() {
         world.use_entrypoint_names(&[&Vec::from_iter(0..plan.stakes.len())], DNS_CACHE_TIME);
     }
@@ -104,7 +104,7 @@ impl<'a> Run<'a> {
             .extend(plan.disruptions().filter_map(Disruption::byzantine_host));
         world.checkers.tower.counts_leaders_votes = true;
         let has_started = |host: &Host| {
-            !host.is_up() || host.view.as_ref().is_some_and(|view| view.confirmed.slot().get() >= CALM_SLOTS)
+            !host.is_up() || host.observed.view.as_ref().is_some_and(|view| view.confirmed.slot().get() >= CALM_SLOTS)
         };
         world.run_until(RECOVERY_TIME, |world| world.hosts.iter().all(has_started));
 
@@ -195,7 +195,7 @@ impl<'a> Run<'a> {
 
     /// The first host that should have finalized a slot after `goal`, and has not.
     fn stuck_host(&self, goal: Slot) -> Option<usize> {
-        let is_stuck = |host: &Host| host.root().min(host.finalized) <= goal;
+        let is_stuck = |host: &Host| host.root().min(host.observed.finalized) <= goal;
         let must_finalize = |host: &usize| self.plan.stays(*host) && !self.world.checkers.distrusted.contains(host);
         (0..self.world.hosts.len()).filter(must_finalize).find(|host| is_stuck(&self.world.hosts[*host]))
     }
@@ -211,7 +211,10 @@ impl<'a> Run<'a> {
 
         let byzantine = self.plan.byzantine_host().map(|byzantine| self.world.hosts[byzantine].identity.pubkey());
         let is_byzantine_slot = |slot| {
-            self.world.hosts.iter().any(|host| byzantine.is_some() && host.started.get(slot) == byzantine.as_ref())
+            self.world
+                .hosts
+                .iter()
+                .any(|host| byzantine.is_some() && host.observed.started.get(slot) == byzantine.as_ref())
         };
         let signed_twice = self.world.signed_twice().iter().find(|slot| !is_byzantine_slot(slot));
         let detail = signed_twice.map(|slot| format!("an honest leader signed two blocks in slot {slot}"));
@@ -222,7 +225,7 @@ impl<'a> Run<'a> {
     fn finality(&self, goal: Slot) -> Option<Finding> {
         let World { hosts, checkers, .. } = &self.world;
         let stuck = self.stuck_host(goal).filter(|_| checkers.permitted_halt.is_none()).map(|host| {
-            let holds = hosts[host].view.iter().flat_map(|view| view.holds());
+            let holds = hosts[host].observed.view.iter().flat_map(|view| &view.holds);
             let why = String::from_iter(holds.map(|hold| format!("; it {}", hold.text)));
             format!("the root of node-{host} is {}, and slot {goal} was never finalized{why}", hosts[host].root())
         });
@@ -279,5 +282,5 @@ impl<'a> Run<'a> {
 }
 
 fn highest_block(world: &World) -> Slot {
-    world.hosts.iter().filter_map(|host| host.blocks.keys().next_back().copied()).max().unwrap_or_default()
+    world.hosts.iter().filter_map(|host| host.observed.blocks.keys().next_back().copied()).max().unwrap_or_default()
 }

@@ -2,7 +2,7 @@
 
 use crate::World;
 use solana_signer::Signer as _;
-use std::{error::Error, sync::Arc, time::Duration};
+use std::{error::Error, io::Write as _, sync::Arc, time::Duration};
 use sundog_faults::{Act, FaultCommand};
 use sundog_ledger::MemoryStore;
 use sundog_node::rejoin::{self, Descent, DescentError};
@@ -32,7 +32,7 @@ impl Rejoins {
         if !is_stranded(world, index) {
             return false;
         }
-        let banks = world.hosts.iter().filter_map(|peer| Some(Arc::clone(&peer.view.as_ref()?.finalized)));
+        let banks = world.hosts.iter().filter_map(|peer| Some(Arc::clone(&peer.observed.view.as_ref()?.finalized)));
         let Some(bank) = banks.max_by_key(|bank| bank.slot()).filter(|bank| is_usable(bank)) else { return false };
 
         let has_rejoined = offer_state(world, index, &bank).is_ok();
@@ -47,7 +47,7 @@ impl Rejoins {
             return;
         }
 
-        let finalized = |other: &World| other.hosts[0].view.as_ref().map(|view| Arc::clone(&view.finalized));
+        let finalized = |other: &World| other.hosts[0].observed.view.as_ref().map(|view| Arc::clone(&view.finalized));
         other.run_until(FORK_TIME, |other| finalized(other).is_some());
         let Some(first) = finalized(&other) else { return };
         let faucet = World::faucet(other.config.seed);
@@ -67,7 +67,7 @@ impl Rejoins {
 
 pub(super) fn is_stranded(world: &World, index: usize) -> bool {
     let host = &world.hosts[index];
-    host.is_up() && host.view.as_deref().is_some_and(rejoin::is_needed)
+    host.is_up() && host.observed.view.as_deref().is_some_and(rejoin::is_needed)
 }
 
 /// As in a validator, no snapshot is taken while an epoch's rewards are being paid.
@@ -94,14 +94,15 @@ pub fn offer_state(world: &mut World, index: usize, bank: &Bank) -> Result<Desce
     let host = &mut world.hosts[index];
     rejoin::carry_over(&host.ledger(), store.clone()).expect("memory does not fail");
     host.store = store;
-    host.blocks.insert(bank.slot(), bank.hash());
+    host.observed.blocks.insert(bank.slot(), bank.hash());
     world.undo(&stop);
     Ok(descent)
 }
 
 fn import(bank: &Bank, genesis: &GenesisConfig) -> Result<Arc<MemoryStore>, Box<dyn Error>> {
     let mut accounts = Vec::new();
-    let parts = snapshot::parts(bank, &bank.write_accounts(&mut accounts)?);
+    let written = snapshot::write_parts(bank, snapshot::PART_BYTES, &mut |_, bytes| accounts.write_all(bytes))?;
+    let parts = snapshot::parts(bank, &written);
     let files = snapshot::files(bank.slot().get()).into_iter().zip([parts.bank, parts.statuses, accounts]);
 
     let store = Arc::new(MemoryStore::new());

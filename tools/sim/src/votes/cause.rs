@@ -8,7 +8,6 @@ use std::{
 
 /// What tells two failures of the same rule apart. It is only for comparing runs of one build.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Cause {
     /// The kind of [`Violation`] that the invariant checker reported.
     Violation(Discriminant<Violation>),
@@ -21,7 +20,7 @@ pub enum Cause {
 impl Cause {
     /// The cause that a violation shows by itself. For a cluster that is stuck, [`Self::Stuck`] says more.
     #[must_use]
-    pub fn of_violation(violation: &Violation) -> Self {
+    pub(crate) fn of_violation(violation: &Violation) -> Self {
         match violation {
             Violation::Alpenglow { why, .. } => Self::of_message(why),
             _ => Self::Violation(discriminant(violation)),
@@ -31,7 +30,7 @@ impl Cause {
     /// The cause of a failure that has only a message, such as a panic. Words with digits do not count, and neither do
     /// the details after the first clause.
     #[must_use]
-    pub fn of_message(message: &str) -> Self {
+    pub(crate) fn of_message(message: &str) -> Self {
         let first_clause = message.split([';', '\n']).next().unwrap_or_default();
         let mut hasher = DefaultHasher::new();
         for word in first_clause.split_whitespace() {

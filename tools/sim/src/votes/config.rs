@@ -2,12 +2,9 @@
 
 use sundog_scenario::Without;
 
-// Released signatures fix the name of the definition.
-pub use self::Liars as ByzantineStake;
-
 /// How much of the stake votes against the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Liars {
+pub enum ByzantineStake {
     /// Nobody.
     None,
     /// At most 4 %: confirmations and roots hold.

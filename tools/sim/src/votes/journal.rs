@@ -5,9 +5,10 @@ use crate::{cuts::Cuts, tree::BlockId};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use sundog_node::VoteObserver;
+use sundog_queries::NodeId;
+use sundog_telemetry::{Journal, LEADERS_AT_ONCE, Member, Network, NoteKind, State, Totals, Vote, event::Event};
 use sundog_tower::Effect;
 use sundog_types::{Now, Slot};
-use sundog_watch::{Journal, LEADERS_AT_ONCE, Member, Network, NodeId, NoteKind, State, Totals, Vote};
 
 pub(super) struct JournalWriter {
     journal: Journal,
@@ -45,7 +46,7 @@ impl JournalWriter {
                 Some(ByzantineBehavior::Free) => "is Byzantine: it votes on every fork",
                 None => continue,
             };
-            writer.record(now, host, |vote_observer| vote_observer.note(NoteKind::Event(text.to_owned())));
+            writer.record(now, host, |vote_observer| vote_observer.note(NoteKind::Event(Event::plain(text))));
         }
         writer
     }
@@ -87,7 +88,8 @@ impl JournalWriter {
             vote_observer.note(NoteKind::Block { key: key.into(), parent: parent.into(), transactions: 0, last: None });
             vote_observer.made(key.0, parent.0);
             if chain.versions(key.0).count() > 1 {
-                vote_observer.note(NoteKind::Event(format!("produced a duplicate block in slot {}", key.0)));
+                vote_observer
+                    .note(NoteKind::Event(Event::plain(format!("produced a duplicate block in slot {}", key.0))));
             }
         });
     }
@@ -116,7 +118,7 @@ impl JournalWriter {
     }
 
     /// All notes of the run, ending with the `broken` rule if there is one.
-    pub(super) fn end(self, now: Now, broken: Option<String>) -> sundog_watch::Batch {
+    pub(super) fn end(self, now: Now, broken: Option<String>) -> sundog_telemetry::Batch {
         crate::journal::end(self.journal, now.unix_ms, broken)
     }
 

@@ -33,12 +33,10 @@ mod transcript;
 mod world;
 
 pub use cause::Cause;
-pub use checker::{Checker, Violation, Voter};
+pub(crate) use checker::Checker;
+pub use checker::{Violation, Voter};
 pub use config::{ByzantineStake, VotesConfig};
 pub use draw::{scenario, split_scenario};
 pub use outcome::VotesOutcome;
 pub(crate) use world::play_for_cause;
 pub use world::{play, play_with_journal, run};
-
-#[doc(hidden)]
-pub use crate::compat::names::{Liars, film};

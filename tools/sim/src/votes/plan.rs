@@ -10,13 +10,10 @@ use sundog_types::compact::{CompactCollect, CompactSort};
 /// Consecutive slots of one leader.
 pub(super) const WINDOW: u64 = 4;
 
-// Released signatures fix the name of the definition.
-pub use self::Lie as ByzantineBehavior;
-
 /// How a Byzantine voter misbehaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Lie {
+pub enum ByzantineBehavior {
     /// It runs two machines with one key, neither of which knows of the other.
     Twin,
     /// It votes for every block it sees, on each fork as if there were no other.

@@ -281,7 +281,6 @@ impl VotesWorld {
                 self.fetch_any(host, slot, None);
                 (slot, false)
             }
-            Some(action) => unreachable!("unhandled {action:?}"),
             None => return,
         };
         self.input(host, Input::Forgotten { slot, proven });

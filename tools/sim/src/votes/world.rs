@@ -113,7 +113,7 @@ pub(crate) fn play_for_cause(scenario: &Scenario) -> (VotesOutcome, Coverage, Op
 
 /// Plays a scenario, and records it for the dashboard.
 #[must_use]
-pub fn play_with_journal(scenario: &Scenario) -> (VotesOutcome, sundog_watch::Batch) {
+pub fn play_with_journal(scenario: &Scenario) -> (VotesOutcome, sundog_telemetry::Batch) {
     let mut world = VotesWorld::of(scenario);
     world.journal_writer =
         Some(JournalWriter::new(scenario.sim.seed, START, &world.plan, &world.keys, world.stakes.total()));
@@ -164,7 +164,7 @@ impl VotesWorld {
             equivocating: BTreeSet::new(),
             journal_writer: None,
             coverage: Coverage::default(),
-            pace: Pace::new(scenario.is_instant(), plan.hosts.len()),
+            pace: Pace::new(scenario.cluster.instant, plan.hosts.len()),
             plan,
             chain,
             rng,

@@ -19,7 +19,7 @@ const BACKED: &str = "no certificate without its stake";
 const ROUNDING: f64 = 1e-11;
 
 /// The state of a run, as an observer of all links sees it. It lives no longer than the run.
-pub struct Checker {
+pub(crate) struct Checker {
     /// The nodes' stakes from each epoch on, by the epoch's first slot.
     stakes: BTreeMap<Slot, Vec<u64>>,
     byzantine: BTreeSet<usize>,
@@ -40,7 +40,7 @@ fn demand(holds: bool, rule: &'static str, why: impl FnOnce() -> String) -> Verd
 impl Checker {
     /// A checker for nodes with these stakes, all of them correct.
     #[must_use]
-    pub fn new(stakes: &[u64], start: Slot) -> Self {
+    pub(crate) fn new(stakes: &[u64], start: Slot) -> Self {
         Self {
             stakes: [(Slot::ZERO, stakes.to_vec())].into(),
             byzantine: BTreeSet::new(),
@@ -52,7 +52,7 @@ impl Checker {
     }
 
     /// Frees a node from the voting rules.
-    pub fn distrust(&mut self, node: usize) {
+    pub(crate) fn distrust(&mut self, node: usize) {
         self.byzantine.insert(node);
     }
 
@@ -62,14 +62,14 @@ impl Checker {
     }
 
     /// Forgets all votes, because the operators agreed to go on from this slot.
-    pub fn restarted(&mut self, slot: Slot) {
+    pub(crate) fn restarted(&mut self, slot: Slot) {
         if slot > self.start {
             *self = Self { stakes: std::mem::take(&mut self.stakes), ..Self::new(&[], slot) };
         }
     }
 
     /// Notes a block.
-    pub fn block(&mut self, block: BlockRef, parent: BlockRef) {
+    pub(crate) fn block(&mut self, block: BlockRef, parent: BlockRef) {
         self.parents.insert(block, parent);
     }
 
@@ -77,7 +77,7 @@ impl Checker {
     ///
     /// # Errors
     /// If a correct node may not cast it, or if it makes two forks final.
-    pub fn vote(&mut self, node: usize, vote: Vote) -> Verdict {
+    pub(crate) fn vote(&mut self, node: usize, vote: Vote) -> Verdict {
         let slot = vote.slot();
         if self.voters(vote).any(|voter| voter == node) {
             return Ok(());
@@ -102,7 +102,7 @@ impl Checker {
     ///
     /// # Errors
     /// If it makes two forks final.
-    pub fn record(&mut self, node: usize, vote: Vote) -> Verdict {
+    pub(crate) fn record(&mut self, node: usize, vote: Vote) -> Verdict {
         let slot = vote.slot();
         self.votes.entry(slot).or_default().entry(vote).or_default().insert(node);
         let Some(block) = self.blocks_in(slot).find(|block| self.can_finalize(*block)) else { return Ok(()) };
@@ -130,7 +130,7 @@ impl Checker {
     ///
     /// # Errors
     /// If the votes that were sent do not suffice for it.
-    pub fn certificate(&self, node: usize, claim: Claim) -> Verdict {
+    pub(crate) fn certificate(&self, node: usize, claim: Claim) -> Verdict {
         let is_backed = match claim {
             Claim::Finalize(slot) => self.backing(&[Vote::Finalize(slot)]) >= 60.0,
             Claim::FastFinalize(block) => self.backing(&[Vote::Notarize(block)]) >= 80.0,
@@ -147,18 +147,10 @@ impl Checker {
     ///
     /// # Errors
     /// If the votes that were sent do not finalize it.
-    pub fn finalized(&self, node: usize, block: BlockRef) -> Verdict {
+    pub(crate) fn finalized(&self, node: usize, block: BlockRef) -> Verdict {
         demand(self.can_finalize(block), BACKED, || {
             format!("node-{node} finalized slot {} with too few votes", block.slot)
         })
-    }
-
-    /// Whether any slot from the last final one on [is deadlocked](Self::is_deadlocked_at).
-    #[must_use]
-    #[deprecated = "the cluster may have passed that slot; use `is_deadlocked_at` with the slot that blocks"]
-    pub fn is_deadlocked(&self, online: &[usize]) -> bool {
-        let from = self.finals.last().map_or(Slot::ZERO, |block| block.slot);
-        self.votes.range(from..).any(|(slot, _)| self.is_deadlocked_at(*slot, online))
     }
 
     /// Whether a leader's two blocks have split the first votes of these nodes so that no fallback rule applies. The
@@ -166,7 +158,8 @@ impl Checker {
     ///
     /// Assumes that these nodes hold every certificate that anybody could make.
     #[must_use]
-    pub fn is_deadlocked_at(&self, slot: Slot, online: &[usize]) -> bool {
+    #[cfg(test)]
+    pub(crate) fn is_deadlocked_at(&self, slot: Slot, online: &[usize]) -> bool {
         self.is_split(slot, online, &|block| self.can_build_on(block))
     }
 

@@ -13,6 +13,6 @@ mod checker;
 mod plan;
 mod world;
 
-pub use checker::Checker;
+pub(crate) use checker::Checker;
 pub use plan::scenario;
 pub use world::play;

@@ -46,6 +46,6 @@ pub fn scenario(seed: u64, nodes: Option<usize>, slots: u64) -> Scenario {
         consensus: Some(Consensus { leaders, disk_ms: rng.gen_range(1..150), equivocate, ..Consensus::default() }),
         ..draw::ending_at(slots, steps)
     };
-    scenario.rules.set_protocol(Some(Protocol::Alpenglow));
+    scenario.rules.protocol = Some(Protocol::Alpenglow);
     scenario
 }

@@ -144,7 +144,7 @@ impl World {
             ranks: Arc::new(Ranks::new(stakes.iter().enumerate().map(member).collect())),
             plan,
             slot: scenario.slot(),
-            ends_blocks_early: scenario.is_instant(),
+            ends_blocks_early: scenario.cluster.instant,
             faults: sundog_faults::Network::default(),
             checker,
             outcome: VotesOutcome {

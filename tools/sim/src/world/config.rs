@@ -2,10 +2,11 @@
 
 use crate::Network;
 use std::time::Duration;
+use sundog_faults::Region;
 use sundog_types::alpenglow::Scheme;
 
 /// Virtual time begins at this Unix time, so that every run has the same calendar.
-pub const UNIX_START_MS: u64 = 1_800_000_000_000;
+pub(crate) const UNIX_START_MS: u64 = 1_800_000_000_000;
 /// Enough hashes for entries to fit between two ticks, and few enough to be fast.
 pub(super) const HASHES_PER_TICK: u32 = 8;
 pub(super) const TICKS_PER_SLOT: u32 = 64;
@@ -29,12 +30,16 @@ pub struct WorldConfig {
     pub fanout: Option<usize>,
     /// The delay and loss of every link.
     pub network: Network,
+    /// The region of each node, whose distances add to those delays. The default is none.
+    pub regions: Vec<Region>,
     /// The longest virtual time that a job of the worker pool takes, apart from the programs that it runs.
     pub work_max: Duration,
     /// Extra time for each executed transaction.
     pub transaction: Duration,
     /// What happens when a consensus invariant is violated.
     pub on_violation: OnViolation,
+    /// The optional features of the genesis and the hosts.
+    pub setup: Setup,
 }
 
 impl Default for WorldConfig {
@@ -48,16 +53,17 @@ impl Default for WorldConfig {
             slot: Duration::from_millis(400),
             fanout: None,
             network: Network::default(),
+            regions: Vec::new(),
             work_max: Duration::from_micros(400),
             transaction: Duration::ZERO,
             on_violation: OnViolation::default(),
+            setup: Setup::default(),
         }
     }
 }
 
 /// The optional features of a world's genesis and hosts.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Setup {
     /// Whether the faucet may use cheatcodes.
     pub cheatcodes: bool,

@@ -1,18 +1,19 @@
 //! Routes each event to its host, and each of a node's effects to the part that carries it out. This is the simulator's
 //! counterpart of the shell.
-//!
-//! The `compat_` calls implement the released `Host::fault`, and do nothing unless it is set.
 
-use super::{World, addresses::Client, event::Event, faults::Path, host::Host, host::disk::WriteOutcome, workers};
+use super::{
+    World, addresses::Client, backlogs, event::Event, faults::Path, host::Host, host::disk::WriteOutcome, workers,
+};
 use crate::{Play, Port, engine::Engine};
 use bytes::Bytes;
+use rand::Rng as _;
 use solana_signer::Signer as _;
 use std::{net::SocketAddr, time::Duration};
 use sundog_faults::{Fault, Flow};
 use sundog_gulfstream::Source;
-use sundog_node::{Done, Effect, Input, Job, Socket};
-use sundog_turbine::{Route, Sender};
-use sundog_types::{Effects, Pubkey, peer::Peer};
+use sundog_node::{Done, Effect, Input, Job};
+use sundog_turbine::{Route, Sender, backlog::Priority};
+use sundog_types::{Effects, Pubkey, peer::Peer, peer::Socket};
 use xxhash_rust::xxh3::xxh3_64;
 
 impl Play for World {
@@ -51,6 +52,7 @@ impl Play for World {
                 self.hosts[host].tower = Some(bytes);
                 self.input(host, Input::Durable { id });
             }
+            Event::LinkReady { to } => self.send_backlog(Path { from: host, to, flow: Flow::Turbine }),
         }
     }
 
@@ -61,8 +63,10 @@ impl Play for World {
         {
             self.checkers.tower.invalid_slots.insert(slot);
         }
-        if let Some(node) = self.hosts[host].node.as_ref().filter(|_| !effects.is_empty()) {
-            self.coverage.see(host, node.tower_bft());
+        if !effects.is_empty()
+            && let Some(tower) = self.hosts[host].node.as_ref().and_then(|node| node.tower_bft())
+        {
+            self.coverage.see(host, tower);
         }
 
         for effect in effects {
@@ -78,7 +82,9 @@ impl Play for World {
 
             match effect {
                 Effect::SendUdp { socket, to, bytes } => self.send_udp(host, socket, to, bytes),
-                Effect::SendShred { addresses, shred, .. } => self.route_shred(host, addresses, shred),
+                Effect::SendShred { addresses, shred, priority, .. } => {
+                    self.route_shred(host, addresses, shred, priority)
+                }
                 Effect::SendTransactions { to, address, transactions } => {
                     if let Some(to) = self.find_host(&to, address) {
                         self.send_transactions(host, to, transactions);
@@ -89,14 +95,7 @@ impl Play for World {
                 }
                 Effect::Sync(effect) => self.sync(host, effect),
                 Effect::Run(job) => self.run_job(host, job),
-                Effect::Poh(input) => {
-                    for response in self.hosts[host].run_recorder(now, input) {
-                        self.deliver(host, Duration::ZERO, response);
-                    }
-                    if let Some(recorder) = &self.hosts[host].recorder {
-                        self.engine.delivery(host, "a recorder input").check(recorder);
-                    }
-                }
+                Effect::Poh(input) => self.run_recorder(host, input),
                 // A node that dies in a write never gets to its remaining effects.
                 Effect::Write { .. } | Effect::WriteTransactions(_) | Effect::SaveTower { .. } => {
                     if self.faults.table.has(host, Fault::FullDisk) {
@@ -111,7 +110,7 @@ impl Play for World {
                 }
                 Effect::Publish(view) => {
                     self.resolve_entrypoints(host, &view.peers);
-                    self.hosts[host].view = Some(view);
+                    self.hosts[host].observed.view = Some(view);
                 }
                 Effect::Event(event) => {
                     tracing::info_span!("node", host, ms = now.mono_us / 1_000).in_scope(|| event.log());
@@ -129,10 +128,17 @@ impl Play for World {
 }
 
 impl World {
-    fn run_job(&mut self, host: usize, mut job: Job) {
-        self.compat_tamper_with_job(host, &mut job);
-        let mut done = workers::run(job, &mut self.work);
-        self.hosts[host].compat_spoil(&mut done);
+    fn run_recorder(&mut self, host: usize, input: sundog_poh::RecorderInput) {
+        for response in self.hosts[host].run_recorder(self.engine.now(), input) {
+            self.deliver(host, Duration::ZERO, response);
+        }
+        if let Some(recorder) = &self.hosts[host].recorder {
+            self.engine.delivery(host, "a recorder input").check(recorder);
+        }
+    }
+
+    fn run_job(&mut self, host: usize, job: Job) {
+        let done = workers::run(job, &mut self.work);
         if let Done::Shredded { sets, .. } = &done {
             sets.iter().for_each(|set| self.known_shreds.insert(set));
         }
@@ -142,23 +148,44 @@ impl World {
         self.deliver(host, duration, Input::Done(done));
     }
 
-    fn route_shred(&mut self, host: usize, route: Route, shred: Bytes) {
+    fn route_shred(&mut self, host: usize, route: Route, shred: Bytes, priority: Priority) {
         let Some((to, _)) = route.tvu_quic.and_then(|address| self.resolve(address)) else { return };
-        if self.hosts[host].compat_withholds(to, &shred) {
-            return;
-        }
 
         // The forged shreds of a flood would look like an equivocation by their slot's leader.
         if !self.hosts[host].faults.is_flooding() {
             self.wire.record_shred(self.engine.now(), host, &shred);
         }
-        self.compat_flood(host, &shred);
-        self.send_shred(host, to, shred);
+        self.send_shred(host, to, shred, priority);
     }
 
-    pub(crate) fn send_shred(&mut self, host: usize, to: usize, bytes: Bytes) {
-        let from = Sender::Peer(self.hosts[host].identity.pubkey());
-        self.send(Path { from: host, to, flow: Flow::Turbine }, bytes, |bytes| Input::Shred { from, bytes });
+    fn send_shred(&mut self, host: usize, to: usize, bytes: Bytes, priority: Priority) {
+        let (path, now) = (Path { from: host, to, flow: Flow::Turbine }, self.engine.now());
+        let had_backlog = self.backlogs.has(path);
+        if !had_backlog && self.faults.queue(path, now) <= backlogs::QUEUE {
+            return self.transmit_shred(path, bytes);
+        }
+
+        self.backlogs.push(path, now, bytes, priority);
+        if !had_backlog {
+            self.send_backlog(path);
+        }
+    }
+
+    /// Sends waiting shreds until their link is full again.
+    fn send_backlog(&mut self, path: Path) {
+        let now = self.engine.now();
+        while self.faults.queue(path, now) <= backlogs::QUEUE {
+            let Some(shred) = self.backlogs.pop(path, now) else { return };
+            self.transmit_shred(path, shred);
+        }
+
+        let wait = self.faults.queue(path, now) - backlogs::QUEUE;
+        self.engine.push(wait, path.from, Event::LinkReady { to: path.to });
+    }
+
+    fn transmit_shred(&mut self, path: Path, bytes: Bytes) {
+        let from = Sender::Peer(self.hosts[path.from].identity.pubkey());
+        self.send(path, bytes, |bytes| Input::Shred { from, bytes });
     }
 
     fn send_udp(&mut self, host: usize, socket: Socket, to: SocketAddr, bytes: Bytes) {
@@ -208,7 +235,7 @@ impl World {
         }
     }
 
-    /// Transactions travel on QUIC streams, which need a connection but are immune to random packet loss.
+    /// Transactions travel on QUIC streams, which need a connection, and resend what is lost.
     fn send_transactions(&mut self, from: usize, to: usize, packets: Vec<Bytes>) {
         let flow = Flow::Transactions;
         if !self.can_connect(from, to, flow) {
@@ -216,11 +243,25 @@ impl World {
         }
 
         let bytes = packets.iter().map(Bytes::len).sum();
-        if let Some(extra) = self.faults.delay(Path { from, to, flow }, bytes, self.engine.now(), &mut self.rng) {
-            let delay = extra + self.engine.delay();
+        let path = Path { from, to, flow };
+        if let Some(extra) = self.faults.delay(path, bytes, self.engine.now(), &mut self.rng) {
+            let one_way = extra + self.engine.delay();
+            let delay = one_way + self.resend_time(path, 2 * one_way);
             let source = Source::Forwarded(self.hosts[from].identity.pubkey());
             self.deliver(to, delay, Input::Transactions { source, packets });
         }
+    }
+
+    /// Draws how long the faults of a path make a stream wait for its lost packets. QUIC notices a loss after 9/8 of a
+    /// round trip.
+    fn resend_time(&mut self, path: Path, round_trip: Duration) -> Duration {
+        let loss = self.faults.of(path).map_or(0.0, |faults| faults.loss_percent / 100.0);
+        let mut time = Duration::ZERO;
+        // `can_connect` has ruled out a path that loses everything.
+        while loss > 0.0 && self.rng.gen_bool(loss) {
+            time += round_trip * 9 / 8;
+        }
+        time
     }
 
     /// Carries out an effect of bulk sync.
@@ -245,7 +286,7 @@ impl World {
                 self.deliver(to, delay, Input::Sync(Opened { link: server_end, peer, address, dialed: false }));
             }
             Effect::Send { link, frame } => {
-                let fault = self.hosts[host].sync_fault;
+                let fault = self.hosts[host].faults.sync_fault;
                 let Some(frame) = fault.map_or(Some(frame.clone()), |fault| fault.tamper(frame)) else { return };
                 self.sync_links.send(link, frame, due, &mut self.engine);
             }

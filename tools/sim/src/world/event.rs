@@ -8,6 +8,8 @@ pub enum Event {
     Input(Input),
     /// The write with this `id` becomes durable, and replaces the tower file.
     TowerSaved { id: u64, bytes: Vec<u8> },
+    /// Its full link to another host has room for more shreds.
+    LinkReady { to: usize },
 }
 
 /// What an input adds to the history hash: its bytes if it came from outside the node, and otherwise just its kind.

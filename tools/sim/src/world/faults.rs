@@ -5,7 +5,7 @@
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 use std::{collections::BTreeMap, time::Duration};
-use sundog_faults::{Flow, Network};
+use sundog_faults::{Flow, LinkFaults, Network, Region};
 use sundog_types::Now;
 
 /// A packet that would wait longer than this for a rate-limited link is dropped, as on a localnet.
@@ -19,18 +19,36 @@ pub(super) struct Path {
     pub(super) flow: Flow,
 }
 
-#[derive(Default)]
 pub(super) struct ActiveFaults {
     /// The faults of all links and nodes, in the same form as a localnet keeps them.
     pub(super) table: Network,
+    /// The region of each host, if the world has regions.
+    regions: Vec<Region>,
     /// When each rate-limited path will have sent all of its queued packets.
     busy_until: BTreeMap<Path, Now>,
 }
 
 impl ActiveFaults {
+    pub(super) fn new(regions: Vec<Region>) -> Self {
+        Self { table: Network::default(), regions, busy_until: BTreeMap::new() }
+    }
+
+    /// The faults of a path, together with the distance between its hosts.
+    pub(super) fn of(&self, path: Path) -> Option<LinkFaults> {
+        let faults = self.table.treatment(path.from, path.to, path.flow);
+        let Some((from, to)) = self.regions.get(path.from).zip(self.regions.get(path.to)) else { return faults };
+        Some(faults.unwrap_or_default().between(*from, *to))
+    }
+
+    /// How long a packet would wait for a rate-limited path.
+    pub(super) fn queue(&self, path: Path, now: Now) -> Duration {
+        let is_limited = self.of(path).is_some_and(|faults| faults.rate_kbit.is_some());
+        self.busy_until.get(&path).filter(|_| is_limited).map_or(Duration::ZERO, |until| until.since(now))
+    }
+
     /// Draws the extra delay of a datagram and of its duplicate. Each is `None` if that copy does not arrive.
     pub(super) fn datagram_delays(&mut self, path: Path, bytes: usize, now: Now, rng: &mut ChaCha8Rng) -> Delays {
-        let Some(fault) = self.table.treatment(path.from, path.to, path.flow) else {
+        let Some(fault) = self.of(path) else {
             return [Some(Duration::ZERO), None];
         };
         if fault.block || rng.gen_bool(fault.loss_percent / 100.0) {
@@ -45,7 +63,7 @@ impl ActiveFaults {
 
     /// Draws the extra delay of this many bytes. Returns `None` if the path is rate-limited and its queue is full.
     pub(super) fn delay(&mut self, path: Path, bytes: usize, now: Now, rng: &mut ChaCha8Rng) -> Option<Duration> {
-        let Some(fault) = self.table.treatment(path.from, path.to, path.flow) else { return Some(Duration::ZERO) };
+        let Some(fault) = self.of(path) else { return Some(Duration::ZERO) };
         let latency = Duration::from_millis((fault.delay_ms + rng.gen_range(0..=fault.jitter_ms)).into());
         let Some(rate_kbit) = fault.rate_kbit else { return Some(latency) };
 
@@ -62,7 +80,7 @@ impl ActiveFaults {
 
     /// Whether nothing gets through on this path. Packet loss does not apply to bulk sync, which runs over TCP.
     pub(super) fn breaks_connections(&self, path: Path) -> bool {
-        let Some(fault) = self.table.treatment(path.from, path.to, path.flow) else { return false };
+        let Some(fault) = self.of(path) else { return false };
         fault.block || (path.flow != Flow::Sync && fault.loss_percent >= 100.0)
     }
 }

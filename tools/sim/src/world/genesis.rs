@@ -6,8 +6,7 @@ use sha2::{Digest as _, Sha256};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use sundog_runtime::genesis::{ChainSettings, GenesisConfig, GenesisRules, GenesisValidator, LocalnetGenesis};
-
-const LAMPORTS_PER_SOL: u64 = 1_000_000_000;
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// Builds the genesis in which each staked host is a validator.
 pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> GenesisConfig {
@@ -24,7 +23,7 @@ pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> Genes
 
     let rules = GenesisRules::default().with_voters(hosts.iter().map(|host| &*host.vote));
     let rules = if setup.alpenglow.is_some() { rules.with_alpenglow() } else { rules };
-    let mut genesis = localnet.build_under(&rules).expect("a world's genesis is consistent");
+    let mut genesis = localnet.build(&rules).expect("a world's genesis is consistent");
 
     if setup.heavy_programs {
         genesis.accounts.extend(super::heavy_call::programs());
@@ -34,8 +33,7 @@ pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> Genes
     if setup.cheatcodes {
         genesis.accounts.extend(sundog_cheats::genesis_accounts(&faucet));
     }
-    let mut settings = ChainSettings::default();
-    settings.instant = setup.instant;
+    let settings = ChainSettings { instant: setup.instant, ..ChainSettings::default() };
     genesis.accounts.extend(settings.to_account().map(|account| (ChainSettings::ADDRESS, account)));
     genesis
 }

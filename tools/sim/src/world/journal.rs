@@ -3,9 +3,10 @@
 use super::{config::UNIX_START_MS, config::WorldConfig, host::Host, marks::Marks};
 use crate::cuts::Cuts;
 use solana_signer::Signer as _;
+use sundog_faults::Region;
 use sundog_node::{Effect, Observer};
+use sundog_telemetry::{Journal, Location, Member};
 use sundog_types::Now;
-use sundog_watch::{Journal, Member};
 
 /// The recording of one run.
 pub(super) struct JournalWriter {
@@ -15,6 +16,7 @@ pub(super) struct JournalWriter {
     pub(super) marks: Marks,
     /// Each host's observer turns its effects into notes for the journal, as on a real node.
     observers: Vec<Observer>,
+    locations: Vec<Location>,
 }
 
 impl JournalWriter {
@@ -22,14 +24,14 @@ impl JournalWriter {
         let member = |index: usize| Member::new(&hosts[index].identity.pubkey(), config.stakes[index]).numbered(index);
         let journal = crate::journal::start(config.seed, UNIX_START_MS, (0..hosts.len()).map(member).collect());
         let observers = hosts.iter().map(|host| Observer::new(&host.identity.pubkey())).collect();
-        Self { journal, marks: Marks::default(), observers }
+        Self { journal, marks: Marks::default(), observers, locations: Region::shown(&config.regions) }
     }
 
     pub(super) fn record_effect(&mut self, now: Now, host: usize, effect: &Effect) {
         for note in self.observers[host].see(now.unix_ms, effect) {
             self.journal.merge(note);
         }
-        for failure in Observer::failure_records(now.unix_ms, effect) {
+        for failure in Observer::failures(now.unix_ms, effect) {
             self.marks.record_failure(host, failure);
         }
         if let Effect::Publish(view) = effect {
@@ -45,6 +47,7 @@ impl JournalWriter {
 
         network.down = (0..count).filter(|host| !hosts[*host].is_up()).collect();
         network.paused = (0..count).filter(|host| hosts[*host].faults.pause.is_some()).collect();
+        network.locations.clone_from(&self.locations);
         self.journal.set_network(now.unix_ms, network);
     }
 }

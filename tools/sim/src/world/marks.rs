@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use sundog_gulfstream::Mark;
+use sundog_telemetry::{Failure, Failures};
 use sundog_types::Signature;
-use sundog_watch::{FailureRecord, Failures};
 
 /// The most steps kept for all nodes together, about 16 MB. The oldest are evicted first.
 const MARKS_MAX: usize = 1 << 18;
@@ -28,7 +28,7 @@ impl Marks {
         }
     }
 
-    pub(super) fn record_failure(&mut self, host: usize, failure: FailureRecord) {
+    pub(super) fn record_failure(&mut self, host: usize, failure: Failure) {
         self.failures.entry(host).or_default().record(failure);
     }
 

@@ -13,6 +13,7 @@
 //! to recover from them.
 
 mod addresses;
+mod backlogs;
 pub(crate) mod checkers;
 mod commands;
 pub(crate) mod config;
@@ -34,7 +35,8 @@ pub(crate) mod wire;
 mod workers;
 
 use self::addresses::{Dns, Locations};
-use self::config::{OnViolation, Setup, UNIX_START_MS, WorldConfig};
+use self::backlogs::Backlogs;
+use self::config::{OnViolation, UNIX_START_MS, WorldConfig};
 use self::{checkers::Checkers, event::Event, faults::ActiveFaults, host::Host, journal::JournalWriter, marks::Marks};
 use self::{known_shreds::KnownShreds, outcome::Outcome, sync_links::SyncLinks, wire::Wire};
 use crate::{Coverage, Play as _, Port, engine::Engine, votes::Violation, work::Work};
@@ -69,6 +71,7 @@ pub struct World {
     pub(crate) rng: ChaCha8Rng,
     pub(crate) checkers: Checkers,
     faults: ActiveFaults,
+    backlogs: Backlogs,
     locations: Locations,
     dns: Dns,
     sync_links: SyncLinks,
@@ -81,22 +84,11 @@ impl World {
     /// A cluster at time zero: every node is started, and nothing has been delivered yet.
     #[must_use]
     pub fn new(config: WorldConfig) -> Self {
-        Self::with_setup(config, Setup::default())
-    }
-
-    /// Like [`Self::new`], on a chain where the [faucet](Self::faucet) may use cheatcodes.
-    #[must_use]
-    pub fn with_cheatcodes(config: WorldConfig) -> Self {
-        Self::with_setup(config, Setup { cheatcodes: true, ..Setup::default() })
-    }
-
-    /// Like [`Self::new`], with optional features in the genesis.
-    #[must_use]
-    pub fn with_setup(config: WorldConfig, setup: Setup) -> Self {
+        let setup = config.setup;
         let start = Now { mono_us: 0, unix_ms: UNIX_START_MS };
         let mut rng = ChaCha8Rng::seed_from_u64(config.seed);
         let nodes = config.stakes.len();
-        let hosts: Vec<Host> = config.stakes.iter().map(|stake| Host::new(*stake, nodes, setup, &mut rng)).collect();
+        let hosts: Vec<Host> = config.stakes.iter().map(|stake| Host::new(*stake, setup, &mut rng)).collect();
         let genesis = Arc::new(genesis::build(&config, setup, &hosts));
         let cheat_authority = setup.cheatcodes.then(|| Self::faucet(config.seed).pubkey());
 
@@ -104,13 +96,14 @@ impl World {
             engine: Engine::new(start, config.seed, config.network, Duration::ZERO),
             checkers: Checkers::new(&config, setup, &hosts, &genesis),
             work: Work::new(setup.alpenglow.unwrap_or_default(), cheat_authority),
+            faults: ActiveFaults::new(config.regions.clone()),
             config,
             hosts,
             genesis,
             rng,
             wire: Wire::default(),
             coverage: Coverage::default(),
-            faults: ActiveFaults::default(),
+            backlogs: Backlogs::default(),
             locations: Locations::default(),
             dns: Dns::default(),
             sync_links: SyncLinks::default(),
@@ -171,6 +164,7 @@ impl World {
         self.hosts[host].power_off();
         self.checkers.tower.died(host);
         self.sync_links.close_all_of(host, &mut self.engine);
+        self.backlogs.forget(host);
         self.engine.forget(host);
     }
 
@@ -229,9 +223,9 @@ impl World {
     /// height at which it can land, and the maximum number of retries.
     pub fn offer(&mut self, host: usize, packet: Bytes, conditions: (Option<u64>, Option<u64>)) -> bool {
         let (last_valid_block_height, retries_max) = conditions;
-        let Host { view, process, .. } = &mut self.hosts[host];
+        let Host { observed, process, .. } = &mut self.hosts[host];
 
-        let is_accepted = view.as_ref().is_some_and(|view| {
+        let is_accepted = observed.view.as_ref().is_some_and(|view| {
             view.takes(process.submitted, last_valid_block_height) || view.lets_overtake(process.submitted, &packet)
         });
         if is_accepted {
@@ -249,7 +243,7 @@ impl World {
         let packets = bundle.iter().map(|each| Bytes::from(encode_transaction(each))).collect();
         let packet = Message::submission(ticket, tip_lamports, packets).encode();
 
-        let bank = self.hosts[host].view.as_ref().map(|view| &view.confirmed);
+        let bank = self.hosts[host].observed.view.as_ref().map(|view| &view.confirmed);
         let blockhashes = bundle.iter().map(|each| each.message.recent_blockhash());
         let last_valid_block_height = blockhashes.filter_map(|hash| bank?.last_valid_block_height(hash)).min();
         self.deliver(host, Duration::ZERO, Input::Submit { packet, last_valid_block_height, retries_max: None });
@@ -320,8 +314,8 @@ impl World {
     }
 
     /// Stops recording, and returns the notes since [`Self::start_journal`]. They end with the `broken` rule, if any.
-    pub fn end_journal(&mut self, broken: Option<String>) -> sundog_watch::Batch {
-        let Some(writer) = self.journal_writer.take() else { return sundog_watch::Batch::default() };
+    pub fn end_journal(&mut self, broken: Option<String>) -> sundog_telemetry::Batch {
+        let Some(writer) = self.journal_writer.take() else { return sundog_telemetry::Batch::default() };
         crate::journal::end(writer.journal, self.engine.now().unix_ms, broken)
     }
 }

@@ -44,7 +44,7 @@ pub struct Outcome {
 pub(super) fn of(host: &Host, stake: u64) -> NodeOutcome {
     let root = host.root();
     let skipped = root.get().saturating_sub(host.rooted_chain(root).len() as u64);
-    NodeOutcome { stake, blocks: host.blocks.len(), dead: host.dead.len(), root: root.get(), skipped }
+    NodeOutcome { stake, blocks: host.observed.blocks.len(), dead: host.observed.dead.len(), root: root.get(), skipped }
 }
 
 /// Looks for two nodes that rooted conflicting blocks. It relies on what they reported, not on their own checks.
@@ -52,8 +52,8 @@ pub(crate) fn find_root_conflict(hosts: &[Host]) -> Option<String> {
     // All nodes that rooted a slot must have the same bank hash as the first of them.
     let mut roots = BTreeMap::<Slot, (usize, Option<Hash>)>::new();
     for (index, host) in hosts.iter().enumerate() {
-        for slot in &host.rooted {
-            let hash = host.blocks.get(slot).copied();
+        for slot in &host.observed.rooted {
+            let hash = host.observed.blocks.get(slot).copied();
             let (first, first_hash) = *roots.entry(*slot).or_insert((index, hash));
             if first_hash.is_some() && hash.is_some() && first_hash != hash {
                 return Some(format!("slot {slot}: node-{first} rooted {first_hash:?}, node-{index} {hash:?}"));

@@ -50,7 +50,7 @@ impl World {
     /// The number of slots until the slowest running node has passed the end of a lockout.
     fn slots_until(&self, lockout_end: u64) -> u64 {
         // A node that was down for long resumes where it stopped, so its fork still has to pass the slots in between.
-        let reached = |host: &Host| host.clock_slot(self.engine.now()).max(host.voted.last().copied());
+        let reached = |host: &Host| host.clock_slot(self.engine.now()).max(host.observed.voted.last().copied());
         let slowest = self.hosts.iter().filter(|host| host.is_up()).filter_map(reached).min().unwrap_or_default();
 
         // A longer lockout is on the supermajority's fork, so nobody waits for it to expire.

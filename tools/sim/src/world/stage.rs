@@ -11,14 +11,14 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_faults::{Act, FaultCommand, Refusal, refuse};
 use sundog_node::View;
-use sundog_scenario::{Broken, Level, Life, Measures, NO_TWO_ROOTS, Report, Scenario, Sending, Stage};
+use sundog_scenario::{Broken, Level, Life, NO_TWO_ROOTS, Period, Report, Scenario, Sending, Stage};
+use sundog_telemetry::{Batch, Failure};
 use sundog_types::{
     Hash, Pubkey, Signature, Slot,
     alpenglow::Scheme,
     executed::{ExecutedTransaction, StatusMeta},
     transaction::encode_transaction,
 };
-use sundog_watch::{Batch, Failure, FailureRecord};
 
 /// A world that plays a scenario.
 pub struct SimStage {
@@ -44,7 +44,7 @@ impl SimStage {
         let setup = Setup {
             cheatcodes: scenario.cheats(),
             alpenglow: scenario.consensus_kind().has_certificates().then_some(Scheme::StandIn),
-            instant: scenario.is_instant(),
+            instant: scenario.cluster.instant,
             ..Setup::default()
         };
         let slots_per_epoch = scenario.cluster.slots_per_epoch;
@@ -55,11 +55,12 @@ impl SimStage {
             slot: scenario.slot(),
             leaders_ahead: Some(sundog_runtime::genesis::leaders_ahead(slots_per_epoch, scenario.slot())),
             network: Network::of(&scenario.sim),
+            regions: scenario.regions(),
             on_violation: OnViolation::Stop,
             ..WorldConfig::default()
         };
 
-        let mut world = World::with_setup(config, setup);
+        let mut world = World::new(WorldConfig { setup, ..config });
         for host in next_host..scenario.nodes() {
             world.kill(host);
         }
@@ -67,30 +68,10 @@ impl SimStage {
         Self { world, recovery: None, next_host, next_note: 0 }
     }
 
-    /// Plays the scenario that it was created for, and reports its progress through `tell`.
-    pub fn play(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str)) -> Report {
-        self.play_measured(scenario, tell).0
-    }
-
-    /// Like [`Self::play`], and also measures what the failure cost.
-    pub fn play_measured(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str)) -> (Report, Measures) {
-        let (report, measures) = sundog_scenario::play_measured(scenario, self, tell);
-        (self.labeled(report), measures)
-    }
-
-    /// Plays the scenario with [`sundog_scenario::play_compared`].
-    pub fn play_compared(
-        &mut self,
-        scenario: &Scenario,
-        tell: &dyn Fn(u64, &str),
-        period_ms: u64,
-    ) -> (Report, Measures) {
-        let (report, measures) = sundog_scenario::play_compared(scenario, self, tell, period_ms);
-        (self.labeled(report), measures)
-    }
-
-    /// Adds the seed and the history hash, with which the run can be reproduced.
-    fn labeled(&self, report: Report) -> Report {
+    /// Plays the scenario that it was created for, and reports its progress through `tell`. The report has the seed and
+    /// the history hash, with which the run can be reproduced.
+    pub fn play(&mut self, scenario: &Scenario, tell: &dyn Fn(u64, &str), period: Period) -> Report {
+        let report = sundog_scenario::play(scenario, self, tell, period);
         let history = Some(self.world.history().to_string());
         Report { on: "sim", seed: Some(self.world.config.seed), history, ..report }
     }
@@ -100,7 +81,7 @@ impl SimStage {
         let roots = self.world.hosts.iter().map(Host::root).collect();
         let mut broken = Broken::from(&halt::stuck(recovery, healed, roots));
         for (number, host) in self.world.hosts.iter().enumerate() {
-            if let Some(slot) = host.node.as_ref().and_then(|node| node.tower_bft().diverged()) {
+            if let Some(slot) = host.node.as_ref().and_then(|node| node.tower_bft()?.diverged()) {
                 broken.why += &format!("; node-{number} has a bank hash mismatch at slot {slot}");
             }
         }
@@ -109,7 +90,7 @@ impl SimStage {
 
     /// The state that a node's RPC would serve. `None` if the node is down or paused.
     fn view(&self, node: usize) -> Option<&View> {
-        self.world.hosts[node].view.as_deref().filter(|_| self.life(node) == Life::Runs)
+        self.world.hosts[node].observed.view.as_deref().filter(|_| self.life(node) == Life::Runs)
     }
 }
 
@@ -138,7 +119,7 @@ impl Stage for SimStage {
     }
 
     fn act(&mut self, command: &FaultCommand) -> Result<(), Refusal> {
-        if *command != FaultCommand::Add {
+        if !matches!(command, FaultCommand::Add(_)) {
             return self.world.act(command);
         }
         self.next_host += 1;
@@ -235,7 +216,7 @@ impl Stage for SimStage {
             let failure = Failure::rejected(self.world.engine.now().unix_ms, simulated);
             let error = failure.why.clone();
             if let Some(writer) = &mut self.world.journal_writer {
-                writer.marks.record_failure(node, FailureRecord::of_preflight(failure));
+                writer.marks.record_failure(node, failure);
             }
             refuse!("Transaction simulation failed: {error}");
         }

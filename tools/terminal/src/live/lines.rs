@@ -3,13 +3,14 @@
 use super::keys::View;
 use crate::{
     table::{Column, Table},
-    text::wrapped_with_indent,
+    text,
 };
 use ratatui::{
     style::{Color, Style, Stylize as _},
     text::Line,
 };
-use sundog_watch::{Cause, Condition, Diagnosis, Glance, State};
+use sundog_telemetry::{Cause, Condition, Diagnosis, Glance, State};
+use sundog_types::quote::printable;
 
 /// A node of which only votes are known counts as silent if the last is this many slots old.
 const SILENT_SLOTS: u64 = 32;
@@ -55,7 +56,7 @@ pub(super) fn screen(view: &View, columns: usize, rows: usize) -> Vec<Line<'stat
     if rows >= ROWS_FOR_LINKS && !view.shows_help {
         // A link that is cut off would lead somewhere else.
         let whole = view.links.iter().filter(|line| line.len() <= columns);
-        foot.extend(whole.map(|line| Line::from(plain(line))));
+        foot.extend(whole.map(|line| Line::from(printable(line))));
     }
     let orders = if view.acts { "k kill  r restart  p pause  / partition  " } else { "" };
     let keys = format!("{orders}{}? help  q {}", if view.link.is_some() { "o dashboard  " } else { "" }, view.quit);
@@ -147,7 +148,7 @@ fn nodes(view: &View, cluster: &State, is_halted: bool, columns: usize, most: us
         .lines(columns)
         .into_iter()
         .zip(styles)
-        .map(|(line, style)| Line::styled(plain(&line), style));
+        .map(|(line, style)| Line::styled(printable(&line), style));
     lines
         .chain((all > most).then(|| Line::from(format!("  {most} of {all} nodes; up and down show the others"))))
         .collect()
@@ -195,16 +196,11 @@ fn condition(glance: &Glance, place: usize, lag: Option<u64>) -> &str {
         _ if glance.network.paused.contains(&place) => "paused",
         (Some(State { trouble: Some(trouble), .. }), _) => trouble,
         (Some(state), _) if state.is_abstaining() => "not voting",
-        (Some(State { why: Some(_), .. }), _) => "waiting",
+        (Some(State { holds, .. }), _) if !holds.is_empty() => "waiting",
         (None, Some(SILENT_SLOTS..)) => "silent",
         (None, None) => "unknown",
         _ => "ok",
     }
-}
-
-/// Text from elsewhere, without what would steer the terminal.
-fn plain(text: &str) -> String {
-    text.replace(char::is_control, " ")
 }
 
 /// A line with as many whole parts as fit, and the first in any case.
@@ -215,19 +211,20 @@ fn fitted(parts: impl IntoIterator<Item = String>, columns: usize) -> Line<'stat
         width += part.chars().count() + 3;
         before == 0 || width <= columns.saturating_add(3)
     };
-    Line::from(plain(&parts.into_iter().take_while(fits).collect::<Vec<_>>().join("   ")))
+    Line::from(printable(&parts.into_iter().take_while(fits).collect::<Vec<_>>().join("   ")))
 }
 
 /// A text on as many lines as it takes. All but the first are indented.
 fn wrapped(text: &str, columns: usize, style: Style) -> Vec<Line<'static>> {
-    let lines = wrapped_with_indent(&plain(text), columns, "     ");
+    let lines = text::wrapped(&printable(text), columns, "     ");
     lines.into_iter().map(|line| Line::styled(line, style)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_watch::{About, Batch, Member, NodeId, Note, NoteKind, Usage, Vote};
+    use sundog_queries::NodeId;
+    use sundog_telemetry::{About, Batch, Member, Note, NoteKind, Usage, Vote, event::Event};
 
     fn view(nodes: u8) -> View {
         let members: Vec<_> =
@@ -236,12 +233,12 @@ mod tests {
             let state = NoteKind::State(State { clock: 120_001, tip: 120_000, ..State::default() });
             let vote = NoteKind::Vote(Vote {
                 voter: node,
-                block: sundog_watch::BlockKey(120_000, 1),
+                block: sundog_telemetry::BlockKey(120_000, 1),
                 root: 119_969,
                 tower: Vec::new(),
             });
             let usage = NoteKind::Usage(Usage { cpu_percent: 104.0, memory_bytes: 150 << 20, disk_bytes: 0 });
-            let event = NoteKind::Event(format!("says \x1b[2J {}the end", "word ".repeat(20)));
+            let event = NoteKind::Event(Event::plain(format!("says \x1b[2J {}the end", "word ".repeat(20))));
             [state, vote, usage, event].map(|what| Note { at: 0, node, what })
         };
         let mut view = View {

@@ -20,7 +20,8 @@ use std::{
 };
 use sundog_net::page::{Remote, Source};
 use sundog_platform::kernel::stdio;
-use sundog_watch::{Batch, Glance, Numbering};
+use sundog_queries::Numbering;
+use sundog_telemetry::{Batch, Glance};
 
 /// How often the cluster is asked, and the screen drawn if no key is pressed.
 const EVERY: Duration = Duration::from_millis(200);

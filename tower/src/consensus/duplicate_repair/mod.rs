@@ -38,8 +38,6 @@ const ANCESTOR_REQUEST_BACKOFF: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug)]
 pub struct DuplicateRepair {
     slots: BoundedMap<Slot, SlotRepair>,
-    /// Only for released recordings: a dead block is dumped without a look at its ancestors.
-    pub(crate) ignores_ancestors_of_dumped: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -69,7 +67,7 @@ impl SlotRepair {
 
 impl Default for DuplicateRepair {
     fn default() -> Self {
-        Self { slots: BoundedMap::new(SLOTS_MAX, Evict::Highest), ignores_ancestors_of_dumped: false }
+        Self { slots: BoundedMap::new(SLOTS_MAX, Evict::Highest) }
     }
 }
 
@@ -104,7 +102,7 @@ impl DuplicateRepair {
             };
         }
 
-        if ours.is_dead && !self.ignores_ancestors_of_dumped {
+        if ours.is_dead {
             if let Some(action) = self.resume_trace(now, slot, chain) {
                 return Some(action);
             }
@@ -441,11 +439,7 @@ mod tests {
         for (hash, block_id) in [(bank(5, 0), None), (bank(5, 1), Some(id(5, 1)))] {
             let (mut repair, mut world) = with_a_traced_block_that_is_dead();
             world.chosen.insert(slot(5), (hash, block_id));
-            let mut released = repair.clone();
             assert_eq!(repair.on_duplicate_confirmed(START, slot(5), hash, &world), replace(4, Some(id(4, 1)), true));
-
-            released.replay_v5_recording();
-            assert_eq!(released.on_duplicate_confirmed(START, slot(5), hash, &world), replace(5, block_id, true));
         }
     }
 

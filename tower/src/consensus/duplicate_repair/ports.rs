@@ -21,7 +21,6 @@ pub trait SlotStates {
 
 /// How far our version of a slot has come. Start from the default, and fill in what is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct OurBlock {
     /// Known once the block is replayed and frozen.
     pub bank_hash: Option<Hash>,
@@ -38,7 +37,6 @@ pub struct OurBlock {
 
 /// What the caller must do with a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum RepairAction {
     /// Dump our block and its descendants, and repair another version.
     Replace {
@@ -55,7 +53,6 @@ pub enum RepairAction {
 
 /// What to do with a block from bulk sync that differs from ours.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum SyncVerdict {
     /// Ours is not frozen, so the caller can simply discard it.
     Accept,

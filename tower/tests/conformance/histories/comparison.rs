@@ -13,7 +13,7 @@ const SWITCH_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// What a comparison counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Kind {
+pub(crate) enum Kind {
     History,
     DividedHistory,
     Restart,
@@ -33,7 +33,7 @@ pub enum Kind {
 
 /// The rows of protocol/differences.md#consensus that show without duplicate blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Difference {
+pub(crate) enum Difference {
     VoteWaitsForSave,
     SwitchWaitsForRetry,
     RootFollowsSupermajority,
@@ -43,10 +43,10 @@ pub enum Difference {
 }
 
 /// How often each kind occurred.
-pub type Counts = BTreeMap<Kind, u64>;
+pub(crate) type Counts = BTreeMap<Kind, u64>;
 
 /// Replays a history and adds it to the counts. Returns the first difference that is not documented.
-pub fn compare(history: &History, counts: &mut Counts) -> Result<(), String> {
+pub(crate) fn compare(history: &History, counts: &mut Counts) -> Result<(), String> {
     let node = Node::new(history);
     let mut comparison = Comparison { node, agave: None, agave_root: Slot::ZERO, behind_since: None, counts };
     for (number, step) in history.steps.iter().enumerate() {

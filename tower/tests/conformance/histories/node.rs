@@ -12,7 +12,7 @@ use sundog_types::stakes::{EpochStakes, VoteStake};
 use sundog_types::{Hash, Machine, Now, Pubkey, Signature, Slot};
 
 /// One validator, with what survives its restarts. Each validator's identity doubles as its vote account.
-pub struct Node {
+pub(crate) struct Node {
     pub machine: Consensus,
     pub now: Now,
     /// Our last vote before the latest input.
@@ -31,7 +31,7 @@ pub struct Node {
 }
 
 impl Node {
-    pub fn new(history: &History) -> Self {
+    pub(crate) fn new(history: &History) -> Self {
         let (mut stakes, mut genesis) = (EpochStakes::default(), Vec::new());
         for (validator, &stake) in history.stakes.iter().enumerate() {
             let key = account(validator);
@@ -56,14 +56,14 @@ impl Node {
         }
     }
 
-    pub fn start(&mut self, root: Slot, saved_vote: Slot) {
+    pub(crate) fn start(&mut self, root: Slot, saved_vote: Slot) {
         let root_fork = RootFork::new((root, hash_of(root.get())), self.fork(root));
         self.machine = machine(self.index, root_fork, self.towers.get(&saved_vote).cloned());
         self.saving = None;
     }
 
     /// Delivers an input, and returns whether the machine cast a vote.
-    pub fn deliver(&mut self, after: Duration, event: &Event) -> bool {
+    pub(crate) fn deliver(&mut self, after: Duration, event: &Event) -> bool {
         let input = match *event {
             Event::Block { slot, parent, leader, ref landed } => {
                 Input::Frozen(self.block(slot, parent, leader, landed))
@@ -99,12 +99,12 @@ impl Node {
     }
 
     /// Our latest block on the fork that ends in `tip`, even if it is rooted.
-    pub fn latest_leader_slot(&self, tip: Slot) -> Option<Slot> {
+    pub(crate) fn latest_leader_slot(&self, tip: Slot) -> Option<Slot> {
         self.fork(tip).find(|slot| self.leader_slots.contains(slot))
     }
 
     /// Whether we and the validators whose votes in `tip` are for `slot` or later have over a third of the stake.
-    pub fn landed_votes_show_propagation(&self, slot: Slot, tip: Slot) -> bool {
+    pub(crate) fn landed_votes_show_propagation(&self, slot: Slot, tip: Slot) -> bool {
         let mut stake = 0;
         for (validator, state) in self.vote_accounts[&tip].iter().enumerate() {
             if validator == self.index || state.lockouts.last().is_some_and(|(voted, _)| *voted >= slot.get()) {
@@ -115,7 +115,7 @@ impl Node {
     }
 
     /// The stake whose lockouts reach our last vote, on the forks above an older root that our root has pruned.
-    pub fn stake_locked_on_pruned_forks(&self, older_root: Slot) -> u64 {
+    pub(crate) fn stake_locked_on_pruned_forks(&self, older_root: Slot) -> u64 {
         let root = self.machine.root();
         let descends = |slot, ancestor| self.fork(slot).any(|other| other == ancestor);
         let is_pruned = |slot| descends(slot, older_root) && !descends(slot, root) && !descends(root, slot);
@@ -132,12 +132,12 @@ impl Node {
         locked_out.values().sum()
     }
 
-    pub fn is_saving(&self) -> bool {
+    pub(crate) fn is_saving(&self) -> bool {
         self.saving.is_some()
     }
 
     /// The machine's latest decision, if it has made one since it started.
-    pub fn outcome(&self) -> Option<Outcome> {
+    pub(crate) fn outcome(&self) -> Option<Outcome> {
         let decision = self.machine.decision()?;
         let vote = match decision.vote {
             Verdict::Vote(slot) => Ok(slot),

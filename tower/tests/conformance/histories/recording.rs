@@ -5,7 +5,7 @@ use sundog_tower::{Lockouts, switch::Switch};
 use sundog_types::Slot;
 
 /// Everything that one node was told in one simulated run, with Agave's decisions.
-pub struct History {
+pub(crate) struct History {
     pub seed: u64,
     pub node: usize,
     /// Whether the simulator excused the run as a `divided` halt.
@@ -16,7 +16,7 @@ pub struct History {
 }
 
 /// One step of a history.
-pub enum Step {
+pub(crate) enum Step {
     /// The node starts from a root, with the tower that it saved for a vote.
     Start { root: Slot, saved_vote: Slot },
     /// An input arrives some time after the one before. `agave` is `None` if Agave's decision stays the same.
@@ -26,7 +26,7 @@ pub enum Step {
 }
 
 /// An input. Validators are known by their index.
-pub enum Event {
+pub(crate) enum Event {
     Block { slot: Slot, parent: Slot, leader: usize, landed: Vec<(usize, Lockouts)> },
     Gossip { voter: usize, slot: Slot },
     Has { voter: usize, slot: Slot },
@@ -35,7 +35,7 @@ pub enum Event {
 
 /// A decision, in terms that both clients share.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Outcome {
+pub(crate) struct Outcome {
     pub heaviest: Slot,
     pub reset: Option<Slot>,
     pub switch: Switch,
@@ -44,7 +44,7 @@ pub struct Outcome {
 
 /// Why there is no vote. Agave lists every reason and we give the first, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Refusal {
+pub(crate) enum Refusal {
     NotNewer,
     LockedOut,
     Switch,
@@ -53,7 +53,7 @@ pub enum Refusal {
 }
 
 /// Parses histories that follow each other.
-pub fn parse(text: &str) -> Vec<History> {
+pub(crate) fn parse(text: &str) -> Vec<History> {
     let mut histories: Vec<History> = Vec::new();
     for line in text.lines() {
         let words: Vec<&str> = line.split(' ').collect();

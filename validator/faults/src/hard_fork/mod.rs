@@ -25,7 +25,6 @@ pub type BlockId = [u8; 32];
 
 /// What is known about a node once it has stopped.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct StoppedNode {
     /// Whether it was running before the hard fork, and so starts again.
     pub was_running: bool,
@@ -61,7 +60,6 @@ impl StoppedNode {
 
 /// How a cluster restarts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct HardFork {
     pub slot: u64,
     /// The nodes whose ledgers hold the block, at least one of them running. The others must discard their unrooted

@@ -39,10 +39,13 @@ pub struct Entrypoints {
 }
 
 impl Entrypoints {
-    /// The settings have the entrypoints that are IP addresses, and `names` the others.
+    /// The entrypoints of the settings, before any name is looked up.
     #[must_use]
-    pub fn new(settings: &Settings, names: Vec<String>) -> Self {
-        Self { names: EntrypointNames::new(settings.entrypoints(), names), unresolved: BTreeSet::new() }
+    pub fn new(settings: &Settings) -> Self {
+        Self {
+            names: EntrypointNames::new(settings.entrypoint_addresses(), settings.entrypoint_names()),
+            unresolved: BTreeSet::new(),
+        }
     }
 
     /// Ends a lookup, and returns whether the name's addresses changed.
@@ -90,7 +93,7 @@ impl Entrypoints {
             }
         }
 
-        settings.entrypoints = Some(self.names.addresses());
+        settings.set_entrypoint_addresses(self.names.addresses());
         Ok(())
     }
 
@@ -110,7 +113,7 @@ impl Entrypoints {
 
             std::thread::sleep(POLL_INTERVAL);
             self.look_up_due(clock);
-            settings.entrypoints = Some(self.names.addresses());
+            settings.set_entrypoint_addresses(self.names.addresses());
         }
     }
 
@@ -182,10 +185,11 @@ mod tests {
     #[test]
     fn a_node_with_a_genesis_starts_with_the_names_that_resolve_or_with_none() {
         let resolved = |names: &[&str]| {
-            let mut settings = founder();
-            let mut entrypoints = Entrypoints::new(&settings, names.iter().map(ToString::to_string).collect());
+            let entrypoints = Some(names.iter().map(|name| name.parse().expect(name)).collect());
+            let mut settings = Settings { entrypoints, ..founder() };
+            let mut entrypoints = Entrypoints::new(&settings);
             entrypoints.resolve_for_start(&mut settings).expect("it can run alone");
-            settings.entrypoints()
+            settings.entrypoint_addresses()
         };
         assert_eq!(resolved(&[UNRESOLVABLE, "localhost:8010"]), [SocketAddr::from(([127, 0, 0, 1], 8_010))]);
         assert_eq!(resolved(&[UNRESOLVABLE]), []);
@@ -204,8 +208,9 @@ mod tests {
         let name = format!("localhost:{}", echo.local_addr().expect("bound").port());
         tokio::spawn(sundog_net::ip_echo::serve(echo, 7, std::sync::Arc::default()));
 
-        let settings = Settings { bind_address: Some([0; 4].into()), ..founder() };
-        let found = tokio::task::block_in_place(|| Entrypoints::new(&settings, vec![name]).public_address(&settings));
+        let entrypoints = Some(vec![name.parse().expect("a name")]);
+        let settings = Settings { entrypoints, bind_address: Some([0; 4].into()), ..founder() };
+        let found = tokio::task::block_in_place(|| Entrypoints::new(&settings).public_address(&settings));
         assert!(found.expect("the echo reports it").is_loopback());
     }
 }

@@ -1,6 +1,7 @@
 //! Why a node cannot fetch what it lacks.
 
 use crate::spy::SpyError;
+use std::path::PathBuf;
 use sundog_storage::{files::FileError, ledger_files::renew::RenewError};
 
 /// Why nothing can be fetched.
@@ -27,11 +28,20 @@ pub enum FetchError {
     /// Neither the state nor the blocks can be had.
     #[error("no peer delivered a state; the lines above say why; restart to resume, or use a different --entrypoint")]
     NoState,
+    /// An archive on disk is damaged, or is not of this chain.
+    #[error("cannot start from {path}: {why}. To start without this archive, move it away")]
+    Archive { path: PathBuf, why: String },
+    /// An archive on disk has another compression.
+    #[error("cannot start from {0}: only .tar.zst archives are read; recompress it with zstd, or move it away")]
+    ArchiveFormat(PathBuf),
+    /// An incremental archive lacks the full one.
+    #[error("cannot start from {incremental}: it needs the full snapshot of slot {base}; add that, or move it away")]
+    NoFullArchive { incremental: PathBuf, base: u64 },
     /// The cluster is on another chain.
     #[error(transparent)]
     Chain(#[from] crate::joining::JoinError),
     /// The state is here, and cannot be made a ledger.
-    #[error("{0:#}")]
+    #[error(transparent)]
     Ledger(#[from] anyhow::Error),
     /// A file cannot be written.
     #[error(transparent)]

@@ -10,10 +10,11 @@ use std::{
     },
     time::Duration,
 };
-pub use sundog_backend::chain::Chain;
+use sundog_backend::chain::Chain;
 use sundog_config::Settings;
+use sundog_faults::Flow;
 use sundog_net::{
-    faults::{Faults, Flow},
+    faults::Faults,
     ip_echo::{self, Answer, EchoError, Ports, Unreached},
     sockets::Sockets,
 };
@@ -93,19 +94,12 @@ pub fn check_expected(settings: &Settings, genesis: Hash, ours: u16) -> Result<(
     }
 }
 
-/// Checks the ports and finds the public address. Meanwhile it answers others, who may be waiting for the same.
+/// Checks the ports, and finds the public address with `find_address`, which may block. Meanwhile it answers others, who
+/// may be waiting for the same.
 ///
 /// # Errors
-/// As [`check_ports`] and [`public_address`].
-pub async fn introduce(settings: &Settings, sockets: &Sockets, shred_version: u16) -> anyhow::Result<IpAddr> {
-    introduce_with(settings, sockets, shred_version, || public_address(settings, settings.bind_address())).await
-}
-
-/// The same, with another way to find the public address. It may block.
-///
-/// # Errors
-/// As [`introduce`].
-pub async fn introduce_with(
+/// If a port cannot be reached, or as `find_address`.
+pub async fn introduce(
     settings: &Settings,
     sockets: &Sockets,
     shred_version: u16,
@@ -130,15 +124,16 @@ pub fn public_address(settings: &Settings, bind: IpAddr) -> Result<IpAddr, JoinE
     if !bind.is_unspecified() {
         return Ok(bind);
     }
+    let entrypoints = settings.entrypoint_addresses();
     let mut why = "none is configured".to_owned();
     for _ in 0..PUBLIC_TRIES {
-        for entrypoint in settings.entrypoints.iter().flatten() {
+        for entrypoint in &entrypoints {
             match ip_echo::ask(*entrypoint, &[], &[]) {
                 Ok(answer) => return Ok(answer.public_ip),
                 Err(error) => why = error.to_string(),
             }
         }
-        if settings.entrypoints.as_ref().is_none_or(Vec::is_empty) {
+        if entrypoints.is_empty() {
             break;
         }
         std::thread::sleep(ASK_FIRST);
@@ -148,7 +143,7 @@ pub fn public_address(settings: &Settings, bind: IpAddr) -> Result<IpAddr, JoinE
 
 /// Has an entrypoint try this node's ports, unless the settings say otherwise or everything is on this machine. Blocks
 /// for some seconds if a port is not reached. If no entrypoint answers, the ports stay unchecked and the node starts.
-pub fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Result<(), JoinError> {
+fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Result<(), JoinError> {
     if !settings.port_check.unwrap_or(!bind.is_loopback()) {
         return Ok(());
     }
@@ -166,7 +161,7 @@ pub fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Resu
     let tcp =
         [("gossip-port", port(sockets.ip_echo.local_addr())), ("serve-repair-port", port(sockets.sync.local_addr()))];
     let own = sockets.gossip.local_addr().ok();
-    for entrypoint in settings.entrypoints.iter().flatten().filter(|address| Some(**address) != own) {
+    for entrypoint in settings.entrypoint_addresses().iter().filter(|address| Some(**address) != own) {
         match ip_echo::unreachable(*entrypoint, &Ports { tcp: &tcp, udp: &udp }) {
             Ok(unreached) if unreached.is_empty() => {
                 tracing::info!(%entrypoint, "all ports are reachable");
@@ -186,11 +181,6 @@ pub fn check_ports(settings: &Settings, sockets: &Sockets, bind: IpAddr) -> Resu
 
 fn named(unreached: &[Unreached]) -> String {
     unreached.iter().map(Unreached::to_string).collect::<Vec<_>>().join(", ")
-}
-
-/// Starts [`ChainChecks`] for entrypoints whose addresses never change.
-pub fn compare_chains(entrypoints: &[SocketAddr], chain: Chain, fail: &Sender<anyhow::Error>, faults: &Faults) {
-    ChainChecks::start(entrypoints, chain, fail, faults);
 }
 
 /// Asks every entrypoint in the background which chain it is on, until it answers, since it may start later than this
@@ -296,6 +286,7 @@ async fn ask_until_answered(entrypoint: SocketAddr, faults: &Faults) -> Answer {
 mod tests {
     use super::*;
     use std::net::Ipv4Addr;
+    use sundog_config::entrypoints::Entrypoint;
 
     const HERE: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
     const CHAIN: Chain = Chain {
@@ -307,6 +298,10 @@ mod tests {
 
     fn settings() -> Settings {
         Settings { entrypoints: Some(Vec::new()), ..Settings::default() }
+    }
+
+    fn free_sockets() -> Sockets {
+        Sockets::bind(Default::default(), Default::default(), HERE, &Default::default()).expect("free ports")
     }
 
     #[test]
@@ -349,21 +344,22 @@ mod tests {
 
     #[test]
     fn on_one_machine_ports_are_not_checked() {
-        let sockets = Sockets::bind(&settings(), HERE).expect("free ports");
-        let nobody = Settings { entrypoints: Some(vec![(HERE, 9).into()]), ..settings() };
+        let sockets = free_sockets();
+        let nobody = Settings { entrypoints: Some(vec![Entrypoint::Address((HERE, 9).into())]), ..settings() };
         check_ports(&nobody, &sockets, HERE).expect("not checked");
         check_ports(&Settings { port_check: Some(true), ..nobody }, &sockets, HERE).expect("nobody answers");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
     async fn a_port_that_no_byte_gets_through_to_is_named_with_its_setting() {
-        let sockets = Sockets::bind(&settings(), HERE).expect("free ports");
+        let sockets = free_sockets();
         sockets.tvu.connect("127.0.0.1:9").expect("it hears nobody else");
         let port = sockets.tvu.local_addr().expect("bound").port();
         let echo = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let entrypoint = echo.local_addr().expect("bound");
         tokio::spawn(ip_echo::serve(echo, 7, Arc::default()));
-        let settings = Settings { entrypoints: Some(vec![entrypoint]), port_check: Some(true), ..settings() };
+        let settings =
+            Settings { entrypoints: Some(vec![Entrypoint::Address(entrypoint)]), port_check: Some(true), ..settings() };
         let checked = tokio::task::spawn_blocking(move || check_ports(&settings, &sockets, HERE));
         let error = checked.await.expect("no panic").unwrap_err().to_string();
         let named = format!("UDP port {port} (--tvu-port) cannot be reached");

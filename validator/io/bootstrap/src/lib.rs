@@ -9,8 +9,9 @@
 //!   spy           listens to gossip without running a node
 //!   reachability  finds loopback addresses where another machine must connect
 //!   joining       checks the entrypoints' shred version, and that they can reach this node
-//!   fetch         fills an empty ledger, by state sync or from a snapshot archive
-//!   rejoin        gets a new state for a node whose peers have purged its next block
+//!   archives      finds the snapshot archives that an operator has put on disk
+//!   fetch         fills an empty ledger, from those, by state sync, or from a peer's archive
+//!   rejoin        gets a new state for a node whose peers have purged its next block, or that is given a newer archive
 //! ```
 //!
 //! # Invariants
@@ -20,6 +21,7 @@
 //! The running node and its threads.
 
 mod ancestry;
+mod archives;
 pub mod entrypoints;
 mod error;
 pub mod fetch;

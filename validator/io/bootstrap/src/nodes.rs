@@ -1,6 +1,6 @@
 //! The nodes of a cluster that serve JSON-RPC, and the files that they have whatever client they run.
 
-use super::{error::FetchError, new_ledger};
+use super::{archives::ArchiveName, error::FetchError, new_ledger};
 use crate::spy::{Spy, SpyError};
 use std::{
     io::{self, Read},
@@ -9,14 +9,13 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::client::Client;
-use sundog_node::VERSION;
 use sundog_runtime::{
     GenesisConfig,
     genesis::{GenesisError, MAX_GENESIS_BYTES},
     snapshot::Import,
 };
 use sundog_storage::snapshots::archive;
-use sundog_types::compact::CompactSort;
+use sundog_types::{compact::CompactSort, peer::CLIENT_ID};
 
 /// How long others are waited for once one is found.
 const SETTLE: Duration = Duration::from_secs(1);
@@ -74,7 +73,7 @@ impl Nodes {
             rand::seq::SliceRandom::shuffle(&mut sightings[..], &mut rand::thread_rng());
             sightings.compact_sort_by_key(|node| !node.addresses.gossip.is_some_and(|at| entrypoints.contains(&at)));
             found = sightings.iter().filter_map(|node| node.addresses.rpc).take(ASKED_MAX).collect();
-            sightings.retain(|node| node.version.client == VERSION.client);
+            sightings.retain(|node| node.version.client == CLIENT_ID);
             own = sightings.iter().filter_map(|node| node.addresses.rpc).take(ASKED_MAX).collect();
         }
         if found.is_empty() {
@@ -89,11 +88,16 @@ impl Nodes {
 
     /// Whether the nodes that answer have all removed the first blocks of the chain.
     pub(super) fn lack_first_blocks(&self, genesis: &GenesisConfig) -> bool {
+        self.lack_blocks_after(genesis.first_slot)
+    }
+
+    /// Whether they have all removed the blocks that follow a slot.
+    pub(super) fn lack_blocks_after(&self, slot: u64) -> bool {
         let first = |node| {
             Client::new(&format!("http://{node}")).request::<u64>("getFirstAvailableBlock", &serde_json::json!([])).ok()
         };
         let mut answers = self.found.iter().filter_map(first).peekable();
-        answers.peek().is_some() && answers.all(|first| first > genesis.first_slot + 1)
+        answers.peek().is_some() && answers.all(|first| first > slot.saturating_add(1))
     }
 
     pub(super) fn genesis(&self, expected: Option<&str>) -> Result<GenesisConfig, FetchError> {
@@ -138,19 +142,19 @@ impl Nodes {
     }
 
     /// Where a node has its newest archive of a kind. `None` if it has none.
-    fn newest(&self, node: SocketAddr, path: &str) -> Option<String> {
+    fn newest(&self, node: SocketAddr, path: &str) -> Option<(String, ArchiveName)> {
         let response = self.request(node, path).ok()?;
         let to = response.headers().get("location")?.to_str().ok()?;
-        Some(format!("/{}", to.trim_start_matches('/')))
+        Some((format!("/{}", to.trim_start_matches('/')), ArchiveName::parse(to.rsplit('/').next()?)?))
     }
 
     /// What the nodes offer, the newest first.
     fn offers(&self) -> Vec<Offer> {
         let offer = |node: &SocketAddr| {
-            let full = self.newest(*node, "/snapshot.tar.bz2")?;
-            let newer = self.newest(*node, "/incremental-snapshot.tar.bz2").filter(|newer| builds_on(newer, &full));
-            let slot = slot_of(newer.as_ref().unwrap_or(&full))?;
-            Some(Offer { node: *node, full, newer, slot })
+            let (full, base) = self.newest(*node, "/snapshot.tar.bz2")?;
+            let newer = self.newest(*node, "/incremental-snapshot.tar.bz2");
+            let (newer, name) = newer.filter(|(_, name)| name.base == Some(base.slot)).unzip();
+            Some(Offer { node: *node, full, newer, slot: name.unwrap_or(base).slot })
         };
         let mut offers: Vec<Offer> = self.found.iter().filter_map(offer).collect();
         offers.compact_sort_by_key(|offer| std::cmp::Reverse(offer.slot));
@@ -196,20 +200,6 @@ struct Offer {
     slot: u64,
 }
 
-/// The numbers in the name of an archive: the slot, and before it, for an incremental one, the slot that it builds on.
-fn numbers(path: &str) -> Vec<u64> {
-    path.split('-').filter_map(|part| part.parse().ok()).collect()
-}
-
-fn slot_of(path: &str) -> Option<u64> {
-    numbers(path).last().copied()
-}
-
-/// Whether an incremental archive contains the changes since a full one.
-fn builds_on(incremental: &str, full: &str) -> bool {
-    matches!((&numbers(incremental)[..], &numbers(full)[..]), ([base, _], [slot]) if base == slot)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -244,14 +234,5 @@ mod tests {
         let started = Instant::now();
         assert!(matches!(nodes.genesis_of(node, None), Err(Useless::Unreachable(ureq::Error::Timeout(_)))));
         assert!(started.elapsed() < COMPRESSION_TIMEOUT);
-    }
-
-    #[test]
-    fn an_incremental_snapshot_is_used_with_the_full_one_that_it_builds_on() {
-        assert!(builds_on("/incremental-snapshot-100-350-x.tar.zst", "/snapshot-100-y.tar.zst"));
-        assert!(!builds_on("/incremental-snapshot-200-350-x.tar.zst", "/snapshot-100-y.tar.zst"));
-        assert!(!builds_on("/other", "/other"));
-        assert_eq!(slot_of("/incremental-snapshot-100-350-x.tar.zst"), Some(350));
-        assert_eq!(slot_of("/other"), None);
     }
 }

@@ -32,7 +32,7 @@ pub fn check(settings: &Settings) -> Result<(), OnLoopback> {
 }
 
 fn on_loopback(settings: &Settings, is_here: impl Fn(IpAddr) -> bool) -> Option<OnLoopback> {
-    let entrypoints = settings.entrypoints();
+    let entrypoints = settings.entrypoint_addresses();
     let entrypoint = *entrypoints.first()?;
     if entrypoints.iter().any(|entrypoint| is_here(entrypoint.ip())) {
         return None;
@@ -77,12 +77,13 @@ pub(crate) fn advertises_loopback(message: &Protocol) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sundog_config::entrypoints::Entrypoint;
 
     /// The address of the second entrypoint counts as this machine's, and every other as remote.
     fn advice(entrypoints: usize, bind: [u8; 4], public: Option<[u8; 4]>) -> Option<String> {
         let all = [SocketAddr::from(([127, 0, 0, 2], 8_000)), SocketAddr::from(([127, 0, 0, 3], 8_000))];
         let settings = Settings {
-            entrypoints: Some(all[..entrypoints].to_vec()),
+            entrypoints: Some(all.map(Entrypoint::Address)[..entrypoints].to_vec()),
             bind_address: Some(bind.into()),
             public_address: public.map(IpAddr::from),
             ..Settings::default()

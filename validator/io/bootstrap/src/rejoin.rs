@@ -1,9 +1,11 @@
-//! Replaces the ledger of a node whose peers have purged the blocks that it needs.
+//! Replaces the ledger of a node whose peers have purged the blocks that it needs, or that is given a newer
+//! snapshot archive.
 //!
 //! The new ledger is made beside the old one, and `ledger renew` swaps them. So a failure or a kill at any step leaves a
 //! whole ledger, and the old one is never deleted. The tower file is not touched.
 
 use super::{
+    archives::Snapshot,
     error::FetchError,
     nodes::Nodes,
     state_sync::{Round, StateSync},
@@ -18,8 +20,14 @@ use std::{
 };
 use sundog_config::Settings;
 use sundog_ledger::Ledger;
+use sundog_node::rejoin::{carry_over, check_descent, stored_root};
 use sundog_runtime::GenesisConfig;
-use sundog_storage::{disk, files, ledger_files::renew::renew, snapshots, store::FjallStore};
+use sundog_storage::{
+    disk, files,
+    ledger_files::{self, renew::renew},
+    snapshots,
+    store::FjallStore,
+};
 
 /// The directory of the new ledger, inside that of the old one.
 const STAGING: &str = "rejoining";
@@ -29,7 +37,6 @@ const SEARCH: Duration = Duration::from_secs(10);
 /// Fetches a state through the peers at these gossip addresses. If that fails, the node starts from what it has.
 pub fn run(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[SocketAddr]) {
     let staging = ledger.join(STAGING);
-    let _ = fs::remove_dir_all(&staging);
     match fetch(settings, ledger, genesis, peers).and_then(|()| swap(ledger, &staging)) {
         Ok(backup) => tracing::info!(backup = %backup.display(), "rejoining; the old ledger may be deleted"),
         Err(error) => tracing::error!("cannot rejoin, so this node keeps its old ledger: {error:#}"),
@@ -37,13 +44,44 @@ pub fn run(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &
     let _ = fs::remove_dir_all(&staging);
 }
 
+/// Moves the ledger forward to an archive that is newer than its root.
+pub(super) fn from_archive(given: &Snapshot, ledger: &Path, genesis: &GenesisConfig) -> Result<(), FetchError> {
+    // The caller opens the ledger next, and reports or repairs its damage.
+    let Ok(store) = FjallStore::open(ledger).map(Arc::new) else { return Ok(()) };
+    let old = Ledger::new(Arc::<FjallStore>::clone(&store));
+    let root = old.root().map_err(anyhow::Error::new)?;
+    if root.is_some_and(|root| root.get() >= given.slot()) {
+        return Ok(());
+    }
+
+    let staging = new_staging(ledger)?;
+    let replace = || {
+        given.make_ledger(&staging, genesis)?;
+        let new = Arc::new(FjallStore::open(&staging)?);
+        if root.is_some()
+            && let Err(conflict) = check_descent(&*stored_root(store.clone())?, &*stored_root(new.clone())?)
+        {
+            let why = format!("{conflict}; if the archive is right, run `sundog ledger renew`");
+            bail!(FetchError::Archive { path: given.path().into(), why });
+        }
+        carry_over(&old, new)?;
+
+        // The swap needs both ledgers closed.
+        drop((old, store));
+        swap(ledger, &staging)
+    };
+    let replaced = replace();
+    let _ = fs::remove_dir_all(&staging);
+    tracing::info!(backup = %replaced?.display(), "the archive is newer than the ledger, which was moved aside");
+    Ok(())
+}
+
 fn fetch(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[SocketAddr]) -> anyhow::Result<()> {
     let store = Arc::new(FjallStore::open(ledger)?);
     let old = Ledger::new(Arc::<FjallStore>::clone(&store));
-    let root = sundog_node::rejoin::stored_root(store)?;
+    let root = stored_root(store)?;
 
-    let staging = ledger.join(STAGING);
-    files::make_directory(&staging)?;
+    let staging = new_staging(ledger)?;
     let mut sync = StateSync::new(settings, &staging, genesis)?;
     sync.continue_from(&root);
     sync.hard_forks = old.restarts()?.forks;
@@ -62,7 +100,16 @@ fn fetch(settings: &Settings, ledger: &Path, genesis: &GenesisConfig, peers: &[S
             (Round::Nothing, None) => bail!("no peer offers a recent state; check that they take snapshots"),
         }
     }
-    Ok(sundog_node::rejoin::carry_over(&old, Arc::new(FjallStore::open(&staging)?))?)
+    Ok(carry_over(&old, Arc::new(FjallStore::open(&staging)?))?)
+}
+
+/// Makes an empty directory for the new ledger. Taking its lock marks it as one, so that it accepts working files.
+fn new_staging(ledger: &Path) -> anyhow::Result<PathBuf> {
+    let staging = ledger.join(STAGING);
+    let _ = fs::remove_dir_all(&staging);
+    files::make_directory(&staging)?;
+    ledger_files::hold(&staging)?;
+    Ok(staging)
 }
 
 /// Returns where the old ledger is now.

@@ -14,7 +14,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
-pub use sundog_config::is_local;
+use sundog_config::is_local;
 use sundog_gossip::{
     Contact, CrdsData, DropReason, Effect, Gossip, GossipConfig, Input, Trouble, config::ConfigError,
     ping::AddressSpace,
@@ -26,6 +26,7 @@ use sundog_runtime::Rules;
 use sundog_types::{
     Machine as _, Now, Pubkey,
     peer::{Addresses, Version},
+    sign::Verifier,
     sign::{Identity, Sign as _},
 };
 
@@ -198,7 +199,7 @@ impl Spy {
         if self.gossip.accept(now, from, bytes.len()).is_err() {
             return;
         }
-        match sundog_gossip::check(bytes) {
+        match sundog_gossip::check(bytes, &Verifier::without_memory()) {
             Ok(packet) => {
                 if let Some(is_on_loopback) = self.remote.get_mut(&from) {
                     *is_on_loopback |= advertises_loopback(packet.message());
@@ -403,7 +404,8 @@ mod tests {
 
     #[test]
     fn a_spy_that_does_not_relay_withholds_pushes_and_pull_responses_and_still_pings() {
-        use sundog_gossip::wire::{Ping, Protocol};
+        use sundog_gossip::wire::Protocol;
+        use sundog_types::ping::Ping;
         let (signer, from) = (Identity::new(Keypair::new()), Pubkey::default());
         let messages = [
             Protocol::PushMessage(from, Vec::new()),

@@ -1,10 +1,11 @@
 //! An entrypoint as the operator writes it.
 
+use serde::{Deserialize, Serialize};
 use std::{net::SocketAddr, str::FromStr};
 
 /// A gossip address, or a name for some.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "String", into = "String")]
 pub enum Entrypoint {
     Address(SocketAddr),
     /// `HOST:PORT`.
@@ -28,6 +29,23 @@ impl FromStr for Entrypoint {
             return Ok(Self::Name(text.to_owned()));
         }
         Err(format!("`{text}` is not a gossip address; --entrypoint takes HOST:PORT, such as 127.0.0.1:8000"))
+    }
+}
+
+impl TryFrom<String> for Entrypoint {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl From<Entrypoint> for String {
+    fn from(entrypoint: Entrypoint) -> Self {
+        match entrypoint {
+            Entrypoint::Address(address) => address.to_string(),
+            Entrypoint::Name(name) => name,
+        }
     }
 }
 

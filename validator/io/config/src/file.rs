@@ -1,6 +1,6 @@
 //! The configuration file: read key by key, so that every error names its line, and printed with every key explained.
 
-use super::{AllSettings, ConfigError, ExtraSettings, Settings};
+use super::{ConfigError, Settings};
 use clap::{Arg, Args as _, Command};
 use serde::Deserialize as _;
 use std::{
@@ -8,11 +8,9 @@ use std::{
     fmt::Write as _,
     path::{Path, absolute},
 };
-use sundog_storage::{
-    files,
-    text::{Text, Unread},
-};
+use sundog_storage::{files, text::Text};
 use sundog_types::compact::CompactSort;
+use sundog_types::quote::quote;
 use toml::{
     Spanned, Table, Value,
     de::{DeString, DeTable, DeValue, ValueDeserializer},
@@ -22,8 +20,6 @@ use toml::{
 const SIMILARITY_MIN: f64 = 0.8;
 /// The most characters of a wrong value that an error shows.
 const SHOWN_MAX: usize = 60;
-/// The one key whose values may be host names.
-const ENTRYPOINTS: &str = "entrypoints";
 
 /// What is wrong in a file, and at which byte.
 #[derive(Debug)]
@@ -33,26 +29,6 @@ struct Mistake {
 }
 
 impl Settings {
-    /// Like [`AllSettings::read`], for a file without [`ExtraSettings`].
-    ///
-    /// # Errors
-    /// Also if the file has one of those, since it would have no effect.
-    pub fn read(path: &Path) -> Result<Self, ConfigError> {
-        let AllSettings { base, extra, entrypoint_names } = AllSettings::read(path)?;
-        if let Some(name) = entrypoint_names.first() {
-            let message =
-                format!("`Settings` cannot hold the entrypoint {name}; read the file with `AllSettings::read`");
-            return Err(ConfigError::Parse { path: path.into(), message });
-        }
-        if let Some(key) = Table::try_from(extra).unwrap_or_default().keys().next() {
-            let message = format!("`{key}` is not part of `Settings`; read the file with `AllSettings::read`");
-            return Err(ConfigError::Parse { path: path.into(), message });
-        }
-        Ok(base)
-    }
-}
-
-impl AllSettings {
     /// Reads a TOML file. Relative paths in it are relative to the file.
     ///
     /// # Errors
@@ -61,7 +37,7 @@ impl AllSettings {
         let text = files::read_text(path)?;
         let mut settings = parse(&text).map_err(|Mistake { at, message }| {
             let place = text.place(at);
-            ConfigError::Parse { path: path.into(), message: format!("{place}: {message}") }
+            ConfigError::Parse { path: path.into(), message: format!("{place}: {}", quote(&message)) }
         })?;
         let base = path.parent().unwrap_or_else(|| Path::new("."));
         for file in settings.paths() {
@@ -78,34 +54,29 @@ impl AllSettings {
         for file in self.paths() {
             *file = absolute(&*file).unwrap_or_else(|_| file.clone());
         }
-        let mut values = Table::try_from(self.base)?;
-        values.extend(Table::try_from(self.extra)?);
-        if let Some(Value::Array(entrypoints)) = values.get_mut(ENTRYPOINTS) {
-            entrypoints.extend(self.entrypoint_names.into_iter().map(Value::String));
-        }
-        Ok(explain(&values))
+        Ok(explain(&Table::try_from(self)?))
     }
 }
 
-fn parse(text: &Text) -> Result<AllSettings, Mistake> {
+fn parse(text: &Text) -> Result<Settings, Mistake> {
     let table = DeTable::parse(&text.text).map_err(|error| {
         let at = error.span().map_or(0, |span| span.start);
         let line = text.place(at).line;
-        match text.unread.iter().find(|unread| text.place(unread.at).line == line) {
-            Some(unread) => unreadable(unread),
+        match text.undecoded().find(|at| text.place(*at).line == line) {
+            Some(at) => undecoded(at),
             None => Mistake { at, message: format!("{}{}", error.message(), stray_character(&text.text, at)) },
         }
     })?;
     let mut entries: Vec<_> = table.into_inner().into_iter().collect();
     entries.compact_sort_by_key(|(key, _)| key.span().start);
     let keys = Keys::all();
-    let mut settings = AllSettings::default();
+    let mut settings = Settings::default();
     let mut given = BTreeMap::new();
     for (key, value) in entries {
         let at = key.span().start;
         let span = at..value.span().end.max(key.span().end);
-        if let Some(unread) = text.unread.iter().find(|unread| span.contains(&unread.at)) {
-            return Err(unreadable(unread));
+        if let Some(at) = text.undecoded().find(|at| span.contains(at)) {
+            return Err(undecoded(at));
         }
         let found = keys.named(&key, &value).map_err(|message| Mistake { at, message })?;
         if let Some(first) = given.insert(found.get_id().clone(), at) {
@@ -118,9 +89,9 @@ fn parse(text: &Text) -> Result<AllSettings, Mistake> {
     Ok(settings)
 }
 
-fn unreadable(unread: &Unread) -> Mistake {
-    let message = format!("{unread} cannot be decoded because the file is not UTF-8; save it as UTF-8 in your editor");
-    Mistake { at: unread.at, message }
+fn undecoded(at: usize) -> Mistake {
+    let message = "this character cannot be decoded because the file is not UTF-8; save it as UTF-8 in your editor";
+    Mistake { at, message: message.to_owned() }
 }
 
 /// Explains an error by a character that was copied along with the text, if there is one in its line.
@@ -148,7 +119,7 @@ struct Keys(Vec<Arg>);
 
 impl Keys {
     fn all() -> Self {
-        let command = ExtraSettings::augment_args(Settings::augment_args(Command::new("settings")));
+        let command = Settings::augment_args(Command::new("settings"));
         Self(command.get_arguments().cloned().collect())
     }
 
@@ -181,7 +152,7 @@ fn name(key: &Arg) -> String {
 }
 
 /// Settings with only this key set.
-fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<AllSettings, Mistake> {
+fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<Settings, Mistake> {
     let span = value.span();
     let wrong = |why: &str| {
         let shown: String = text.get(span.clone()).unwrap_or_default().chars().take(SHOWN_MAX).collect();
@@ -195,25 +166,13 @@ fn setting(key: &Arg, value: Spanned<DeValue<'_>>, text: &str) -> Result<AllSett
 }
 
 /// Settings with only this key set. Its value may be quoted, or a list written as text.
-fn lenient(key: &Arg, value: &Value) -> Option<AllSettings> {
+fn lenient(key: &Arg, value: &Value) -> Option<Settings> {
     [value.clone(), unquoted(value), listed(value)].into_iter().find_map(|value| exact(key, value))
 }
 
 /// Settings with only this key set, if the value is of the right type.
-fn exact(key: &Arg, value: Value) -> Option<AllSettings> {
-    if name(key) == ENTRYPOINTS {
-        let entrypoints = value.as_array()?.iter().map(|item| item.as_str()?.parse().ok());
-        let mut settings = AllSettings::default();
-        settings.set_entrypoints(entrypoints.collect::<Option<Vec<_>>>()?);
-        return Some(settings);
-    }
-
-    // Each table refuses the keys of the other.
-    let table = Table::from_iter([(name(key), value)]);
-    if let Ok(base) = table.clone().try_into() {
-        return Some(AllSettings::new(base, ExtraSettings::default()));
-    }
-    Some(AllSettings::new(Settings::default(), table.try_into().ok()?))
+fn exact(key: &Arg, value: Value) -> Option<Settings> {
+    Table::from_iter([(name(key), value)]).try_into().ok()
 }
 
 /// Turns numbers and booleans in quotes, and whole numbers with a decimal point, into plain ones.
@@ -270,14 +229,6 @@ fn accepted(key: &Arg) -> String {
     }
 }
 
-/// Like [`AllSettings::documented`], with the [`ExtraSettings`] unset.
-///
-/// # Errors
-/// If a number is too large for TOML.
-pub fn documented(settings: &Settings) -> Result<String, toml::ser::Error> {
-    AllSettings::new(settings.clone(), ExtraSettings::default()).documented()
-}
-
 /// Lists every key with its help, and comments out those without a value.
 fn explain(values: &Table) -> String {
     let mut text = String::from(
@@ -309,12 +260,13 @@ fn explain(values: &Table) -> String {
 /// Never: the defaults are a table.
 #[must_use]
 pub fn documented_defaults() -> String {
-    documented(&Settings::defaults()).expect("the defaults are a table")
+    Settings::defaults().documented().expect("the defaults are a table")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::entrypoints::Entrypoint;
     use std::fs;
 
     fn read(bytes: impl AsRef<[u8]>) -> Result<Settings, String> {
@@ -350,20 +302,9 @@ mod tests {
     #[test]
     fn printed_settings_are_those_that_hold_and_their_paths_hold_anywhere() {
         let settings = Settings { rpc_port: Some(7), ledger: Some("here".into()), ..Settings::default() };
-        let printed = documented(&settings).expect("a table");
+        let printed = settings.clone().documented().expect("a table");
         let ledger = std::env::current_dir().expect("a directory").join("here");
         same(printed, &Settings { ledger: Some(ledger), ..settings });
-    }
-
-    #[test]
-    fn one_file_holds_the_settings_of_both_tables() {
-        let both = parse(&Text::decode(b"max_peers = '2'\nrpc-port = 7")).expect("valid");
-        assert_eq!((both.extra.max_peers, both.base.rpc_port), (Some(2), Some(7)));
-
-        let printed = both.documented().expect("a table");
-        assert!(printed.contains("\n# --max-peers, SUNDOG_MAX_PEERS\nmax-peers = 2\n"), "{printed}");
-        assert!(read(printed).expect_err("it would be ignored").contains("`max-peers` is not part of `Settings`"));
-        assert!(read("max-peers = -1").expect_err("negative").contains("takes a whole number"));
     }
 
     #[test]
@@ -377,7 +318,7 @@ mod tests {
         let peers = Settings { known_peers: Some(false), ..Settings::default() };
         same("known-peers = \"False\"", &peers);
         let lists = Settings {
-            entrypoints: Some(vec![([127, 0, 0, 1], 8_000).into(), ([127, 0, 0, 1], 8_010).into()]),
+            entrypoints: Some([8_000, 8_010].map(|port| Entrypoint::Address(([127, 0, 0, 1], port).into())).to_vec()),
             hard_forks: Some(vec![5]),
             ..Settings::default()
         };
@@ -392,7 +333,7 @@ mod tests {
         same(text, &expected);
         same(format!("\u{FEFF}{}", text.replace('\n', "\r\n")), &expected);
         let wide = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<u8>>();
-        same(wide(u16::to_le_bytes), &expected);
+        same([b"\xFF\xFE".to_vec(), wide(u16::to_le_bytes)].concat(), &expected);
         same([b"\xFE\xFF".to_vec(), wide(u16::to_be_bytes)].concat(), &expected);
         // In Windows-1252, where only the comments need more than ASCII.
         let legacy: Vec<u8> = text.chars().map(|letter| u8::try_from(u32::from(letter)).expect("Latin")).collect();
@@ -420,7 +361,7 @@ mod tests {
                 "line 3, column 1: `rpc-port` is set twice; it first appears on line 1",
             ),
             (b"[validator]\nrpc-port = 1", "line 1, column 2: `validator` starts a section"),
-            (b"ledger = 'caf\xE9'", "line 1, column 14: the byte E9 cannot be decoded"),
+            (b"ledger = 'caf\xE9'", "line 1, column 14: this character cannot be decoded"),
             ("workers = 1\nledger = “here”".as_bytes(), "line 2, column 10: "),
         ];
         for (text, expected) in cases {
@@ -444,12 +385,18 @@ mod tests {
 
     #[test]
     fn entrypoint_names_are_read_printed_and_overridden_together_with_the_addresses() {
-        let read = |text: &str| parse(&Text::decode(text.as_bytes())).expect("valid");
+        let read = |text: &str| read(text).expect("valid");
         let file = read("entrypoints = ['seed:8000', '10.0.0.1:8000']");
-        assert_eq!((file.base.entrypoints().len(), &file.entrypoint_names[..]), (1, &["seed:8000".to_owned()][..]));
+        assert_eq!((file.entrypoint_addresses().len(), file.entrypoint_names()), (1, vec!["seed:8000".to_owned()]));
 
         let printed = read("rpc-port = 7").over(file.clone()).documented().expect("TOML");
-        assert!(printed.contains("\nentrypoints = [\"10.0.0.1:8000\", \"seed:8000\"]\n"), "{printed}");
-        assert!(read("entrypoints = ['10.0.0.2:8000']").over(file).entrypoint_names.is_empty());
+        assert!(printed.contains("\nentrypoints = [\"seed:8000\", \"10.0.0.1:8000\"]\n"), "{printed}");
+        assert!(read("entrypoints = ['10.0.0.2:8000']").over(file).entrypoint_names().is_empty());
+    }
+
+    #[test]
+    fn what_only_agaves_flags_set_has_no_key() {
+        assert!(read("hides-rpc = true").expect_err("no key").contains("unknown key `hides-rpc`"));
+        assert!(!documented_defaults().contains("hides-rpc"));
     }
 }

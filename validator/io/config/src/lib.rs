@@ -1,10 +1,9 @@
 //! A validator's settings.
 //!
-//! This crate is internal, apart from what `sundog-shell` re-exports. It runs once, so it is not optimized.
+//! This crate is internal. It runs once, so it is not optimized.
 //!
 //! # Design
-//! One table generates each setting's flag, environment variable, file key and `--print-config` entry. The released
-//! [`Settings`] cannot grow, so the table continues in [`ExtraSettings`]. Operators see no difference between the two.
+//! One table generates each setting's flag, environment variable, file key and `--print-config` entry.
 //!
 //! # Invariants
 //! - A flag overrides the environment, which overrides the file, which overrides the default.
@@ -16,15 +15,16 @@ pub mod entrypoints;
 mod file;
 pub mod limits;
 mod ports;
-pub mod remote;
+mod remote;
 mod settings;
 
-pub use file::{documented, documented_defaults};
-pub use settings::{AllSettings, ExtraSettings, LogFormat, Settings};
+pub use file::documented_defaults;
+pub use settings::{LogFormat, Settings};
 
+use entrypoints::Entrypoint;
 use std::{
     collections::BTreeSet,
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     ops::RangeInclusive,
     path::{Path, PathBuf},
 };
@@ -76,15 +76,7 @@ impl Settings {
     /// # Errors
     /// If a setting is missing or two contradict each other.
     pub fn validate(self) -> Result<Self, ConfigError> {
-        self.validate_with_names(false)
-    }
-
-    /// The same for a node that may also have entrypoints with host names, which need not have resolved yet.
-    ///
-    /// # Errors
-    /// As for [`Self::validate`].
-    pub fn validate_with_names(self, has_entrypoint_names: bool) -> Result<Self, ConfigError> {
-        let joins = has_entrypoint_names || !self.entrypoints().is_empty();
+        let joins = !self.entrypoints().is_empty();
         for (key, given) in [
             ("identity", self.identity.is_some()),
             ("ledger", self.ledger.is_some()),
@@ -95,6 +87,26 @@ impl Settings {
             }
         }
         self.contradiction().map_or(Ok(self), |message| Err(ConfigError::Relation(message)))
+    }
+
+    /// The entrypoints that are IP addresses.
+    #[must_use]
+    pub fn entrypoint_addresses(&self) -> Vec<SocketAddr> {
+        let address = |entrypoint| if let Entrypoint::Address(address) = entrypoint { Some(address) } else { None };
+        self.entrypoints().into_iter().filter_map(address).collect()
+    }
+
+    /// The entrypoints that have a host name.
+    #[must_use]
+    pub fn entrypoint_names(&self) -> Vec<String> {
+        let name = |entrypoint| if let Entrypoint::Name(name) = entrypoint { Some(name) } else { None };
+        self.entrypoints().into_iter().filter_map(name).collect()
+    }
+
+    /// Replaces the addresses, after a lookup. The names stay, because those that did not resolve may do so later.
+    pub fn set_entrypoint_addresses(&mut self, addresses: Vec<SocketAddr>) {
+        let names = self.entrypoint_names().into_iter().map(Entrypoint::Name);
+        self.entrypoints = Some(addresses.into_iter().map(Entrypoint::Address).chain(names).collect());
     }
 
     /// Whether the ledger directory has the genesis from when the node joined its cluster.
@@ -176,7 +188,7 @@ impl Settings {
     }
 
     fn unreachable_entrypoint(&self) -> Option<String> {
-        let private = self.entrypoints.iter().flatten().find(|entrypoint| is_local(entrypoint.ip()))?;
+        let private = self.entrypoint_addresses().into_iter().find(|entrypoint| is_local(entrypoint.ip()))?;
         (self.allow_private_addresses == Some(false)).then(|| {
             format!(
                 "the entrypoint {private} is a private address and allow-private-addresses is false, so it would never \
@@ -228,7 +240,7 @@ mod tests {
     fn a_node_that_joins_needs_no_genesis() {
         let alone = Settings { genesis: None, ..complete() };
         assert!(matches!(alone.clone().validate(), Err(ConfigError::Missing("genesis"))));
-        let entrypoints = Some(vec![([127, 0, 0, 1], 8_000).into()]);
+        let entrypoints = Some(vec![Entrypoint::Name("seed:8000".to_owned())]);
         assert!(Settings { entrypoints, ..alone }.validate().is_ok());
     }
 
@@ -281,7 +293,7 @@ mod tests {
         refused(Settings { public_address: Some([0, 0, 0, 0].into()), ..complete() }, "public-address");
         refused(Settings { gossip_pull_items_min: Some(0), ..complete() }, "gossip-pull-items-min");
         refused(Settings { gossip_votes_per_origin: Some(0), ..complete() }, "gossip-votes-per-origin");
-        let entrypoints = Some(vec![([10, 0, 0, 1], 8_001).into()]);
+        let entrypoints = Some(vec![Entrypoint::Address(([10, 0, 0, 1], 8_001).into())]);
         let private = Settings { entrypoints, ..complete() };
         assert!(private.clone().validate().is_ok());
         refused(Settings { allow_private_addresses: Some(false), ..private }, "allow-private-addresses");

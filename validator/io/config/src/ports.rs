@@ -1,8 +1,7 @@
 //! Which ports are fixed: those that the operator named, and the default pair for JSON-RPC, which clients assume.
 
 use super::Settings;
-use std::net::TcpListener;
-use sundog_net::sockets::{Ports, bind_exclusively};
+use sundog_net::sockets::{Placement, Ports};
 
 impl Settings {
     /// Fills in the defaults, except for the ports that may move when they are busy.
@@ -34,21 +33,6 @@ impl Settings {
         let websocket_port = self.websocket_port.or(above_rpc.filter(|port| !other_tcp.contains(port)));
         Self { websocket_port, ..self }.over(Self::defaults())
     }
-
-    /// Binds the default WebSocket port too if it is free, because clients of released versions use it whatever the RPC
-    /// port is. Call this after the node's other ports are bound.
-    pub fn websocket_alias(&self) -> Option<TcpListener> {
-        if self.websocket_port.is_some() {
-            return None;
-        }
-        let listener = bind_exclusively((self.bind_address(), self.websocket_port()).into()).ok()?;
-        listener.set_nonblocking(true).ok()?;
-        tracing::info!(
-            "WebSockets are also served on port {}; set --websocket-port to leave it free",
-            self.websocket_port()
-        );
-        Some(listener)
-    }
 }
 
 impl From<&Settings> for Ports {
@@ -66,6 +50,18 @@ impl From<&Settings> for Ports {
             websocket: settings.websocket_port,
             metrics: settings.metrics_port,
             grpc: settings.grpc_port,
+        }
+    }
+}
+
+impl From<&Settings> for Placement {
+    fn from(settings: &Settings) -> Self {
+        Self {
+            rpc_address: settings.rpc_bind_address,
+            metrics_address: settings.metrics_bind_address,
+            grpc_address: settings.grpc_bind_address,
+            port_range: settings.port_range.clone(),
+            fallback_range: settings.fallback_port_range.clone(),
         }
     }
 }

@@ -1,13 +1,12 @@
 //! The values of the settings that name a node's operators and its remote faucet.
 
 use serde::{Deserialize, Serialize};
-use std::str::FromStr;
+use std::{net::SocketAddr, str::FromStr};
 use sundog_types::Pubkey;
 
 /// The address of an operator's key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-#[non_exhaustive]
 pub struct OperatorAddress(pub Pubkey);
 
 impl FromStr for OperatorAddress {
@@ -47,6 +46,12 @@ impl FromStr for HostPort {
             Ok(_) => Ok(Self(text.trim().to_owned())),
             Err(_) => Err("expected HOST:PORT, such as console:9900"),
         }
+    }
+}
+
+impl From<SocketAddr> for HostPort {
+    fn from(address: SocketAddr) -> Self {
+        Self(address.to_string())
     }
 }
 

@@ -9,7 +9,8 @@ use clap::{Args, ValueEnum};
 use serde::{Deserialize, Serialize};
 use std::{
     any::Any,
-    net::{IpAddr, Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr},
+    ops::Range,
     path::PathBuf,
 };
 use sundog_gossip::PacketLimits;
@@ -30,42 +31,39 @@ pub(crate) struct Limit {
     pub rate: fn(&mut PacketLimits) -> &mut Rate,
 }
 
-/// An address, or the first one of a host name; IPv4 comes first.
-fn resolve(text: &str) -> Result<SocketAddr, String> {
-    let found = std::net::ToSocketAddrs::to_socket_addrs(text.trim());
-    let found = found.map_err(|error| format!("{error}; expected HOST:PORT, such as 127.0.0.1:8000"))?;
-    found.min_by_key(SocketAddr::is_ipv6).ok_or_else(|| "the host has no address".to_owned())
-}
-
-/// Defines a struct from rows of a help text, a name, a type, the name of a value in the help and, if there is one, a
-/// default. From the name come the flag, the environment variable and the key in a file. A row of [`Settings`] with
-/// `limits` sets the rate of this name in [`PacketLimits`], which also has its default.
+/// Defines [`Settings`] from rows of a help text, a name, a type, the name of a value in the help and, if there is one, a
+/// default. From the name come the flag, the environment variable and the key in a file. A row with `limits` sets the
+/// rate of this name in [`PacketLimits`], which also has its default.
 macro_rules! settings {
-    (@limits) => {};
-    (@limits $($name:ident $limit:ident)+) => {
-        /// The settings that limit how much gossip a node processes.
-        pub(crate) const LIMITS: &[Limit] = &[$(
-            Limit { name: stringify!($name), setting: |of| of.$name, rate: |of| &mut of.$limit },
-        )+];
-    };
-    ($(#[$attribute:meta])* pub struct $table:ident; $(
-        $(#[doc = $help:tt])+
-        $(#[arg($($arg:tt)*)])?
-        $name:ident: $type:ty as $value:literal $(limits $limit:ident)? $(= $default:expr)?;
-    )*) => {
-        $(#[$attribute])*
+    (
+        $(
+            $(#[doc = $help:tt])+
+            $(#[arg($($arg:tt)*)])?
+            $name:ident: $type:ty as $value:literal $(limits $limit:ident)? $(= $default:expr)?;
+        )*
+        @unnamed
+        $($(#[doc = $about:tt])+ $unnamed:ident: $unnamed_type:ty $(= $unnamed_default:expr)?;)*
+    ) => {
+        /// What one source sets: the flags and the environment, a file, or the defaults. The method with the
+        /// name of a field gives the default where the field is `None`.
         #[derive(Args, Clone, Debug, Default, Serialize, Deserialize)]
         #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
-        pub struct $table {
+        pub struct Settings {
             $(
                 $(#[doc = $help])+
                 #[arg(long, env = env_name(stringify!($name)), value_name = $value)]
                 $(#[arg($($arg)*)])?
                 pub $name: Option<$type>,
             )*
+            $(
+                $(#[doc = $about])+
+                #[arg(skip)]
+                #[serde(skip)]
+                pub $unnamed: Option<$unnamed_type>,
+            )*
         }
 
-        impl $table {
+        impl Settings {
             /// The defaults. Keys without one are `None`.
             #[must_use]
             pub fn defaults() -> Self {
@@ -79,10 +77,10 @@ macro_rules! settings {
             /// These settings, and those of `below` for keys that are not set here.
             #[must_use]
             pub fn over(self, below: Self) -> Self {
-                Self { $($name: self.$name.or(below.$name),)* }
+                Self { $($name: self.$name.or(below.$name),)* $($unnamed: self.$unnamed.or(below.$unnamed),)* }
             }
 
-            /// The paths among the settings.
+            /// The paths that a file can have.
             pub fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
                 let fields: [&mut dyn Any; _] = [$(&mut self.$name),*];
                 fields.into_iter().flat_map(|field| {
@@ -94,103 +92,36 @@ macro_rules! settings {
                 })
             }
 
-            $($(
-                /// What holds: the value of this setting, or its default.
-                #[must_use]
-                pub fn $name(&self) -> $type {
-                    self.$name.as_ref().map_or_else(|| $default, ToOwned::to_owned)
-                }
-            )?)*
+            $($(getter!($name: $type = $default);)?)*
+            $($(getter!($unnamed: $unnamed_type = $unnamed_default);)?)*
         }
 
-        settings!(@limits $($($name $limit)?)*);
+        /// The settings that limit how much gossip a node processes.
+        pub(crate) const LIMITS: &[Limit] = &[$($(
+            Limit { name: stringify!($name), setting: |of| of.$name, rate: |of| &mut of.$limit },
+        )?)*];
+    };
+}
+
+macro_rules! getter {
+    ($name:ident: $type:ty = $default:expr) => {
+        /// What holds: the value of this setting, or its default.
+        #[must_use]
+        pub fn $name(&self) -> $type {
+            self.$name.as_ref().map_or_else(|| $default, ToOwned::to_owned)
+        }
     };
 }
 
 /// How a log is written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum LogFormat {
     Text,
     Json,
 }
 
-/// Both tables, as one file holds them.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct AllSettings {
-    pub base: Settings,
-    pub extra: ExtraSettings,
-    /// The entrypoints that are `HOST:PORT` with a host name. `base` has those that are IP addresses.
-    pub entrypoint_names: Vec<String>,
-}
-
-impl AllSettings {
-    /// Joins the two tables.
-    #[must_use]
-    pub const fn new(base: Settings, extra: ExtraSettings) -> Self {
-        Self { base, extra, entrypoint_names: Vec::new() }
-    }
-
-    /// These settings, and those of `below` for keys that are not set here.
-    #[must_use]
-    pub fn over(self, below: Self) -> Self {
-        let entrypoint_names =
-            if self.base.entrypoints.is_some() { self.entrypoint_names } else { below.entrypoint_names };
-        Self { base: self.base.over(below.base), extra: self.extra.over(below.extra), entrypoint_names }
-    }
-
-    /// Replaces the entrypoints, whether they are addresses or names.
-    pub fn set_entrypoints(&mut self, entrypoints: impl IntoIterator<Item = Entrypoint>) {
-        let addresses = self.base.entrypoints.insert(Vec::new());
-        self.entrypoint_names.clear();
-        for entrypoint in entrypoints {
-            match entrypoint {
-                Entrypoint::Address(address) => addresses.push(address),
-                Entrypoint::Name(name) => self.entrypoint_names.push(name),
-            }
-        }
-    }
-
-    pub(crate) fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        self.base.paths().chain(self.extra.paths())
-    }
-}
-
 settings! {
-    /// The table for new settings. [`Settings`] cannot gain a field, because released programs may list all of its fields.
-    /// Its rows have no default, because `Settings::read` must accept what `--print-config` writes.
-    #[non_exhaustive]
-    pub struct ExtraSettings;
-
-    /// Maximum number of peers to keep QUIC connections with, preferring entrypoints and then stake. The others get
-    /// shreds and transactions over UDP. Clients, bulk sync and Alpenglow's votes do not count. Default: no limit.
-    max_peers: usize as "COUNT";
-    /// The format of the log: `text`, or `json` for one object on each line. Default: text.
-    log_format: LogFormat as "FORMAT";
-    /// Size in mebibytes at which the file of --log is rotated to FILE.1, replacing the previous one. 0 leaves rotation to
-    /// another program, such as logrotate. Default: 32.
-    log_mib: u32 as "MIB";
-    /// Whether all validators of the cluster run on this machine. The node then waits for a slow leader, because the next
-    /// one would be as slow. Otherwise it skips that leader, as on Solana. Default: false.
-    shared_machine: bool as "BOOL";
-    /// The address of a key whose `sundog console` may command this node over mutual TLS. Faults also need `faults`.
-    /// Repeat the flag, or separate with commas. Default: none, and the operator port stays closed.
-    #[arg(long = "operator", visible_alias = "operators", value_delimiter = ',')]
-    operators: Vec<OperatorAddress> as "ADDRESS";
-    /// Port for an operator's orders (TCP). Default: 8903, or a free port if that is busy.
-    operator_port: u16 as "PORT";
-    /// A faucet that signs this node's airdrops, so that it needs no `faucet` key: a console's --faucet-port, or
-    /// `solana-faucet`.
-    faucet_address: HostPort as "SERVER:PORT";
-}
-
-settings! {
-    /// What one source sets: the flags and the environment, a file, or the defaults. The method with the
-    /// name of a field gives the default where the field is `None`.
-    pub struct Settings;
-
     /// The node's identity: a keypair file in Solana's JSON format, created by `sundog keygen`.
     identity: PathBuf as "FILE";
     /// The vote account, as a keypair file or an address. Without it, the node runs as a non-voting RPC node.
@@ -219,8 +150,8 @@ settings! {
     bind_address: IpAddr as "IP" = IpAddr::V4(Ipv4Addr::LOCALHOST);
     /// Gossip addresses of running nodes; the first node of a cluster has none. Repeat the flag, or separate with
     /// commas. A host name stands for all of its addresses, and is resolved again while the node runs.
-    #[arg(long = "entrypoint", visible_alias = "entrypoints", value_delimiter = ',', value_parser = resolve)]
-    entrypoints: Vec<SocketAddr> as "HOST:PORT" = Vec::new();
+    #[arg(long = "entrypoint", visible_alias = "entrypoints", value_delimiter = ',')]
+    entrypoints: Vec<Entrypoint> as "HOST:PORT" = Vec::new();
     /// Gossip port (UDP). For this and every other port, 0 lets the OS choose. A default port that is busy is replaced by
     /// a free one, except for 8899 and 8900.
     gossip_port: u16 as "PORT" = 8_000;
@@ -240,7 +171,7 @@ settings! {
     serve_repair_port: u16 as "PORT" = 8_004;
     /// Port for JSON-RPC over HTTP.
     rpc_port: u16 as "PORT" = 8_899;
-    /// Port for JSON-RPC over WebSocket. Default: the HTTP port plus one, as clients expect, and also 8900 if it is free.
+    /// Port for JSON-RPC over WebSocket. Default: the HTTP port plus one, as clients expect.
     websocket_port: u16 as "PORT" = 8_900;
     /// Port for Prometheus metrics over HTTP.
     metrics_port: u16 as "PORT" = 8_902;
@@ -252,11 +183,13 @@ settings! {
     /// they compute different trees and shreds are lost. Default: 200, the protocol's value.
     #[arg(long = "fanout", visible_alias = "turbine-fanout")]
     turbine_fanout: usize as "COUNT";
-    /// Number of slots below the root to keep in the ledger; older blocks are purged.
-    ledger_slots: u64 as "SLOTS" = 20_000;
+    /// Whether to send shreds over plain UDP, as Agave does, instead of QUIC. UDP does not slow down for a full link.
+    /// Default: false.
+    shreds_over_udp: bool as "BOOL" = false;
+    /// Number of slots below the root to keep in the ledger; older blocks are purged. Default: no limit.
+    ledger_slots: u64 as "SLOTS";
     /// Maximum number of data shreds in the ledger (an empty block has 64). The oldest blocks are purged first, but
-    /// never the last 512 slots or those since the oldest served root. It replaces the defaults of `ledger-slots`
-    /// and `ledger-mib`.
+    /// never the last 512 slots or those since the oldest served root. It replaces the default of `ledger-mib`.
     limit_ledger_size: u64 as "SHREDS";
     /// Maximum ledger size in mebibytes, counting blocks and account history before compression.
     ledger_mib: u32 as "MIB" = 32_768;
@@ -347,4 +280,45 @@ settings! {
     gossip_duplicates_per_origin: u32 as "COUNT" limits duplicates_of_origin;
     /// Maximum new gossip values of each other kind accepted per second from one origin.
     gossip_values_per_origin: u32 as "COUNT" limits others_of_origin;
+    /// Maximum number of peers to keep QUIC connections with, preferring entrypoints and then stake. The others get
+    /// shreds and transactions over UDP. Clients, bulk sync and Alpenglow's votes do not count. Default: no limit.
+    max_peers: usize as "COUNT";
+    /// The format of the log: `text`, or `json` for one object on each line. Default: text.
+    log_format: LogFormat as "FORMAT" = LogFormat::Text;
+    /// Size in mebibytes at which the file of --log is rotated to FILE.1, or to the next number if another program has
+    /// written that. 0 leaves rotation to such a program. Default: 32, or 0 under the name `agave-validator`.
+    log_mib: u32 as "MIB";
+    /// Whether all validators of the cluster run on this machine. The node then waits for a slow leader, because the next
+    /// one would be as slow. Otherwise it skips that leader, as on Solana. Default: false.
+    shared_machine: bool as "BOOL" = false;
+    /// The address of a key whose `sundog console` may command this node over mutual TLS. Faults also need `faults`.
+    /// Repeat the flag, or separate with commas. Default: none, and the operator port stays closed.
+    #[arg(long = "operator", visible_alias = "operators", value_delimiter = ',')]
+    operators: Vec<OperatorAddress> as "ADDRESS" = Vec::new();
+    /// Port for an operator's orders (TCP). Default: 8903, or a free port if that is busy.
+    operator_port: u16 as "PORT";
+    /// A faucet that signs this node's airdrops, so that it needs no `faucet` key: a console's --faucet-port, or
+    /// `solana-faucet`.
+    faucet_address: HostPort as "SERVER:PORT";
+
+    // Only Agave's flags set the rest, so they have no flag, variable or key of their own.
+    @unnamed
+    /// Where to look for snapshot archives, besides the ledger directory.
+    archive_directories: Vec<PathBuf> = Vec::new();
+    /// A file to create once the node serves clients.
+    started_file: PathBuf;
+    /// Whether to refuse to start without a tower file if the vote account has voted.
+    requires_tower_once_voted: bool = false;
+    /// Whether to leave the JSON-RPC and WebSocket addresses out of gossip.
+    hides_rpc: bool = false;
+    /// Where JSON-RPC and its WebSockets listen, instead of `bind-address`.
+    rpc_bind_address: IpAddr;
+    /// Where the metrics listen, instead of `bind-address`.
+    metrics_bind_address: IpAddr;
+    /// Where gRPC listens, instead of JSON-RPC's address.
+    grpc_bind_address: IpAddr;
+    /// The ports that peer sockets without a fixed port must use.
+    port_range: Range<u16>;
+    /// The ports that they use without such a range, if their default port is busy.
+    fallback_port_range: Range<u16>;
 }

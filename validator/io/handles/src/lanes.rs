@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use std::{
     collections::VecDeque,
     sync::{
-        Arc, Condvar, Mutex, MutexGuard, PoisonError,
+        Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError,
         atomic::{AtomicU64, Ordering},
     },
     time::{Duration, Instant},
@@ -17,10 +17,9 @@ use std::{
 use sundog_gulfstream::Source;
 use sundog_net::inbox::Inbox;
 use sundog_node::Input;
-use sundog_platform::lock;
 use sundog_turbine::{Sender, filter::prehashed, sync};
 use sundog_types::{
-    Pubkey,
+    Pubkey, lock,
     shred::{Parsed, Shred},
 };
 use tokio::sync::Semaphore;
@@ -129,6 +128,14 @@ struct Shared {
     room: Condvar,
     dropped: [AtomicU64; Lane::COUNT],
     client_interval_ns: AtomicU64,
+    /// Where the TPU's packets go in place of their lane, on a node that forks a cluster.
+    diverted_tpu: OnceLock<flume::Sender<TpuBatch>>,
+}
+
+/// Packets that arrived together on the TPU.
+pub struct TpuBatch {
+    pub source: Source,
+    pub packets: Vec<Bytes>,
 }
 
 impl Shared {
@@ -231,6 +238,18 @@ impl Lanes {
         true
     }
 
+    /// Sends the TPU's packets to the caller, which offers them to the node when they are ready. The queue has the
+    /// capacity and the drop counter of their lane.
+    ///
+    /// # Panics
+    /// On a second call.
+    #[must_use]
+    pub fn divert_tpu(&self) -> flume::Receiver<TpuBatch> {
+        let (sender, receiver) = flume::bounded(Lane::Transactions.capacity());
+        assert!(self.shared().diverted_tpu.set(sender).is_ok(), "the TPU is diverted only once");
+        receiver
+    }
+
     /// Wakes the node for good: it no longer waits for input.
     pub fn close(&self) {
         self.shared().close();
@@ -238,7 +257,7 @@ impl Lanes {
 
     /// How long ago the node last asked for input. It is zero until the node first does.
     #[must_use]
-    pub fn unread_for(&self) -> Duration {
+    pub(crate) fn unread_for(&self) -> Duration {
         lock(&self.shared().queues).taken_at.map_or(Duration::ZERO, |at| at.elapsed())
     }
 
@@ -280,7 +299,14 @@ impl Inbox for Lanes {
     }
 
     fn transactions(&self, source: Source, packets: Vec<Bytes>) {
-        self.offer(Lane::Transactions, Input::Transactions { source, packets });
+        let shared = self.shared();
+        let Some(diverted) = shared.diverted_tpu.get() else {
+            self.offer(Lane::Transactions, Input::Transactions { source, packets });
+            return;
+        };
+        if diverted.try_send(TpuBatch { source, packets }).is_err() {
+            shared.dropped[Lane::Transactions as usize].fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     fn client_interval(&self) -> Duration {
@@ -566,5 +592,16 @@ mod tests {
         assert_eq!([Lane::Transactions, Lane::Votes].map(sleeps_after), [true, false]);
         assert!(ends.take(Duration::ZERO, &mut taken) && taken.len() == 3);
         assert!(ends.take(Duration::MAX, &mut Vec::new()), "it returns though nothing comes");
+    }
+
+    #[test]
+    fn a_diverted_tpu_bypasses_its_lane_and_drops_what_does_not_fit() {
+        let (lanes, ends) = Lanes::new();
+        let diverted = lanes.divert_tpu();
+        for _ in 0..=Lane::Transactions.capacity() {
+            lanes.transactions(Source::Client(None), Vec::new());
+        }
+        assert!(ends.is_empty());
+        assert_eq!((diverted.len(), lanes.dropped(Lane::Transactions)), (Lane::Transactions.capacity(), 1));
     }
 }

@@ -18,7 +18,6 @@
 //! # What this crate does not know
 //! Which threads exist, or what clients ask for.
 
-mod compat;
 pub mod feed;
 pub mod lanes;
 pub mod new_view;

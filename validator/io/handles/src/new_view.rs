@@ -4,7 +4,7 @@ use std::{
     sync::{Condvar, Mutex},
     time::Duration,
 };
-use sundog_platform::lock;
+use sundog_types::lock;
 use tokio::sync::Notify;
 
 /// The longest wait, so that a call notices its deadline when the node publishes nothing.

@@ -10,9 +10,6 @@ use sundog_platform::{clock::unix_ms, usage::Gauge};
 use sundog_telemetry::{About, Failures, Journal, Note};
 use sundog_types::Pubkey;
 
-#[doc(hidden)]
-pub use crate::compat::Scribe;
-
 /// The most events that are kept: about three minutes of a three-node cluster, in half a megabyte.
 const NOTES_MAX: usize = 4_096;
 /// The most transaction steps that are kept, in 7 MB. A transaction has three or four. The oldest are evicted.
@@ -62,7 +59,7 @@ impl NoteWriter {
     /// Records an effect. It becomes visible when the node publishes its next view.
     pub fn see(&mut self, unix_ms: u64, effect: &Effect) {
         self.notes.extend(self.observer.see(unix_ms, effect).take(NOTES_MAX - self.notes.len()));
-        for record in Observer::failure_records(unix_ms, effect) {
+        for record in Observer::failures(unix_ms, effect) {
             self.failures.record(record);
         }
 
@@ -89,15 +86,14 @@ mod tests {
     use super::*;
     use sundog_gulfstream::{Step, Trail};
     use sundog_node::{Event, View};
-    use sundog_platform::lock;
     use sundog_sim::{World, WorldConfig};
-    use sundog_types::{Signature, Slot};
+    use sundog_types::{Signature, Slot, lock};
 
     #[test]
     fn a_reader_never_holds_up_the_node_and_nothing_grows_beyond_its_capacity() {
         let (mut trail, kept) = (Trail::default(), Arc::<Mutex<Notes>>::default());
         (0..100).for_each(|_| trail.mark(Signature::default(), Step::Held));
-        let view = World::new(WorldConfig::default()).hosts[0].view.clone().expect("a view");
+        let view = World::new(WorldConfig::default()).hosts[0].observed.view.clone().expect("a view");
         let publish = Effect::Publish(Arc::new(View { marks: trail.take(), ..(*view).clone() }));
         let (mut note_writer, reader) = (NoteWriter::new(&Pubkey::default(), Arc::clone(&kept)), lock(&kept));
         for _ in 0..=NOTES_MAX {

@@ -10,7 +10,6 @@ const STANDARD_BLOCKHASH_BLOCKS: u64 = 150;
 /// The choices that differ between a standard chain and an instant one, which ends a block as soon as it has executed
 /// the waiting transactions.
 #[derive(Clone, Copy)]
-#[non_exhaustive]
 pub struct Policies {
     /// Status lookups fall back to the ledger, because a transaction can leave the status cache within seconds.
     pub always_searches_history: bool,

@@ -11,7 +11,7 @@ const STALLED_AFTER: Duration = Duration::from_secs(15);
 /// The node's own verdict, unless its thread is blocked, as it is behind a disk that hangs.
 #[must_use]
 pub fn of(view: &View, lanes: &Lanes) -> Readiness {
-    unless_stalled(view.readiness(), lanes.unread_for())
+    unless_stalled(view.readiness, lanes.unread_for())
 }
 
 fn unless_stalled(readiness: Readiness, unread: Duration) -> Readiness {

@@ -8,12 +8,12 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use sundog_gulfstream::Source;
 use sundog_net::udp::{Arrival, Endpoint};
-use sundog_net::{faults::Faults, sync::Owner, traffic::Traffic};
-use sundog_node::{Input, Socket, View};
+use sundog_net::{faults::Faults, inbox::Inbox as _, sync::Owner, traffic::Traffic};
+use sundog_node::{Input, View};
 use sundog_platform::clock::Clock;
 use sundog_storage::queued::Queued;
 use sundog_turbine::Sender;
-use sundog_types::{Now, sign::Verifier};
+use sundog_types::{Now, peer::Socket, sign::Verifier};
 
 /// The handles of one running node. Clones refer to the same node.
 #[derive(Clone)]
@@ -72,9 +72,7 @@ impl Endpoint for Shell {
             Arrival::Node(Socket::TpuVote) => {
                 (Lane::Votes, Input::Transactions { source: Source::Vote, packets: vec![bytes] })
             }
-            Arrival::Tpu => {
-                (Lane::Transactions, Input::Transactions { source: Source::Client(None), packets: vec![bytes] })
-            }
+            Arrival::Tpu => return self.lanes.transactions(Source::Client(None), vec![bytes]),
             Arrival::Tvu => (Lane::Shreds, Input::Shred { from: Sender::Address(from), bytes }),
         };
         self.lanes.offer(lane, input);

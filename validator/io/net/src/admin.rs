@@ -91,12 +91,11 @@ struct AdminFile {
     proof: [u8; 32],
     /// A copy of a ledger directory must not lead to the original's node.
     ledger: String,
-    service: Option<RpcService>,
+    service: RpcService,
 }
 
 /// What a command needs to follow the node over JSON-RPC.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RpcService {
     pub address: SocketAddr,
     pub slot_time: Duration,
@@ -121,17 +120,9 @@ fn canonical(ledger: &Path) -> io::Result<String> {
 pub struct AdminPort(PathBuf);
 
 impl AdminPort {
-    /// Passes requests on until the runtime ends. A request that finds `requests` full is refused.
-    pub async fn open(ledger: &Path, requests: flume::Sender<Pending>) -> anyhow::Result<Self> {
-        Self::open_with(ledger, None, requests).await
-    }
-
-    /// The same, and tells clients where JSON-RPC is served.
-    pub async fn open_with(
-        ledger: &Path,
-        service: Option<RpcService>,
-        requests: flume::Sender<Pending>,
-    ) -> anyhow::Result<Self> {
+    /// Passes requests on until the runtime ends. A request that finds `requests` full is refused. Clients are told
+    /// `service`.
+    pub async fn open(ledger: &Path, service: RpcService, requests: flume::Sender<Pending>) -> anyhow::Result<Self> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.context("no free port on loopback")?;
         let file = Arc::new(AdminFile {
             port: listener.local_addr()?.port(),
@@ -199,8 +190,8 @@ pub struct AdminClient {
     stream: TcpStream,
     /// The node's process.
     pub pid: u32,
-    /// `None` if the node runs an earlier release.
-    pub service: Option<RpcService>,
+    /// Where it serves JSON-RPC.
+    pub service: RpcService,
 }
 
 impl AdminClient {
@@ -252,7 +243,8 @@ mod tests {
     fn node(queue: usize) -> Node {
         let (ledger, runtime) = (tempfile::tempdir().unwrap(), Runtime::new().unwrap());
         let (sender, requests) = flume::bounded(queue);
-        let port = runtime.block_on(AdminPort::open(ledger.path(), sender)).unwrap();
+        let service = RpcService::new((Ipv4Addr::LOCALHOST, 8_899).into(), Duration::from_millis(400));
+        let port = runtime.block_on(AdminPort::open(ledger.path(), service, sender)).unwrap();
         Node { ledger, requests, _running: (port, runtime) }
     }
 

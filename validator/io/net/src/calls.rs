@@ -8,7 +8,8 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{Arc, Mutex},
 };
-use sundog_platform::{kernel::thread, lock};
+use sundog_platform::kernel::thread;
+use sundog_types::lock;
 use tokio::sync::oneshot;
 
 type Job = Box<dyn FnOnce() + Send>;

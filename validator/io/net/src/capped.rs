@@ -44,7 +44,6 @@ const TRY_AGAIN: &[u8] = b"HTTP/1.1 429 Too Many Requests\r\nretry-after: 1\r\na
 /// A listener with a capacity.
 pub struct Capped {
     listener: TcpListener,
-    alias: Option<TcpListener>,
     limit: Arc<ConnectionLimit>,
     lingering: Arc<Semaphore>,
     idle_timeout: Duration,
@@ -57,21 +56,7 @@ impl Capped {
     pub fn new(listener: TcpListener, connections: usize, idle_timeout: Duration, traffic: Arc<Traffic>) -> Self {
         let lingering = Arc::new(Semaphore::new(LINGERING_MAX));
         let limit = ConnectionLimit::new(connections);
-        Self { listener, alias: None, limit, lingering, idle_timeout, write_timeout: WRITE_TIMEOUT, traffic }
-    }
-
-    /// The same with a second port, which shares the capacity.
-    #[must_use]
-    pub fn with_alias(self, alias: Option<TcpListener>) -> Self {
-        Self { alias, ..self }
-    }
-
-    async fn next_stream(&self) -> io::Result<(TcpStream, SocketAddr)> {
-        let Some(alias) = &self.alias else { return self.listener.accept().await };
-        tokio::select! {
-            accepted = self.listener.accept() => accepted,
-            accepted = alias.accept() => accepted,
-        }
+        Self { listener, limit, lingering, idle_timeout, write_timeout: WRITE_TIMEOUT, traffic }
     }
 
     /// The address on which it listens.
@@ -90,7 +75,7 @@ impl Capped {
     /// The next connection, and where it comes from.
     pub async fn accept(&mut self) -> (Connection, SocketAddr) {
         loop {
-            let Ok((stream, from)) = self.next_stream().await else {
+            let Ok((stream, from)) = self.listener.accept().await else {
                 sleep(ACCEPT_BACKOFF).await;
                 continue;
             };
@@ -161,7 +146,7 @@ pub struct Connection {
 
 impl Connection {
     /// Its permit from the listener's connection limit.
-    pub fn permit(&self) -> Arc<ConnectionPermit> {
+    pub(crate) fn permit(&self) -> Arc<ConnectionPermit> {
         Arc::clone(&self.permit)
     }
 
@@ -269,7 +254,7 @@ pub(crate) mod tests {
     use super::*;
 
     /// A listener on a free port, with this capacity.
-    pub async fn listen(capacity: usize) -> (Capped, SocketAddr) {
+    pub(crate) async fn listen(capacity: usize) -> (Capped, SocketAddr) {
         let listener = TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         (Capped::new(listener, capacity, Duration::from_secs(60), Arc::default()), address)
@@ -332,18 +317,5 @@ pub(crate) mod tests {
         served.shutdown().await.expect("nothing follows");
         drop(served);
         assert_eq!(sends.await.expect("no panic"), b"too long");
-    }
-
-    #[tokio::test]
-    async fn connections_are_accepted_on_both_the_port_and_its_alias() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let alias = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let addresses = [&listener, &alias].map(|each| each.local_addr().expect("bound"));
-        let mut capped = Capped::new(listener, 2, WRITE_TIMEOUT, Arc::default()).with_alias(Some(alias));
-        for address in addresses {
-            let client = TcpStream::connect(address).await.expect("it listens");
-            let (_, from) = timeout(WRITE_TIMEOUT, capped.accept()).await.expect("it is accepted");
-            assert_eq!(from, client.local_addr().expect("bound"));
-        }
     }
 }

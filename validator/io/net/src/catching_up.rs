@@ -1,6 +1,6 @@
 //! The progress of a node that is catching up, read from its metrics.
 
-use crate::scrape::value;
+use crate::scrape::{number, value};
 use serde::Serialize;
 use std::fmt;
 
@@ -12,8 +12,8 @@ pub enum CatchingUp {
     Fetches {
         /// Slots until it has everything that its peers have finalized.
         slots_to_go: u64,
-        /// How fast it catches up.
-        slots_per_second: f64,
+        /// How fast it catches up, if its build reports that.
+        slots_per_second: Option<f64>,
         /// Time until then at this rate; `None` while it makes no progress.
         seconds_left: Option<u64>,
     },
@@ -27,13 +27,13 @@ pub enum CatchingUp {
 impl CatchingUp {
     /// Reads a node's metrics. `None` if it is not catching up.
     pub fn read(page: &str) -> Option<Self> {
-        if let Some(oldest_slot) = value(page, "sync_stranded_below") {
+        if let Some(oldest_slot) = value(page, "sync_stranded_slot") {
             return Some(Self::Stranded { oldest_slot });
         }
         Some(Self::Fetches {
-            slots_to_go: value(page, "sync_slots_to_go")?,
-            slots_per_second: value(page, "sync_milli_slots_per_second")? as f64 / 1_000.0,
-            seconds_left: value(page, "sync_seconds_left"),
+            slots_to_go: value(page, "sync_remaining_slots")?,
+            slots_per_second: number(page, "sync_slots_per_second"),
+            seconds_left: value(page, "sync_remaining_seconds"),
         })
     }
 }
@@ -51,7 +51,10 @@ impl fmt::Display for CatchingUp {
                 );
             }
         };
-        write!(f, "{slots_to_go} slots to go, {slots_per_second:.1} slots/s")?;
+        write!(f, "{slots_to_go} slots to go")?;
+        if let Some(rate) = slots_per_second {
+            write!(f, ", {rate:.1} slots/s")?;
+        }
         match seconds_left {
             Some(left) => write!(f, ", {left} s left"),
             None => f.write_str(", waiting for blocks"),

@@ -3,6 +3,7 @@
 use axum::http::{HeaderMap, Uri, header};
 use std::sync::Arc;
 use sundog_platform::kernel::priority;
+use sundog_rpc::Origin;
 use tokio::sync::{Semaphore, oneshot};
 
 /// Calls that wait for the cluster or a fork's source at once, each on a thread. Further ones queue for a thread.
@@ -10,13 +11,23 @@ pub(crate) const WAITING_MAX: usize = 64;
 /// Bodies beyond the usual limit that are in memory at once. Further ones queue.
 pub(crate) const LARGE_BODIES_MAX: usize = 2;
 
-/// Whether a request comes from a web page that is not served by this machine. Browsers send `Origin` with every POST.
-pub(crate) fn is_foreign(headers: &HeaderMap) -> bool {
-    let is_local = |origin: &header::HeaderValue| {
-        let uri = Uri::try_from(origin.as_bytes()).ok().filter(|uri| uri.scheme().is_some());
-        uri.is_some_and(|uri| matches!(uri.host(), Some("localhost" | "127.0.0.1" | "[::1]")))
-    };
-    !headers.get_all(header::ORIGIN).iter().all(is_local)
+/// The schemes of browser extensions. The user installed those, unlike a page that any link can open.
+const EXTENSION_SCHEMES: [&str; 3] = ["chrome-extension", "moz-extension", "safari-web-extension"];
+/// The explorer that a localnet links to.
+const SOLANA_EXPLORER: &str = "https://explorer.solana.com";
+
+/// Where a request comes from. Browsers send one `Origin` with every POST and WebSocket, and pages cannot forge it.
+pub(crate) fn origin(headers: &HeaderMap) -> Origin {
+    let mut values = headers.get_all(header::ORIGIN).iter();
+    let Some(value) = values.next() else { return Origin::Local };
+    let (Ok(uri), None) = (Uri::try_from(value.as_bytes()), values.next()) else { return Origin::Website };
+
+    match (uri.scheme_str(), uri.host()) {
+        (Some(_), Some("localhost" | "127.0.0.1" | "[::1]")) => Origin::Local,
+        (Some(scheme), _) if EXTENSION_SCHEMES.contains(&scheme) => Origin::WalletOrExplorer,
+        _ if value == SOLANA_EXPLORER => Origin::WalletOrExplorer,
+        _ => Origin::Website,
+    }
 }
 
 /// Runs work that waits on a thread of its own, so that it holds no other client's turn. `None` if the system has no
@@ -44,14 +55,21 @@ mod tests {
     use futures_util::FutureExt as _;
 
     #[test]
-    fn only_localhost_origins_and_requests_without_an_origin_are_local() {
-        let from = |origin: &str| is_foreign(&HeaderMap::from_iter([(header::ORIGIN, origin.parse().expect("text"))]));
-        assert!(!is_foreign(&HeaderMap::new()));
-        assert_eq!(["http://localhost:3000", "https://127.0.0.1", "http://[::1]:80"].map(from), [false; 3]);
-        assert_eq!(
-            ["https://example.com", "null", "localhost", "http://localhost.example.com", ""].map(from),
-            [true; 5]
-        );
+    fn an_origin_is_local_a_wallet_or_the_explorer_only_if_it_matches_exactly() {
+        let from = |text: &str| origin(&HeaderMap::from_iter([(header::ORIGIN, text.parse().expect("text"))]));
+        assert_eq!(origin(&HeaderMap::new()), Origin::Local);
+        assert_eq!(["http://localhost:3000", "https://127.0.0.1", "http://[::1]:80"].map(from), [Origin::Local; 3]);
+
+        let extensions = EXTENSION_SCHEMES.map(|scheme| format!("{scheme}://0a1b-2c3d"));
+        for text in extensions.iter().map(String::as_str).chain([SOLANA_EXPLORER]) {
+            assert_eq!(from(text), Origin::WalletOrExplorer, "{text}");
+        }
+
+        let lookalikes =
+            ["http://localhost.example.com", "https://explorer.solana.com.example.com", "http://explorer.solana.com"];
+        for text in ["https://example.com", "null", "localhost", ""].into_iter().chain(lookalikes) {
+            assert_eq!(from(text), Origin::Website, "{text}");
+        }
     }
 
     #[tokio::test]

@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_platform::lock;
+use sundog_types::lock;
 use tokio::{
     sync::{Notify, watch},
     time::timeout,
@@ -82,7 +82,7 @@ impl ConnectionLimit {
 
     /// A permit, if the limit has not been reached.
     #[must_use]
-    pub fn try_acquire(self: &Arc<Self>) -> Option<ConnectionPermit> {
+    pub(crate) fn try_acquire(self: &Arc<Self>) -> Option<ConnectionPermit> {
         let mut state = lock(&self.state);
         if state.permits.len() >= self.capacity {
             return None;
@@ -95,7 +95,7 @@ impl ConnectionLimit {
     }
 
     /// Gets a permit, evicting idle connections if necessary. `None` if no connection is idle, or none closes in time.
-    pub async fn acquire_or_evict(self: &Arc<Self>) -> Option<ConnectionPermit> {
+    pub(crate) async fn acquire_or_evict(self: &Arc<Self>) -> Option<ConnectionPermit> {
         for _ in 0..EVICTIONS_MAX {
             let released = self.released.notified();
             if let Some(permit) = self.try_acquire() {
@@ -171,7 +171,7 @@ impl ConnectionPermit {
 
     /// Whether a [`BusyGuard`] is alive.
     #[must_use]
-    pub fn is_busy(&self) -> bool {
+    pub(crate) fn is_busy(&self) -> bool {
         lock(&self.limit.state).permits.get(&self.id).is_some_and(|entry| entry.busy_guards > 0)
     }
 

@@ -61,7 +61,8 @@ mod tests {
     use crate::capped::tests::listen;
     use futures_util::stream;
     use sundog_geyser::{Journal, Source};
-    use sundog_rpc::{BankView, ChainEvent, Commitment, subscriptions::FrozenBlock};
+    use sundog_ledger::FrozenBlock;
+    use sundog_rpc::{BankView, ChainEvent, Commitment};
     use sundog_types::{Hash, Slot};
     use tokio::{net::TcpStream, sync::watch};
     use yellowstone_grpc_proto::{

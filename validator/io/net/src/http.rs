@@ -13,6 +13,7 @@ use axum::{
     body::{Body, Bytes},
     extract::{Request, State},
     http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header},
+    middleware::{self, Next},
     response::{IntoResponse as _, Response},
 };
 use hyper::body::Body as _;
@@ -24,8 +25,10 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_platform::cores::Cores;
-use sundog_rpc::{Budget, Caller, Chain, Reply, Rpc, Text, Work, chain::Delay, request::CHEAT_BODY_BYTES_MAX, rest};
-use tokio::sync::Semaphore;
+use sundog_rpc::{
+    Budget, Caller, Chain, Origin, Reply, Rpc, Text, Work, chain::Delay, request::CHEAT_BODY_BYTES_MAX, rest,
+};
+use tokio::sync::{Semaphore, watch};
 
 /// The longest request body, in bytes.
 const BODY_BYTES_MAX: usize = 50 * 1024;
@@ -37,8 +40,6 @@ const BODY_WAIT: Duration = Duration::from_secs(30);
 const BUNDLE_ID: &str = "x-bundle-id";
 /// Where a localnet's node also serves JSON-RPC on its metrics port, for its supervisor.
 pub const SUPERVISOR_PATH: &str = "/supervisor-rpc";
-/// Calls that run at the same time on a small machine. A larger one runs more.
-pub const CALLS_MAX: usize = sundog_platform::cores::RPC_CALLS_MIN;
 
 /// What every request needs.
 #[derive(Clone)]
@@ -67,6 +68,12 @@ impl Routes {
         Self { router: Router::new().fallback(answer).with_state(shared), clients: Arc::new(Clients::new(budget)) }
     }
 
+    /// Makes apps wait until `is_open` is true. Sundog's own tools, and nodes that fetch files, get through.
+    #[must_use]
+    pub fn held_until(self, is_open: watch::Receiver<bool>) -> Self {
+        Self { router: self.router.layer(middleware::from_fn_with_state(is_open, hold)), ..self }
+    }
+
     /// The router for one connection.
     pub fn for_client(&self, from: SocketAddr) -> Router {
         self.router.clone().layer(Extension(self.clients.at(from)))
@@ -86,6 +93,14 @@ pub async fn serve(
     budget: Arc<Budget>,
 ) -> std::io::Result<()> {
     Routes::new(rpc, chain, files, &budget).serve(listener).await
+}
+
+async fn hold(State(mut is_open): State<watch::Receiver<bool>>, request: Request, next: Next) -> Response {
+    let is_question = request.method() == Method::POST || request.uri().path() == "/health";
+    if is_question && !request.headers().contains_key(crate::client::LEDGER_VIEW) {
+        let _ = is_open.wait_for(|is_open| *is_open).await;
+    }
+    next.run(request).await
 }
 
 async fn answer(State(shared): State<Shared>, Extension(client): Extension<Arc<Client>>, request: Request) -> Response {
@@ -118,13 +133,14 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     if let Some(why) = sundog_rpc::searcher_refusal(uri.path()) {
         return (StatusCode::NOT_IMPLEMENTED, [(header::CONNECTION, "close")], why).into_response();
     }
-    let is_foreign = cheat_calls::is_foreign(request.headers());
+    let origin = cheat_calls::origin(request.headers());
     let wants_ledger_view = request.headers().contains_key(crate::client::LEDGER_VIEW);
     let chain = shared.chain.ledger_view().filter(|_| wants_ledger_view).unwrap_or_else(|| Arc::clone(&shared.chain));
     let body = request.into_body();
     // What the client declared, before any of it is read.
     let declared = body.size_hint().lower();
-    let may_send_large = declared > BODY_BYTES_MAX as u64 && !is_foreign && shared.chain.cheater().is_some();
+    let may_send_large =
+        declared > BODY_BYTES_MAX as u64 && origin == Origin::Local && shared.chain.cheater().is_some();
     let limit = if may_send_large { CHEAT_BODY_BYTES_MAX } else { BODY_BYTES_MAX };
     if declared > limit as u64 {
         return refuse_body(StatusCode::PAYLOAD_TOO_LARGE);
@@ -139,7 +155,7 @@ async fn call(shared: &Shared, client: &Arc<Client>, request: Request) -> Respon
     // Dropped with this future when the client disconnects; the work then ends, too.
     let waits = Arc::new(());
     let may_share = body.len() <= SMALL_BODY_BYTES && !wants_ledger_view && is_send(&body);
-    let mut stage = Stage::Read(uri, body, Caller { is_foreign, may_send_large }, Arc::downgrade(&waits));
+    let mut stage = Stage::Read(uri, body, Caller { origin, may_send_large }, Arc::downgrade(&waits));
     if may_share {
         stage = stage.parse(&shared.rpc, client);
         if let Stage::Begun(work) = &mut stage {

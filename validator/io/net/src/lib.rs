@@ -26,7 +26,6 @@ pub mod capped;
 pub mod catching_up;
 mod cheat_calls;
 pub mod client;
-mod compat;
 pub mod connection_limit;
 pub mod faults;
 pub mod fork;
@@ -51,9 +50,6 @@ pub mod sockets;
 pub mod sync;
 pub mod tls;
 pub mod traffic;
-pub mod turns;
+mod turns;
 pub mod udp;
 pub mod websocket;
-
-#[doc(hidden)]
-pub use compat::{host, places};

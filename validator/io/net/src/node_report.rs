@@ -9,7 +9,6 @@ pub const PATH: &str = "/node";
 
 /// A node's host, ports and chain. It holds no secret.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct NodeReport {
     /// In base58.
     pub identity: String,
@@ -53,7 +52,6 @@ impl NodeReport {
 
 /// The chain that a node is on, and how much of it the node keeps.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ChainReport {
     /// In base58.
     pub genesis_hash: String,

@@ -20,7 +20,7 @@ pub fn get(agent: &Agent, url: &str) -> RequestBuilder<WithoutBody> {
 
 /// The proxy that the environment names for a URL. A request to this machine never has one.
 #[must_use]
-pub fn for_url(url: &str) -> Option<Proxy> {
+pub(crate) fn for_url(url: &str) -> Option<Proxy> {
     let proxy = Proxy::try_from_env()?;
     let uri: Uri = url.parse().ok()?;
     let is_direct = proxy.is_no_proxy(&uri) || uri.host().is_some_and(is_this_machine);

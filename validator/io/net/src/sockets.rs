@@ -37,10 +37,10 @@ pub struct Ports {
 
 /// Exceptions to the rule that all sockets share one address, and that the system replaces a busy port.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Placement {
-    /// The address of JSON-RPC, WebSockets and gRPC.
+    /// The address of JSON-RPC and WebSockets, and by default of gRPC.
     pub rpc_address: Option<IpAddr>,
+    pub grpc_address: Option<IpAddr>,
     /// The address of the metrics port.
     pub metrics_address: Option<IpAddr>,
     /// Sockets without a fixed port get the first free one in this range, whatever they prefer.
@@ -79,31 +79,17 @@ pub struct Sockets {
 }
 
 impl Sockets {
-    /// Binds all of them.
+    /// Binds all of them to `ip`, with the exceptions of a [`Placement`]. A socket without a fixed port gets its preferred
+    /// one if that is free.
     ///
     /// # Errors
-    /// If a port is taken or not allowed; the error says which, and what to do.
-    pub fn bind(ports: impl Into<Ports>, ip: IpAddr) -> anyhow::Result<Self> {
-        Self::bind_preferring(ports.into(), Ports::default(), ip)
-    }
-
-    /// The same, but a socket without a fixed port gets its preferred one if that is free.
-    ///
-    /// # Errors
-    /// If fixed ports are taken or not allowed; the error has a line for each.
-    pub fn bind_preferring(fixed: Ports, preferred: Ports, ip: IpAddr) -> anyhow::Result<Self> {
-        Self::bind_placed(fixed, preferred, ip, &Placement::default())
-    }
-
-    /// The same, with the exceptions of a [`Placement`].
-    ///
-    /// # Errors
-    /// As [`Self::bind_preferring`], and if the range has too few free ports.
-    pub fn bind_placed(fixed: Ports, preferred: Ports, ip: IpAddr, placement: &Placement) -> anyhow::Result<Self> {
+    /// If fixed ports are taken or not allowed, with a line for each, or if the range has too few free ports.
+    pub fn bind(fixed: Ports, preferred: Ports, ip: IpAddr, placement: &Placement) -> anyhow::Result<Self> {
         let mut services = Service::all(fixed);
         let [.., rpc, websocket, metrics, grpc] = &mut services;
         metrics.own_address = placement.metrics_address;
-        for service in [rpc, websocket, grpc] {
+        grpc.own_address = placement.grpc_address.or(placement.rpc_address);
+        for service in [rpc, websocket] {
             service.own_address = placement.rpc_address;
         }
 
@@ -363,6 +349,10 @@ mod tests {
 
     const IP: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
+    fn bind(fixed: Ports, preferred: Ports, ip: IpAddr) -> anyhow::Result<Sockets> {
+        Sockets::bind(fixed, preferred, ip, &Placement::default())
+    }
+
     #[test]
     fn both_buffers_of_a_socket_grow() {
         let socket = UdpSocket::bind((IP, 0)).expect("a free port");
@@ -374,7 +364,7 @@ mod tests {
 
     #[test]
     fn tcp_listeners_share_the_port_numbers_of_gossip_and_serve_repair() {
-        let sockets = Sockets::bind(Ports::default(), IP).expect("free ports");
+        let sockets = bind(Ports::default(), Ports::default(), IP).expect("free ports");
         let bound = sockets.bound().expect("bound");
         assert_eq!(sockets.sync.local_addr().expect("bound"), bound.serve_repair);
         assert_eq!(sockets.ip_echo.local_addr().expect("bound"), bound.gossip);
@@ -383,7 +373,7 @@ mod tests {
     #[test]
     fn a_bind_error_for_a_foreign_address_blames_the_address_not_the_port() {
         let elsewhere = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
-        let error = Sockets::bind(Ports::default(), elsewhere).err().expect("not of this machine").to_string();
+        let error = bind(Ports::default(), Ports::default(), elsewhere).err().expect("not of this machine").to_string();
         assert!(error.contains("192.0.2.1") && error.contains("--bind-address"), "{error}");
     }
 
@@ -393,7 +383,7 @@ mod tests {
         let port = tcp.local_addr().expect("bound").port();
         drop(udp);
         let ports = Ports { serve_repair: Some(port), ..Ports::default() };
-        let error = Sockets::bind(ports, IP).err().expect("the TCP port is taken").to_string();
+        let error = bind(ports, Ports::default(), IP).err().expect("the TCP port is taken").to_string();
         assert!(error.contains(&port.to_string()) && error.contains("--serve-repair-port"), "{error}");
     }
 
@@ -407,14 +397,14 @@ mod tests {
 
     #[test]
     fn busy_ports_are_reported_together_if_fixed_and_replaced_if_preferred() {
-        let first = Sockets::bind(Ports::default(), IP).expect("free ports");
+        let first = bind(Ports::default(), Ports::default(), IP).expect("free ports");
         let taken = first.bound().expect("bound");
         let [gossip, tvu, metrics] = [taken.gossip, taken.tvu, taken.metrics].map(|at| Some(at.port()));
         let busy = Ports { gossip, tvu, metrics, ..Ports::default() };
 
-        let error = Sockets::bind(busy, IP).err().expect("they are taken").to_string();
+        let error = bind(busy, Ports::default(), IP).err().expect("they are taken").to_string();
         assert!(["--gossip-port", "--tvu-port", "--metrics-port"].iter().all(|flag| error.contains(flag)), "{error}");
-        Sockets::bind_preferring(Ports::default(), busy, IP).expect("others are free");
+        bind(Ports::default(), busy, IP).expect("others are free");
     }
 
     #[test]
@@ -423,12 +413,12 @@ mod tests {
         let range = claim.port(0)..claim.port(11);
         let placement = Placement { port_range: Some(range.clone()), ..Placement::default() };
         let fixed = Ports { tvu: Some(claim.port(0)), ..Ports::default() };
-        let sockets = Sockets::bind_placed(fixed, Ports::default(), IP, &placement).expect("there is room");
+        let sockets = Sockets::bind(fixed, Ports::default(), IP, &placement).expect("there is room");
         let bound = sockets.bound().expect("bound");
         assert!(bound.between_nodes().iter().all(|at| range.contains(&at.port())), "{bound:?}");
         assert_eq!(bound.tvu.port(), claim.port(0));
 
-        let full = Sockets::bind_placed(Ports::default(), Ports::default(), IP, &placement).err().expect("it is full");
+        let full = Sockets::bind(Ports::default(), Ports::default(), IP, &placement).err().expect("it is full");
         assert!(full.to_string().contains("a wider range"), "{full}");
     }
 
@@ -437,7 +427,7 @@ mod tests {
         let claim = crate::port_claim::PortClaim::take(500).expect("free ports");
         let preferred = Ports { gossip: Some(claim.port(0)), tvu: Some(claim.port(1)), ..Ports::default() };
         let fixed = Ports { rpc: preferred.gossip, ..Ports::default() };
-        let bound = Sockets::bind_preferring(fixed, preferred, IP).expect("no conflict").bound().expect("bound");
+        let bound = bind(fixed, preferred, IP).expect("no conflict").bound().expect("bound");
         assert_eq!([bound.rpc.port(), bound.tvu.port()], [claim.port(0), claim.port(1)]);
     }
 }

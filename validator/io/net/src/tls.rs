@@ -3,7 +3,7 @@
 //! A peer is whoever can sign the TLS handshake with the Ed25519 key in its certificate. Chains and self-signatures are
 //! not checked, because stock Solana clients carry a fixed certificate template whose self-signature is invalid
 //! (protocol/transport.md#identity). Only Ed25519 is offered, so the key that signed the handshake is the one that
-//! [`peer_identity`] reads.
+//! `peer_identity` reads.
 
 use rustls::{
     DigitallySignedStruct, DistinguishedName, SignatureScheme,
@@ -102,13 +102,13 @@ impl Credentials {
     ///
     /// # Errors
     /// If TLS refuses the certificate.
-    pub fn tls_server(&self, alpn: &[u8]) -> Result<Arc<rustls::ServerConfig>, TlsError> {
+    pub(crate) fn tls_server(&self, alpn: &[u8]) -> Result<Arc<rustls::ServerConfig>, TlsError> {
         let mut config = self.accepting(alpn)?;
         config.send_tls13_tickets = 0;
         Ok(Arc::new(config))
     }
 
-    /// TLS over TCP for opening connections of this protocol. Sessions are not resumed, as in [`Self::tls_server`].
+    /// TLS over TCP for opening connections of this protocol. Sessions are not resumed, as in `tls_server`.
     ///
     /// # Errors
     /// If TLS refuses the certificate.
@@ -166,7 +166,7 @@ fn provider() -> Arc<CryptoProvider> {
 
 /// The identity behind a QUIC connection, from its certificate.
 #[must_use]
-pub fn peer_identity(connection: &quinn::Connection) -> Option<Pubkey> {
+pub(crate) fn peer_identity(connection: &quinn::Connection) -> Option<Pubkey> {
     let any = connection.peer_identity()?;
     let chain = any.downcast::<Vec<CertificateDer<'static>>>().ok()?;
     identity_of(chain.first()?)
@@ -174,7 +174,7 @@ pub fn peer_identity(connection: &quinn::Connection) -> Option<Pubkey> {
 
 /// The identity behind a TLS connection over TCP that speaks exactly this protocol.
 #[must_use]
-pub fn tcp_identity(connection: &rustls::CommonState, alpn: &[u8]) -> Option<Pubkey> {
+pub(crate) fn tcp_identity(connection: &rustls::CommonState, alpn: &[u8]) -> Option<Pubkey> {
     // A peer that offers no protocol at all passes the handshake.
     connection.alpn_protocol().filter(|chosen| *chosen == alpn)?;
     identity_of(connection.peer_certificates()?.first()?)
@@ -183,7 +183,7 @@ pub fn tcp_identity(connection: &rustls::CommonState, alpn: &[u8]) -> Option<Pub
 /// The Ed25519 key of a certificate. A certificate that seems to contain two such keys is refused, since one of them is
 /// a trap.
 #[must_use]
-pub fn identity_of(certificate: &[u8]) -> Option<Pubkey> {
+pub(crate) fn identity_of(certificate: &[u8]) -> Option<Pubkey> {
     let mut matches = certificate.windows(SPKI_PREFIX.len()).enumerate().filter(|(_, w)| *w == SPKI_PREFIX);
     let (index, _) = matches.next()?;
     if matches.next().is_some() {

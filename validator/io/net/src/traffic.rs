@@ -1,7 +1,7 @@
 //! What the sockets count: messages and bytes by protocol, transport and direction.
 
-use crate::faults::Flow;
 use std::sync::atomic::{AtomicU64, Ordering};
+use sundog_faults::Flow;
 
 sundog_types::reasons! {
     /// A protocol on a transport, in one direction.
@@ -28,6 +28,8 @@ sundog_types::reasons! {
         ServeRepairUdpOut = "serve_repair udp out",
         /// Transactions received over UDP.
         TpuUdpIn = "tpu udp in",
+        /// Transactions sent over UDP.
+        TpuUdpOut = "tpu udp out",
         /// Transactions received on QUIC streams.
         TpuQuicIn = "tpu quic in",
         /// Transactions sent on QUIC streams.
@@ -66,12 +68,12 @@ impl TrafficKind {
 
     /// The protocol that fault rules know it by.
     #[must_use]
-    pub const fn flow(self) -> Flow {
+    pub(crate) const fn flow(self) -> Flow {
         match self {
             Self::GossipUdpIn | Self::GossipUdpOut => Flow::Gossip,
             Self::TurbineQuicIn | Self::TurbineQuicOut | Self::TurbineUdpIn | Self::TurbineUdpOut => Flow::Turbine,
             Self::RepairUdpIn | Self::RepairUdpOut | Self::ServeRepairUdpIn | Self::ServeRepairUdpOut => Flow::Repair,
-            Self::TpuUdpIn | Self::TpuQuicIn | Self::TpuQuicOut => Flow::Transactions,
+            Self::TpuUdpIn | Self::TpuUdpOut | Self::TpuQuicIn | Self::TpuQuicOut => Flow::Transactions,
             Self::VoteUdpIn | Self::VoteUdpOut | Self::AlpenglowQuicIn | Self::AlpenglowQuicOut => Flow::Votes,
             Self::SyncTcpIn | Self::SyncTcpOut => Flow::Sync,
         }
@@ -99,6 +101,8 @@ sundog_types::reasons! {
         UdpRate = "udp_rate",
         /// A transaction by RPC, because as many have been taken as can land in time.
         Submission = "submission",
+        /// A transaction or bundle on the TPU, because a fork could not fetch its accounts.
+        NotFetched = "not_fetched",
     }
 }
 
@@ -111,7 +115,7 @@ sundog_types::reasons! {
         BackingOff = "backing_off",
         /// As many messages as allowed already wait for connections that are being opened.
         Waiting = "waiting",
-        /// Its peer is slow, and as much as allowed already waits on the connection.
+        /// Its link or its peer is slow: it waited too long, or too much else waits.
         SlowPeer = "slow_peer",
         /// The limit on outgoing connections has been reached.
         LinksFull = "links_full",
@@ -131,8 +135,6 @@ sundog_types::reasons! {
         Peer = "peer",
         /// The peer was silent for too long.
         Silence = "silence",
-        /// The peer took too long to accept what was sent.
-        SlowPeer = "slow_peer",
         /// It was evicted for another connection, or was unused for a while.
         Pruned = "pruned",
         /// Another identity answered.
@@ -142,7 +144,6 @@ sundog_types::reasons! {
 
 sundog_types::reasons! {
     /// Why the operator port refused a connection or a request.
-    #[non_exhaustive]
     pub enum OperatorRefusal {
         /// The TLS handshake failed, or the request did not arrive in time.
         Handshake = "handshake",
@@ -170,8 +171,6 @@ pub struct Traffic {
     operator_refusals: [AtomicU64; OperatorRefusal::COUNT],
     unsent: [AtomicU64; Unsent::COUNT],
     ended: [AtomicU64; Ended::COUNT],
-    /// Messages and bytes. The released [`TrafficKind`] cannot gain a variant for them.
-    tpu_udp_out: [AtomicU64; 2],
     /// Links of bulk sync, and what was refused there.
     pub sync: super::sync::tally::Tally,
 }
@@ -188,17 +187,6 @@ impl Traffic {
     pub fn counted(&self, kind: TrafficKind) -> (u64, u64) {
         let load = |counters: &[AtomicU64; TrafficKind::COUNT]| counters[kind as usize].load(Ordering::Relaxed);
         (load(&self.messages), load(&self.bytes))
-    }
-
-    pub(crate) fn count_tpu_udp_out(&self, bytes: usize) {
-        self.tpu_udp_out[0].fetch_add(1, Ordering::Relaxed);
-        self.tpu_udp_out[1].fetch_add(bytes as u64, Ordering::Relaxed);
-    }
-
-    /// The transactions sent over UDP so far, and their bytes.
-    #[must_use]
-    pub fn tpu_udp_out(&self) -> (u64, u64) {
-        (self.tpu_udp_out[0].load(Ordering::Relaxed), self.tpu_udp_out[1].load(Ordering::Relaxed))
     }
 
     /// Counts something from outside that was refused.

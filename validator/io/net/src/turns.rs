@@ -14,18 +14,18 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_platform::lock;
 use sundog_rpc::{Budget, Purse};
+use sundog_types::lock;
 use tokio::sync::oneshot;
 
 /// How long a turn should last at most; a single call may take longer.
-pub const TURN: Duration = Duration::from_millis(5);
+pub(crate) const TURN: Duration = Duration::from_millis(5);
 /// How many addresses are remembered before those without connections are dropped.
 const ADDRESSES_MAX: usize = 1_024;
 
 /// A client: an address, or a single connection if it comes from this machine.
 #[derive(Debug)]
-pub struct Client {
+pub(crate) struct Client {
     /// What its answers take from the budget.
     pub purse: Arc<Purse>,
     /// Its clock, in microseconds.
@@ -34,25 +34,25 @@ pub struct Client {
 
 impl Client {
     /// A client that has not asked for anything yet.
-    pub fn new(budget: &Arc<Budget>) -> Arc<Self> {
+    pub(crate) fn new(budget: &Arc<Budget>) -> Arc<Self> {
         Arc::new(Self { purse: Purse::new(budget), clock: AtomicU64::new(0) })
     }
 }
 
 /// All clients that are connected.
-pub struct Clients {
+pub(crate) struct Clients {
     budget: Arc<Budget>,
     addresses: Mutex<HashMap<IpAddr, Weak<Client>>>,
 }
 
 impl Clients {
     /// A table without clients.
-    pub fn new(budget: &Arc<Budget>) -> Self {
+    pub(crate) fn new(budget: &Arc<Budget>) -> Self {
         Self { budget: Arc::clone(budget), addresses: Mutex::default() }
     }
 
     /// The client that a new connection belongs to.
-    pub fn at(&self, from: SocketAddr) -> Arc<Client> {
+    pub(crate) fn at(&self, from: SocketAddr) -> Arc<Client> {
         let address = from.ip().to_canonical();
         if address.is_loopback() {
             return Client::new(&self.budget);
@@ -135,11 +135,11 @@ impl<T> FairQueue<T> {
 
 /// Gives turns to clients.
 #[derive(Debug)]
-pub struct Turns(Mutex<FairQueue<oneshot::Sender<Turn>>>);
+pub(crate) struct Turns(Mutex<FairQueue<oneshot::Sender<Turn>>>);
 
 /// A turn, which ends when this is dropped.
 #[derive(Debug)]
-pub struct Turn {
+pub(crate) struct Turn {
     /// `None` if nobody took the turn.
     turns: Option<Arc<Turns>>,
     client: Arc<Client>,
@@ -148,7 +148,7 @@ pub struct Turn {
 
 impl Turns {
     /// At most `at_once` turns at the same time.
-    pub fn new(at_once: usize) -> Arc<Self> {
+    pub(crate) fn new(at_once: usize) -> Arc<Self> {
         Arc::new(Self(Mutex::new(FairQueue::new(at_once))))
     }
 
@@ -157,7 +157,7 @@ impl Turns {
     }
 
     /// Waits for a turn of this client.
-    pub async fn take(self: &Arc<Self>, client: &Arc<Client>) -> Turn {
+    pub(crate) async fn take(self: &Arc<Self>, client: &Arc<Client>) -> Turn {
         let (give, given) = oneshot::channel();
         if lock(&self.0).enter(client, give).is_ok() {
             return self.turn(Arc::clone(client));

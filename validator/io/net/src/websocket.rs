@@ -2,6 +2,7 @@
 
 use crate::{
     capped::Capped,
+    cheat_calls::{self, WAITING_MAX},
     connection_limit::{BusyGuard, ConnectionLimit, ConnectionPermit},
     http_server,
 };
@@ -14,7 +15,7 @@ use axum::{
 };
 use dashmap::DashMap;
 use flume::{Receiver, Sender, TrySendError, bounded};
-use futures_util::{Sink, SinkExt as _, Stream, StreamExt as _};
+use futures_util::{Sink, SinkExt as _, Stream, StreamExt as _, stream::FuturesUnordered};
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use std::{
@@ -27,13 +28,14 @@ use std::{
 };
 use sundog_platform::clock::Clock;
 use sundog_rpc::{
-    Budget, Chain, ChainEvent, SubscriptionEffect, SubscriptionInput, Subscriptions, Text,
+    Budget, Chain, ChainEvent, Origin, RpcError, SubscriptionEffect, SubscriptionInput, Subscriptions, Text,
+    fork::{self, Footprint},
     subscriptions::SubscriptionLimits,
 };
 use sundog_types::Machine as _;
 use tokio::{
     io::AsyncWriteExt as _,
-    sync::{Notify, broadcast, mpsc},
+    sync::{Notify, Semaphore, broadcast, mpsc},
     time::timeout,
 };
 use tokio_tungstenite::{
@@ -80,6 +82,9 @@ struct Sockets {
     open: DashMap<u64, Open>,
     next: AtomicU64,
     clock: Clock,
+    chain: Arc<dyn Chain>,
+    /// The threads that wait for a fork's source.
+    waiting: Arc<Semaphore>,
 }
 
 /// A WebSocket, as the subscriptions' thread sees it.
@@ -110,6 +115,16 @@ impl Sockets {
         while let Err(TrySendError::Full(again)) = self.inputs.try_send(input) {
             input = again;
             tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+
+    /// Fetches a fork's accounts for a message, and returns the input that answers it.
+    async fn fetch(&self, footprint: Footprint, origin: Origin, connection: u64, text: String) -> SubscriptionInput {
+        let chain = Arc::clone(&self.chain);
+        let fetched = cheat_calls::on_own_thread(&self.waiting, move || footprint.fetch(&*chain, origin)).await;
+        match fetched.unwrap_or_else(|| Err(RpcError::internal("The node cannot start a thread; try again"))) {
+            Ok(()) => SubscriptionInput::Text { connection, text },
+            Err(error) => SubscriptionInput::Refused { connection, text, error },
         }
     }
 
@@ -181,7 +196,14 @@ pub async fn serve(
     connections: usize,
 ) -> std::io::Result<()> {
     let (inputs, received) = bounded(INPUTS_MAX);
-    let sockets = Arc::new(Sockets { inputs, open: DashMap::new(), next: AtomicU64::new(1), clock: Clock::start() });
+    let sockets = Arc::new(Sockets {
+        inputs,
+        open: DashMap::new(),
+        next: AtomicU64::new(1),
+        clock: Clock::start(),
+        chain: Arc::clone(&chain),
+        waiting: Arc::new(Semaphore::new(WAITING_MAX)),
+    });
     let limits = SubscriptionLimits { connections, ..SubscriptionLimits::default() };
     let subscriptions = Subscriptions::new(limits, chain, &budget);
     let owner = Arc::clone(&sockets);
@@ -225,7 +247,12 @@ async fn listen(
 fn notify(mut subscriptions: Subscriptions, inputs: &Receiver<SubscriptionInput>, sockets: &Sockets) {
     let mut out = Vec::new();
     for input in inputs {
-        let asked = if let SubscriptionInput::Text { connection, .. } = &input { Some(*connection) } else { None };
+        let asked = match &input {
+            SubscriptionInput::Text { connection, .. } | SubscriptionInput::Refused { connection, .. } => {
+                Some(*connection)
+            }
+            _ => None,
+        };
         let may_change_busy = asked.is_some() || matches!(input, SubscriptionInput::Event(ChainEvent::Moved));
         subscriptions.handle(sockets.clock.now(), input, &mut out);
         // This comes before the response, or a new client could evict a client that has just been told its subscription id.
@@ -255,16 +282,17 @@ async fn upgrade(
         let supported = [(header::UPGRADE, "websocket"), (header::SEC_WEBSOCKET_VERSION, "13")];
         return (StatusCode::UPGRADE_REQUIRED, supported, why).into_response();
     };
+    let origin = cheat_calls::origin(request.headers());
     let upgraded = hyper::upgrade::on(&mut request);
     tokio::spawn(async move {
         if let Ok(upgraded) = upgraded.await {
-            serve_connection(upgraded, permit, &sockets).await;
+            serve_connection(upgraded, origin, permit, &sockets).await;
         }
     });
     response
 }
 
-async fn serve_connection(upgraded: Upgraded, permit: Arc<ConnectionPermit>, sockets: &Sockets) {
+async fn serve_connection(upgraded: Upgraded, origin: Origin, permit: Arc<ConnectionPermit>, sockets: &Sockets) {
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BUFFER_BYTES)
         .write_buffer_size(0)
@@ -286,7 +314,7 @@ async fn serve_connection(upgraded: Upgraded, permit: Arc<ConnectionPermit>, soc
         } else {
             close_frame(CloseCode::Again, NO_ROOM)
         }),
-        result = read(&mut stream, connection, &state, sockets) => result.err().as_ref().and_then(close_frame_for),
+        result = read(&mut stream, connection, origin, &state, sockets) => result.err().as_ref().and_then(close_frame_for),
         Err(error) = write(&mut sink, texts, &state, sockets) => close_frame_for(&error),
     };
     sockets.open.remove(&connection);
@@ -328,21 +356,36 @@ fn close_frame_for(error: &tungstenite::Error) -> Option<CloseFrame> {
 async fn read(
     stream: &mut (impl Stream<Item = tungstenite::Result<Message>> + Unpin),
     connection: u64,
+    origin: Origin,
     state: &SocketState,
     sockets: &Sockets,
 ) -> tungstenite::Result<()> {
-    while let Some(message) = stream.next().await {
-        // Some clients send their text in binary frames.
-        let text = match message? {
-            Message::Text(text) => text.to_string(),
-            Message::Binary(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
-            Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
-            Message::Close(_) => break,
+    // Later messages overtake those that wait for a fork's source. Clients do not wait for a subscription before they
+    // send the transaction that it is about.
+    let mut fetching = FuturesUnordered::new();
+    loop {
+        let input = tokio::select! {
+            Some(input) = fetching.next() => input,
+            message = stream.next(), if fetching.len() < WAITING_MAX => {
+                // Some clients send their text in binary frames.
+                let text = match message.transpose()? {
+                    Some(Message::Text(text)) => text.to_string(),
+                    Some(Message::Binary(bytes)) => String::from_utf8_lossy(&bytes).into_owned(),
+                    Some(Message::Ping(_) | Message::Pong(_) | Message::Frame(_)) => continue,
+                    Some(Message::Close(_)) | None => return Ok(()),
+                };
+                match fork::of_subscriptions(&*sockets.chain, &text) {
+                    Some(footprint) if footprint.needs_source(&*sockets.chain) => {
+                        fetching.push(sockets.fetch(footprint, origin, connection, text));
+                        continue;
+                    }
+                    _ => SubscriptionInput::Text { connection, text },
+                }
+            }
         };
-        sockets.submit(SubscriptionInput::Text { connection, text }).await;
+        sockets.submit(input).await;
         state.answered.notified().await;
     }
-    Ok(())
 }
 
 /// Writes what is to be sent, as long as the client takes it.

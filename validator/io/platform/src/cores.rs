@@ -1,7 +1,7 @@
 //! The limits that grow with the number of cores.
 
 /// One call reads the disk while another encodes.
-pub const RPC_CALLS_MIN: usize = 2;
+pub(crate) const RPC_CALLS_MIN: usize = 2;
 /// Each running call has a thread, and may hold a program's memory.
 const RPC_CALLS_MAX: usize = 16;
 

@@ -14,7 +14,6 @@ pub const SOCKET_VARIABLE: &str = "NOTIFY_SOCKET";
 
 /// What systemd can be told.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum Notification<'a> {
     /// The start is complete.
     Ready,

@@ -17,10 +17,8 @@
 //! [`sundog_net`] and [`sundog_storage`], and what clients are told is in [`sundog_backend`] and [`sundog_explorer`].
 //! Settings are in [`sundog_config`], and joining a cluster is in [`sundog_bootstrap`].
 
-mod compat;
 pub mod logging;
 pub mod recording;
 pub mod run;
 
-pub use compat::{bootstrap, config, disk, net};
 pub use logging::log_to_stderr;

@@ -7,7 +7,7 @@ use std::{
     sync::{Mutex, OnceLock},
 };
 use sundog_config::LogFormat;
-use sundog_platform::lock;
+use sundog_types::lock;
 use tracing::Level;
 use tracing_subscriber::{
     EnvFilter,

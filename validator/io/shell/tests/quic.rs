@@ -13,28 +13,30 @@ use std::{
     },
     time::{Duration, Instant},
 };
+use sundog_faults::{Flow, PeerRules, Rules};
 use sundog_gulfstream::Source;
+use sundog_handles::{
+    lanes::{Ends, Lanes},
+    shell::Shell,
+};
 use sundog_net::{
-    faults::{Done, Faults, Flow, PeerRules, QuicSocket, Rules},
+    faults::{Done, Faults, QuicSocket},
     inbox::PeerStake,
     quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
     tls::Credentials,
     traffic::{Ended, Refused, Traffic, TrafficKind, Unsent},
-    udp::{self, Arrival, Outgoing},
+    udp::{self, Arrival, Outgoing, OutgoingShred},
 };
 use sundog_node::Input;
 use sundog_platform::clock::Clock;
-use sundog_shell::run::{
-    lanes::{Ends, Lanes},
-    shell::Shell,
-};
-use sundog_turbine::{Route, Sender};
+use sundog_turbine::{Route, Sender, backlog::Priority};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 /// The largest shred.
 const SHRED_BYTES: usize = 1_228;
-/// No peer is limited by its rate, and a slow machine loses no transaction.
-const FAST: QuicLimits = QuicLimits { unstaked_per_second: 1_000_000, stream_wait: DEADLINE, ..QuicLimits::DEFAULT };
+/// No peer is limited by its rate, and a slow machine loses nothing.
+const FAST: QuicLimits =
+    QuicLimits { unstaked_per_second: 1_000_000, stream_wait: DEADLINE, stale_after: DEADLINE, ..QuicLimits::DEFAULT };
 
 fn socket() -> UdpSocket {
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
@@ -221,7 +223,7 @@ async fn full_shreds_still_fit_when_a_fifth_of_the_packets_is_lost() {
     let sender = tokio::spawn(async move {
         for number in 0..SENT {
             dialer.send(through, Some(b.pubkey()), shred(number));
-            // A pace, not a wait for a state: congestion control would hold a burst back and drop its oldest.
+            // A pace, not a wait for a state: a burst would overflow the proxy's socket.
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
         dialer
@@ -266,14 +268,16 @@ async fn a_peer_gets_shreds_over_udp_until_it_shows_that_it_takes_quic() {
     let out = Arc::new(socket());
     let udp = Sender::Address(out.local_addr().expect("it is bound"));
     let [gossip, repair, serve_repair, votes] = [(); 4].map(|()| Arc::clone(&out));
-    let outgoing = Outgoing { gossip, repair, serve_repair, votes, shell: sender.shell() };
-    outgoing.send_shred(&sender.dialer, b.pubkey(), Route { tvu_quic: None, tvu: None }, shred(0));
+    let outgoing = Outgoing { gossip, repair, serve_repair, votes, shreds_over_udp: false, shell: sender.shell() };
+    let to_b =
+        move |route, number| OutgoingShred { to: b.pubkey(), route, bytes: shred(number), priority: Priority::Normal };
+    outgoing.send_shred(&sender.dialer, to_b(Route { tvu_quic: None, tvu: None }, 0));
     for (number, route) in [(1, udp_only), (2, unanswered), (3, both)] {
-        outgoing.send_shred(&sender.dialer, b.pubkey(), route, shred(number));
+        outgoing.send_shred(&sender.dialer, to_b(route, number));
     }
     let sending = tokio::spawn(async move {
         loop {
-            outgoing.send_shred(&sender.dialer, b.pubkey(), both, shred(4));
+            outgoing.send_shred(&sender.dialer, to_b(both, 4));
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     });
@@ -338,11 +342,11 @@ async fn a_peer_that_ends_in_good_order_tells_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_peer_that_takes_nothing_loses_its_shreds_and_then_its_connection_and_nobody_waits_for_it() {
-    const SENT: usize = 6_000;
+async fn a_peer_that_takes_nothing_loses_its_shreds_and_nobody_waits_for_it() {
+    // Twice what the open window and the backlog hold together.
+    const SENT: usize = 22_000;
     let (slow, good) = (key(2), key(3));
-    let limits = QuicLimits { slow_for: Duration::from_millis(100), ..FAST };
-    let (sender, _ends) = Peer::turbine(&key(1), limits);
+    let (sender, _ends) = Peer::turbine(&key(1), FAST);
     let (slow_peer, slow_ends) = Peer::turbine(&slow, FAST);
     let (good_peer, good_ends) = Peer::turbine(&good, FAST);
     let open = Arc::new(AtomicBool::new(true));
@@ -354,18 +358,19 @@ async fn a_peer_that_takes_nothing_loses_its_shreds_and_then_its_connection_and_
     receive(slow_ends, |taken| !taken.is_empty()).await;
     open.store(false, Ordering::Relaxed);
 
-    let arrived = tokio::spawn(receive(good_ends, |taken| taken.len() >= SENT / 2));
+    let arrived = tokio::spawn(receive(good_ends, |taken| taken.len() >= 3_000));
     for number in 0..SENT {
         sender.dialer.send(through, Some(slow.pubkey()), shred(number));
-        sender.dialer.send(good_peer.address, Some(good.pubkey()), shred(number));
-        if number % 16 == 0 {
+        if number % 4 == 0 {
+            sender.dialer.send(good_peer.address, Some(good.pubkey()), shred(number));
+        }
+        if number % 64 == 0 {
             // A pace: the good peer's connection must be able to follow.
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     }
     arrived.await.expect("the good peer gets its shreds");
-    sender.eventually("disconnected", |traffic| traffic.ended(Ended::SlowPeer) == 1).await;
-    // What does not fit the send buffer is lost, and later what waits for a new handshake is bounded, too.
+    // What does not fit the backlog is lost, and later what waits for a new handshake is bounded, too.
     // Shreds that wait for a handshake count as unreachable only once it has failed.
     let reasons = [Unsent::SlowPeer, Unsent::BackingOff, Unsent::Waiting, Unsent::Unreachable];
     let lost = |traffic: &Traffic| reasons.iter().map(|reason| traffic.unsent(*reason)).sum::<u64>();

@@ -9,18 +9,19 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
+use sundog_faults::{Flow, PeerRules, Rules};
+use sundog_handles::{
+    lanes::{Ends, Lanes},
+    shell::Shell,
+};
 use sundog_net::{
-    faults::{Faults, Flow, PeerRules, Rules},
+    faults::Faults,
     sync::{ALPN_SYNC, Fault, SyncLimits, SyncNet},
     tls::Credentials,
     traffic::{Traffic, TrafficKind},
 };
 use sundog_node::Input;
 use sundog_platform::clock::Clock;
-use sundog_shell::run::{
-    lanes::{Ends, Lanes},
-    shell::Shell,
-};
 use sundog_turbine::sync::{Input as Sync, LinkId};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},

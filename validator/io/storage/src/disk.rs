@@ -84,11 +84,18 @@ impl FileWriter {
 }
 
 /// The hidden file that becomes `path`. The next write removes one that a kill left behind.
-pub(crate) fn draft_of(path: &Path) -> PathBuf {
+#[must_use]
+pub fn draft_of(path: &Path) -> PathBuf {
     let mut name = OsString::from(".");
     name.push(path.file_name().unwrap_or_default());
     name.push(".draft");
     path.with_file_name(name)
+}
+
+/// The name of the file that a draft becomes. Any other name is returned as it is.
+#[must_use]
+pub(crate) fn undrafted(name: &str) -> &str {
+    name.strip_prefix('.').and_then(|name| name.strip_suffix(".draft")).unwrap_or(name)
 }
 
 /// Replaces a file with what `fill` writes. A kill, a power cut or a full disk leaves the old content or the new.
@@ -107,6 +114,12 @@ pub fn rename(from: &Path, to: &Path) -> io::Result<()> {
 pub fn remove_file(path: &Path) -> io::Result<()> {
     fs::remove_file(path)?;
     flush_name(path)
+}
+
+/// Removes a file or a whole directory, if it exists. It follows no symbolic link, and flushes nothing.
+pub fn remove_tree(path: &Path) -> io::Result<()> {
+    let is_directory = path.symlink_metadata().is_ok_and(|metadata| metadata.is_dir());
+    unless_gone(if is_directory { fs::remove_dir_all(path) } else { fs::remove_file(path) })
 }
 
 /// Creates a directory and its missing parents.

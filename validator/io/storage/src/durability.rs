@@ -14,19 +14,6 @@ pub enum Durability {
 }
 
 impl Durability {
-    /// The level of a store or tower file that was given none. A released switch lowers it for the whole process:
-    ///
-    /// ```
-    /// # use sundog_storage::store::FjallStore;
-    /// let directory = tempfile::tempdir().unwrap();
-    /// assert!(!FjallStore::open(directory.path()).unwrap().is_left_to_system());
-    /// sundog_platform::kernel::disk::leave_to_system();
-    /// assert!(FjallStore::open(directory.path()).unwrap().is_left_to_system());
-    /// ```
-    pub(crate) fn of_process() -> Self {
-        if sundog_platform::kernel::disk::waits_for_disk() { Self::PowerCut } else { Self::ProcessCrash }
-    }
-
     /// Flushes a file or directory if this level requires it.
     ///
     /// # Errors

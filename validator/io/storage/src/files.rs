@@ -17,6 +17,7 @@ use sundog_runtime::genesis::{GenesisConfig, MAX_GENESIS_BYTES};
 
 /// The largest text file, such as a keypair or a configuration, in bytes.
 const TEXT_BYTES_MAX: u64 = 1 << 20;
+const HEAD_BYTES: u64 = 4_096;
 
 /// A file that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -32,8 +33,11 @@ pub enum FileError {
     /// It already exists and must not be overwritten.
     #[error("{0} already exists; remove it first, or choose another name")]
     Exists(PathBuf),
+    /// Something else has the name that a command would write.
+    #[error("{0} was not created by this command, which would replace it; move it away, or use another directory")]
+    Foreign(PathBuf),
     /// It is too large to be what it should be.
-    #[error("{path} is larger than {max} bytes, too large for this kind of file; check the path")]
+    #[error("{path} is larger than {}, too large for this kind of file; check the path", size(*.max))]
     Large {
         /// The file.
         path: PathBuf,
@@ -56,6 +60,10 @@ pub enum FileError {
         /// What it is instead, and what to do.
         message: String,
     },
+}
+
+fn size(bytes: u64) -> String {
+    if bytes.is_multiple_of(1 << 20) { format!("{} MiB", bytes >> 20) } else { format!("{bytes} bytes") }
 }
 
 /// What the system's error means, and what to do about it.
@@ -84,8 +92,9 @@ fn io_error(path: &Path) -> impl FnOnce(io::Error) -> FileError + '_ {
 fn read(path: &Path, max: u64) -> Result<Vec<u8>, FileError> {
     let mut bytes = Vec::new();
     let file = fs::File::open(path).map_err(io_error(path))?;
-    file.take(max + 1).read_to_end(&mut bytes).map_err(io_error(path))?;
-    if bytes.len() as u64 > max {
+    let is_large = file.metadata().map_err(io_error(path))?.len() > max;
+    // A pipe or a device has no length.
+    if is_large || file.take(max + 1).read_to_end(&mut bytes).map_err(io_error(path))? as u64 > max {
         return Err(FileError::Large { path: path.into(), max });
     }
     Ok(bytes)
@@ -110,7 +119,7 @@ pub fn read_bytes(path: &Path, max: u64) -> Result<Vec<u8>, FileError> {
     read(path, max)
 }
 
-/// Reads a text, however it was saved.
+/// Reads a text file.
 ///
 /// # Errors
 /// If the file cannot be read, or is too large for a text that a person wrote.
@@ -211,6 +220,34 @@ pub fn write_json(path: &Path, facts: &impl Serialize) -> Result<(), FileError> 
     write_whole(path, &pretty_json(facts))
 }
 
+/// Whether writing or removing a path would lose anything.
+#[must_use]
+pub fn has_content(path: &Path) -> bool {
+    path.symlink_metadata().is_ok_and(|metadata| !metadata.is_file() || metadata.len() > 0)
+}
+
+/// Checks files whose names a command chose, before it writes them. The first identifies the set: if `signature` is near
+/// its start, an earlier run wrote them all. So write that one first.
+///
+/// # Errors
+/// If any of them belongs to somebody else.
+pub fn check_replaceable(paths: &[PathBuf], signature: &str) -> Result<(), FileError> {
+    let Some(existing) = paths.iter().find(|path| has_content(path)) else { return Ok(()) };
+    if String::from_utf8_lossy(&read_head(&paths[0])).contains(signature) {
+        return Ok(());
+    }
+    Err(FileError::Foreign(existing.clone()))
+}
+
+/// The start of a file, which is enough to recognize it. Empty unless it is a regular file that can be read.
+pub(crate) fn read_head(path: &Path) -> Vec<u8> {
+    let mut head = Vec::new();
+    if path.is_file() {
+        let _ = fs::File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+    }
+    head
+}
+
 /// Makes a directory and its parents.
 ///
 /// # Errors
@@ -284,7 +321,7 @@ mod tests {
             key(&write("short.json", b"[1, 2, 3]")),
             ["short.json does not contain a keypair: it has 3 numbers", "copy"],
         );
-        said(key(&write("long.json", &vec![b'1'; (1 << 20) + 1])), ["larger than 1048576 bytes", "check the path"]);
+        said(key(&write("long.json", &vec![b'1'; (1 << 20) + 1])), ["larger than 1 MiB", "check the path"]);
         let below = write("file", b"").join("below");
         said(make_directory(&below).expect_err("a file is there"), ["has a file where a directory is needed", "move"]);
         let genesis = |bytes: &[u8]| read_genesis(&write("genesis.bin", bytes)).map(|_| ()).expect_err("no genesis");

@@ -2,6 +2,7 @@
 //! secret.
 
 use crate::text::Text;
+use serde_json::Value;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 
@@ -29,6 +30,9 @@ pub enum NoKeypair {
     /// The list of numbers is cut off.
     #[error("its array of numbers is truncated; copy the whole file again")]
     CutOff,
+    /// The list is not JSON.
+    #[error("its array of numbers is not valid JSON; copy the file again, unmodified")]
+    Malformed,
     /// An entry of the list, counted from 1, is not a byte.
     #[error("entry {0} of its array is not an integer from 0 to 255; copy the file again, unmodified")]
     NoByte(usize),
@@ -63,8 +67,8 @@ pub enum NoKeypair {
 /// # Errors
 /// If it is not a keypair; the error says what it is instead.
 pub fn parse(bytes: &[u8]) -> Result<Keypair, NoKeypair> {
-    let Text { text, unread } = Text::decode(bytes);
-    if !unread.is_empty() {
+    let Text { text, is_lossy } = Text::decode(bytes);
+    if is_lossy {
         return Err(NoKeypair::Binary);
     }
     let text = text.trim();
@@ -73,19 +77,15 @@ pub fn parse(bytes: &[u8]) -> Result<Keypair, NoKeypair> {
     if text.is_empty() {
         return Err(NoKeypair::Empty);
     }
-    match (text.strip_prefix('['), text.strip_suffix(']')) {
-        (Some(_), Some(_)) => from_bytes(&list(&text[1..text.len() - 1])?),
-        (Some(_), None) | (None, Some(_)) => Err(NoKeypair::CutOff),
-        (None, None) => from_base58(text),
-    }
+    if text.starts_with('[') { from_bytes(&list(text)?) } else { from_base58(text) }
 }
 
+/// The parser's own messages are left out, because they quote the values.
 fn list(text: &str) -> Result<Vec<u8>, NoKeypair> {
-    if text.trim().is_empty() {
-        return Err(NoKeypair::Count(0));
-    }
-    let numbers = text.trim_end().trim_end_matches(',').split(',').enumerate();
-    numbers.map(|(at, number)| number.trim().parse().map_err(|_| NoKeypair::NoByte(at + 1))).collect()
+    let entries: Vec<Value> = serde_json::from_str(text)
+        .map_err(|error| if error.is_eof() { NoKeypair::CutOff } else { NoKeypair::Malformed })?;
+    let byte = |entry: &Value| u8::try_from(entry.as_u64()?).ok();
+    entries.iter().zip(1..).map(|(entry, number)| byte(entry).ok_or(NoKeypair::NoByte(number))).collect()
 }
 
 fn from_bytes(bytes: &[u8]) -> Result<Keypair, NoKeypair> {
@@ -133,9 +133,8 @@ mod tests {
             json.clone().into_bytes(),
             format!("\u{FEFF}{json}\r\n").into_bytes(),
             wide,
-            format!("[\n  {}\n]\n\0", json[1..json.len() - 1].replace(',', ",\r\n  ")).into_bytes(),
+            format!("[\n  {}\n]\n", json[1..json.len() - 1].replace(',', ",\r\n  ")).into_bytes(),
             numbers(&[5; 32]).into_bytes(),
-            json.replace(']', ", ]").into_bytes(),
             base58.clone().into_bytes(),
             format!("\"{base58}\"\n").into_bytes(),
             format!(" '{base58}' ").into_bytes(),
@@ -155,12 +154,12 @@ mod tests {
         let phrase = ["abandon"; 12].join(" ");
         let cases = [
             (String::new(), NoKeypair::Empty),
-            (" \r\n\0\0".into(), NoKeypair::Empty),
+            (" \r\n".into(), NoKeypair::Empty),
             ("\"\"".into(), NoKeypair::Empty),
             (json[..json.len() / 2].into(), NoKeypair::CutOff),
             (json.replacen(",5", ",256", 1), NoKeypair::NoByte(2)),
             (json.replacen(",5", ",-5", 1), NoKeypair::NoByte(2)),
-            (json.replacen(",5", ",", 1), NoKeypair::NoByte(2)),
+            (json.replacen(",5", ",", 1), NoKeypair::Malformed),
             (numbers(&pair[..63]), NoKeypair::Count(63)),
             ("[]".into(), NoKeypair::Count(0)),
             (numbers(&mixed), NoKeypair::Halves),

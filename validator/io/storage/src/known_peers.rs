@@ -20,7 +20,7 @@ use sundog_types::{
 
 /// How many peers are kept. Beyond that, those with the least stake are left out, and among equals those not seen for
 /// longest.
-pub const KNOWN_MAX: usize = sundog_gossip::pull::entrypoints::KNOWN_MAX;
+pub(crate) const KNOWN_MAX: usize = sundog_gossip::pull::entrypoints::KNOWN_MAX;
 
 /// The file is written at most this often while the node runs, and once more when it ends.
 const WRITE_EVERY: Duration = Duration::from_secs(30);

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use sundog_platform::lock;
+use sundog_types::lock;
 
 /// From this duration on, the disk counts as slow. A healthy one answers within a few hundredths of a second.
 pub const SLOW: Duration = Duration::from_secs(1);

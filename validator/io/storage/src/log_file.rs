@@ -1,7 +1,12 @@
 //! A log file of bounded size: a full one is moved aside, and replaces the one that was moved aside before.
-//! Another program may rotate it too, as logrotate does.
+//!
+//! Another program may rotate it too, as logrotate does, and its archives have the same names as ours. So a hidden file
+//! beside the log holds the fingerprint of the one archive that we may replace.
 
-use crate::files::{self, FileError};
+use crate::{
+    files::{self, FileError},
+    unflushed,
+};
 use std::{
     fs::{self, File},
     io::{self, BufRead as _, BufReader},
@@ -11,6 +16,7 @@ use std::{
     time::Duration,
 };
 use sundog_platform::signals::ReopenSignal;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// The size at which a log is moved aside: six hours of a node with slots of 400 ms. Both files together are a few
 /// percent of such a node's ledger.
@@ -30,9 +36,22 @@ impl LogFile {
         Self { path: path.into(), bytes_max: u64::from(DEFAULT_MIB) << 20 }
     }
 
-    /// The file that holds the older lines.
+    /// The file for the older lines: `FILE.1`, or the next number that no other program uses.
     pub fn older(&self) -> PathBuf {
-        self.path.with_added_extension("1")
+        let ours = files::read_head(&self.fingerprint_file());
+        let mut archives = (1_u64..).map(|number| self.path.with_added_extension(number.to_string()));
+        let is_free = |archive: &PathBuf| !files::has_content(archive) || fingerprint(archive).as_bytes() == ours;
+        archives.find(is_free).expect("a directory has finitely many files")
+    }
+
+    /// The files that make up this log.
+    pub fn files(&self) -> [PathBuf; 3] {
+        [self.path.clone(), self.older(), self.fingerprint_file()]
+    }
+
+    fn fingerprint_file(&self) -> PathBuf {
+        let name = self.path.file_name().unwrap_or_default().display();
+        self.path.with_file_name(format!(".{name}.rotated"))
     }
 
     /// Sets the size at which the file is moved aside. With 0, it never is.
@@ -87,7 +106,10 @@ impl LogFile {
         let opened = opened.metadata()?;
         let is_in_place = fs::metadata(&self.path).is_ok_and(|at| (at.dev(), at.ino()) == (opened.dev(), opened.ino()));
         if is_in_place && opened.len() > self.bytes_max {
-            fs::rename(&self.path, self.older())?;
+            let older = self.older();
+            fs::rename(&self.path, &older)?;
+            // Without the fingerprint, the next archive only takes another number.
+            let _ = unflushed::write_whole(&self.fingerprint_file(), fingerprint(&older).as_bytes());
         } else if is_in_place && !is_asked {
             return Ok(None);
         }
@@ -107,6 +129,11 @@ impl LogFile {
     }
 }
 
+/// Identifies a log by its first lines, which have timestamps and never change.
+fn fingerprint(log: &Path) -> String {
+    format!("{:016x}\n", xxh3_64(&files::read_head(log)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -115,11 +142,11 @@ mod tests {
     #[test]
     fn a_log_that_is_full_is_put_aside_and_read_across_the_cut() {
         let directory = tempfile::tempdir().expect("a directory");
-        let log = LogFile { bytes_max: 100, ..LogFile::new(&directory.path().join("validator.log")) };
+        let log = LogFile { bytes_max: 5_000, ..LogFile::new(&directory.path().join("validator.log")) };
         assert!(log.lines().is_err(), "there is none yet");
         let mut file = log.open().expect("a file");
         for number in 0..100 {
-            writeln!(file, "line {number}").expect("room");
+            writeln!(file, "line {number:>400}").expect("room");
             if let Some(next) = log.turn(&file, false).expect("it may be renamed") {
                 // What is written between the two steps is not lost.
                 writeln!(file, "late {number}").expect("room");
@@ -127,9 +154,9 @@ mod tests {
             }
         }
         let size = |path: &Path| fs::metadata(path).expect("it is there").len();
-        assert!(size(&log.path) <= 110 && size(&log.older()) <= 120, "neither grows on");
+        assert!(size(&log.path) <= 5_500 && size(&log.older()) <= 5_500, "neither grows on");
         let lines: Vec<String> = log.lines().expect("both").collect();
-        assert_eq!(lines.last().map(String::as_str), Some("line 99"));
+        assert!(lines.last().is_some_and(|last| last.ends_with(" 99")));
         assert!(lines.len() > 13, "more than one file holds: {lines:?}");
         let numbers = |word: &str| {
             let numbers = lines.iter().filter_map(|line| line.strip_prefix(word)?.trim().parse::<u32>().ok());
@@ -137,6 +164,22 @@ mod tests {
         };
         assert!(numbers("line").windows(2).all(|pair| pair[0] + 1 == pair[1]), "none is missing: {lines:?}");
         assert_eq!(numbers("late").len(), 1);
+    }
+
+    #[test]
+    fn rotation_replaces_only_the_archive_that_it_made() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = |name: &str| directory.path().join(name);
+        let log = LogFile { bytes_max: 1, ..LogFile::new(&path("validator.log")) };
+        fs::write(path("validator.log.1"), "logrotate's").expect("a file");
+
+        for text in ["first", "second"] {
+            fs::write(&log.path, text).expect("a file");
+            log.turn(&log.open().expect("a file"), false).expect("it may be renamed");
+            let read = |name| fs::read_to_string(path(name)).ok();
+            let archives = ["validator.log.1", "validator.log.2", "validator.log.3"].map(read);
+            assert_eq!(archives, [Some("logrotate's".to_owned()), Some(text.to_owned()), None]);
+        }
     }
 
     #[test]

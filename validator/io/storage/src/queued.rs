@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 use sundog_ledger::FrozenBlock;
-use sundog_platform::lock;
+use sundog_types::lock;
 
 /// How long a reader waits for a disk that is stuck. Then it reads the queued blocks from memory.
 const PATIENCE: Duration = Duration::from_secs(1);
@@ -33,13 +33,8 @@ struct Counts {
 pub struct Ticket(Arc<Queued>);
 
 impl Queued {
-    /// Counts one more write.
-    pub fn ticket(self: &Arc<Self>) -> Ticket {
-        self.ticket_for(Weak::new())
-    }
-
     /// Counts the write of a block, which readers can see meanwhile.
-    pub fn ticket_for(self: &Arc<Self>, block: Weak<FrozenBlock>) -> Ticket {
+    pub fn ticket(self: &Arc<Self>, block: Weak<FrozenBlock>) -> Ticket {
         let mut counts = lock(&self.counts);
         counts.queued += 1;
         counts.blocks.push_back(block);
@@ -92,7 +87,7 @@ mod tests {
             let block = sundog_ledger::Block { slot: Slot::new(slot), meta: Default::default(), transactions: vec![] };
             Arc::new(FrozenBlock::new(block, Default::default()))
         });
-        let tickets = blocks.each_ref().map(|block| queued.ticket_for(Arc::downgrade(block)));
+        let tickets = blocks.each_ref().map(|block| queued.ticket(Arc::downgrade(block)));
 
         for (written, ticket) in tickets.into_iter().enumerate() {
             assert!(!queued.wait_for(Duration::ZERO));
@@ -106,11 +101,11 @@ mod tests {
     fn a_reader_waits_until_the_queued_writes_are_done() {
         let queued = Arc::<Queued>::default();
         assert!(queued.wait_for(Duration::ZERO));
-        let ticket = queued.ticket();
+        let ticket = queued.ticket(Weak::new());
         assert!(!queued.wait_for(Duration::ZERO));
         assert!(!queued.wait_for(Duration::from_secs(600)), "a disk that is stuck is waited for once");
         drop(ticket);
-        let ticket = queued.ticket();
+        let ticket = queued.ticket(Weak::new());
         std::thread::spawn(|| drop(ticket));
         assert!(queued.wait_for(Duration::from_secs(600)));
     }

@@ -4,13 +4,13 @@
 use std::{
     collections::VecDeque,
     ops::RangeInclusive,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
 use sundog_ledger::{Ledger, LedgerError};
-use sundog_types::Slot;
+use sundog_types::{Slot, lock};
 
 /// Rooted slots that are kept: as many as the RPC lists at once, in 4 MB.
-pub const KEPT_MAX: usize = 500_001;
+pub(crate) const KEPT_MAX: usize = 500_001;
 /// Rows of the ledger that are read at once.
 const READ_AT_ONCE: usize = 4_096;
 
@@ -65,7 +65,7 @@ impl Rooted {
     }
 
     fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 }
 

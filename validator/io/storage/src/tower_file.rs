@@ -14,7 +14,7 @@ use sundog_platform::kernel::flush::send_to_drive;
 use sundog_types::Pubkey;
 
 /// A tower has a few kilobytes. Alpenglow's vote history grows while nothing is finalized, but never to this size.
-const BYTES_MAX: u64 = 32 << 20;
+pub const BYTES_MAX: u64 = 32 << 20;
 /// A write within one page is not cut short when the process dies.
 const PAGE_BYTES: usize = 4_096;
 
@@ -28,7 +28,7 @@ pub struct TowerFile {
 impl TowerFile {
     /// The file of an identity in a directory.
     pub fn new(directory: &Path, identity: &Pubkey) -> Self {
-        Self { path: directory.join(format!("tower-1_9-{identity}.bin")), durability: Durability::of_process() }
+        Self { path: directory.join(format!("tower-1_9-{identity}.bin")), durability: Durability::PowerCut }
     }
 
     /// The same file, saved with another level of durability.

@@ -63,15 +63,14 @@ pub(super) struct Orphan {
 impl ChainView<'_> {
     /// Whether our next block must wait for the ones before it.
     pub(super) fn is_producing(&self) -> bool {
-        let waits = self.config.compat.waits_for_slow_blocks;
-        self.producer.is_busy() || waits && self.producer.broadcast().is_behind()
+        self.producer.is_busy() || self.producer.broadcast().is_behind()
     }
 
     /// How far a slot lies within the last [`RESERVE_SLOTS`] of the known leader schedule, if it does.
     pub(super) fn depth_in_reserve(&self, slot: Slot) -> Option<u64> {
         let end = self.leaders.known_end().min(self.root.saturating_add(UNROOTED_SLOTS_MAX));
         let left = end.get().saturating_sub(slot.get());
-        RESERVE_SLOTS.checked_sub(left).filter(|_| self.config.compat.reserves_schedule)
+        RESERVE_SLOTS.checked_sub(left)
     }
 
     pub(super) fn is_leader(&self, slot: Slot) -> bool {

@@ -2,8 +2,9 @@
 
 use super::obstacle::Obstacle;
 use crate::config::Config;
-use sundog_runtime::{Bank, LAMPORTS_PER_SIGNATURE};
+use sundog_runtime::Bank;
 use sundog_telemetry::{Cause, Duty};
+use sundog_types::cost::LAMPORTS_PER_SIGNATURE;
 
 /// The identity and the authorized voter both sign a vote transaction.
 const VOTE_FEE_LAMPORTS: u64 = 2 * LAMPORTS_PER_SIGNATURE;

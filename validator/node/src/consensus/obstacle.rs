@@ -31,7 +31,7 @@ impl Obstacle {
     pub(crate) fn hold(&self) -> Hold {
         match self.duty {
             Some(duty) => Hold::of_duty(duty, self.cause, &self.after_duty()),
-            None => Hold { cause: self.cause, text: self.why.clone() },
+            None => Hold::new(self.cause, self.why.clone()),
         }
     }
 

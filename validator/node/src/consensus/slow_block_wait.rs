@@ -118,9 +118,6 @@ impl SlowBlockWait {
         let awaited = self.awaited(clock, chain)?;
         if std::mem::replace(&mut self.last_awaited, awaited.slot()) != awaited.slot() {
             self.unapplied = Duration::ZERO;
-            if !chain.config.compat.budgets_whole_windows {
-                self.spent.clear();
-            }
         }
 
         let mut waited = clock.passed.running.min(chain.now.since((clock.slot_end)(awaited.slot())?));

@@ -72,7 +72,7 @@ impl SlowSlots {
         };
         let seconds = total.as_secs().min(WINDOW_SECONDS);
         let text = format!("waited {seconds} of the last {WINDOW_SECONDS} s {why}");
-        Some(Hold { cause: Cause::SlowSlots, text })
+        Some(Hold::new(Cause::SlowSlots, text))
     }
 }
 

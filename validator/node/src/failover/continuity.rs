@@ -6,7 +6,7 @@ use crate::{
     view::View,
 };
 use std::{collections::BTreeSet, sync::Arc};
-use sundog_types::{Pubkey, Slot};
+use sundog_types::Slot;
 
 /// What clients have seen of the nodes that were replaced.
 #[derive(Default)]
@@ -68,8 +68,7 @@ impl Continuity {
         let lacks_processed =
             view.processed.slot() < old.processed.slot() && view.confirmed.slot() <= old.confirmed.slot();
 
-        let votes = Arc::make_mut(&mut view.vote_view);
-        let is_catching_up = lacks_finalized || lacks_confirmed || lacks_processed || votes.is_reconfirming;
+        let is_catching_up = lacks_finalized || lacks_confirmed || lacks_processed || view.is_reconfirming;
         if lacks_finalized {
             view.finalized = Arc::clone(&old.finalized);
             view.unwritten_roots = Arc::clone(&old.unwritten_roots);
@@ -78,7 +77,7 @@ impl Continuity {
         }
         if lacks_confirmed {
             view.confirmed = Arc::clone(&old.confirmed);
-            votes.confirmed_fork.clone_from(&old.vote_view.confirmed_fork);
+            view.confirmed_fork.clone_from(&old.confirmed_fork);
         }
         if lacks_processed {
             view.processed = Arc::clone(&old.processed);
@@ -86,20 +85,12 @@ impl Continuity {
         }
 
         let finalized = view.finalized.slot();
-        votes.confirmed_fork.retain(|slot| *slot > finalized);
+        view.confirmed_fork.retain(|slot| *slot > finalized);
         Arc::make_mut(&mut view.fork).retain(|slot| *slot > finalized);
-        votes.is_reconfirming &= old.vote_view.is_reconfirming;
+        view.is_reconfirming &= old.is_reconfirming;
 
         let lacks_votes = view.cluster_voted < old.cluster_voted;
         view.cluster_voted = view.cluster_voted.max(old.cluster_voted);
         self.shown = (is_catching_up || lacks_votes).then_some(old);
-    }
-}
-
-impl View {
-    /// The identity of the node that published this view.
-    #[must_use]
-    pub fn identity(&self) -> Pubkey {
-        self.vote_view.identity
     }
 }

@@ -36,7 +36,6 @@ pub struct Candidate<'a> {
 
 /// How the successor starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Takeover {
     /// The vote account that it votes for. `None` for a hot spare.
     pub vote_account: Option<Pubkey>,
@@ -56,7 +55,6 @@ pub struct Takeover {
 
 /// Why a node keeps its identity.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum Refusal {
     #[error("the cluster is restarting; try again once it has a supermajority")]
     Restarting,

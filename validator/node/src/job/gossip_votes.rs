@@ -1,7 +1,7 @@
-//! Verifies the signatures of vote transactions from gossip, side by side.
+//! Verifies the signatures of vote transactions from gossip, in batches.
 
 use solana_transaction::versioned::VersionedTransaction;
-use sundog_types::{kernel::ed25519::Check, sign::Verifier};
+use sundog_types::sign::{Check, Verifier};
 
 /// For each vote, whether all of its signatures are valid.
 pub(super) fn are_signed(votes: &[Box<VersionedTransaction>], verifier: &Verifier) -> Vec<bool> {

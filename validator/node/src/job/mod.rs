@@ -192,12 +192,8 @@ impl Job {
     }
 
     /// Does several jobs. The signatures of gossip datagrams and votes are verified together, after all other jobs.
-    pub fn run_all(jobs: Vec<Self>, verifier: &Verifier) -> impl Iterator<Item = Done> + use<'_> {
-        Self::run_all_cached(jobs, verifier, ValueCache::disabled())
-    }
-
-    /// Like [`Self::run_all`], with a cache that spares the copies of a gossip value their decoding.
-    pub fn run_all_cached<'a>(
+    /// `values` spares the copies of a gossip value their decoding.
+    pub fn run_all<'a>(
         jobs: Vec<Self>,
         verifier: &'a Verifier,
         values: &'a ValueCache,
@@ -219,7 +215,7 @@ impl Job {
             votes.into_iter().zip(verdicts).map(|(vote, is_signed)| Done::Vote(is_signed.then_some(vote)))
         };
         let gossip = move || {
-            let packets = sundog_gossip::check_all_cached(&datagrams, verifier, values);
+            let packets = sundog_gossip::check_all(&datagrams, verifier, values);
             senders.into_iter().zip(packets).map(|(from, packet)| Done::Gossip { from, packet })
         };
         let others = others.into_iter().map(|job| job.run(verifier));
@@ -230,9 +226,7 @@ impl Job {
     #[must_use]
     pub fn run(self, verifier: &Verifier) -> Done {
         match self {
-            Self::CheckGossip { from, bytes } => {
-                Done::Gossip { from, packet: sundog_gossip::check_with(&bytes, verifier) }
-            }
+            Self::CheckGossip { from, bytes } => Done::Gossip { from, packet: sundog_gossip::check(&bytes, verifier) },
             Self::VerifyShreds { id, items } => {
                 let valid = items.iter().map(|item| item.check(verifier)).collect();
                 Done::Turbine(sundog_turbine::Input::Verified { id, valid })

@@ -171,7 +171,7 @@ impl Segment<'_> {
         self.chain.hash = entries.last().map_or(self.chain.hash, |entry| entry.hash);
         self.entries.extend(entries.iter().map(EntryOutline::from));
         // Only the block's last tick changes what transactions see. So those between the other ticks are verified and
-        // executed together, which fills the SIMD lanes and the threads.
+        // executed together, which keeps all threads busy.
         let (mut pending, mut wire) = (Vec::with_capacity(wire.len()), wire.as_slice());
         for entry in entries {
             if !entry.is_tick() {
@@ -263,7 +263,7 @@ mod tests {
         let faucet = Keypair::new_from_array([201; 32]);
         let with_data = |bytes: usize| {
             let call = solana_instruction::Instruction::new_with_bytes(Pubkey::default(), &vec![0; bytes], Vec::new());
-            crate::payments::signed(&faucet, &[call], parent.last_blockhash())
+            sundog_types::payments::signed(&faucet, &[call], parent.last_blockhash())
         };
         let room = 200 + 1_232 - sundog_types::transaction::encoded_length(&with_data(200));
         let verifier = Verifier::without_memory();
@@ -279,7 +279,7 @@ mod tests {
         let parent = fixture.forks.root_bank();
         let faucet = Keypair::new_from_array([201; 32]);
         let call = solana_instruction::Instruction::new_with_bytes(program, &[], Vec::new());
-        let mut transaction = crate::payments::signed(&faucet, &[call], parent.last_blockhash());
+        let mut transaction = sundog_types::payments::signed(&faucet, &[call], parent.last_blockhash());
         transaction.signatures[0] = sundog_types::Signature::default();
         // Even a verifier that trusts the signer must not decide for the chain.
         let verifier = Verifier::without_memory().with_cheat_authority(Some(signer.pubkey()));
@@ -309,7 +309,7 @@ mod tests {
         });
         let (root, faucet) = (fixture.forks.root_bank(), Keypair::new_from_array([201; 32]));
         let verifier = Verifier::without_memory();
-        let pay = |lamports| crate::payments::transfer(&faucet, &large, lamports, root.last_blockhash());
+        let pay = |lamports| sundog_types::payments::transfer(&faucet, &large, lamports, root.last_blockhash());
 
         let mut segment = segment_on(root, &verifier);
         assert!(memory::batch_transactions_max(&segment.bank) > 10_000);

@@ -56,11 +56,12 @@ use crate::{
     boot_error::ForgeableSignatures,
     checks::Checks,
     cluster::Cluster,
-    compat::inactive::Inactive,
     config::Config,
     consensus::{
         Consensus,
+        alpenglow::Votor,
         ports::{self as consensus, Phase, Step},
+        tower::Tower,
     },
     ports::{Effect, Event, Input},
     producer::{
@@ -75,7 +76,7 @@ use crate::{
     saboteur::{omissions::Omissions, slowdown::Slowdown},
     stalls::Passed,
     storage::Storage,
-    sync::BulkSync,
+    sync::CatchUp,
     timing::Timing,
     view::{Counters, Publisher},
 };
@@ -121,7 +122,7 @@ pub struct Node {
 
     pub(crate) gossip: Gossip,
     pub(crate) turbine: Turbine,
-    pub(crate) sync: BulkSync,
+    pub(crate) sync: CatchUp,
     pub(crate) gulfstream: Gulfstream,
 
     pub(crate) consensus: Consensus,
@@ -138,7 +139,6 @@ pub struct Node {
     pub(crate) counters: Counters,
     pub(crate) omissions: Omissions,
     pub(crate) slowdown: Slowdown,
-    pub(crate) inactive: &'static Inactive,
 }
 
 impl Machine for Node {
@@ -192,6 +192,18 @@ impl Node {
     #[must_use]
     pub const fn slots(&self) -> &Slots {
         self.replayer.forks()
+    }
+
+    /// Its tower and its fork choice, if the chain uses Tower BFT.
+    #[must_use]
+    pub const fn tower_bft(&self) -> Option<&Tower> {
+        if let Consensus::Tower(running) = &self.consensus { Some(&running.tower) } else { None }
+    }
+
+    /// Its Votor, if the chain uses Alpenglow.
+    #[must_use]
+    pub const fn votor(&self) -> Option<&Votor> {
+        if let Consensus::Alpenglow(running) = &self.consensus { Some(&running.votor) } else { None }
     }
 
     /// The ledger it reads.
@@ -291,10 +303,9 @@ impl Node {
         self.consensus.tip(chain_view!(self))
     }
 
-    /// Passes their policies and switches to the parts that cannot read the node's configuration.
-    pub(crate) const fn apply_policies(&mut self) {
+    /// Passes their policies to the parts that cannot read the node's configuration.
+    const fn apply_policies(&mut self) {
         let policies = self.config.policies;
-        self.roots.writes_early_when_busy = self.config.compat.writes_early_when_busy;
         self.gossip.set_fast_start(policies.startup.gossips_eagerly);
         self.gossip.set_message_log(true);
         self.turbine.set_direct_broadcast(policies.network.broadcasts_shreds_directly);

@@ -235,7 +235,7 @@ impl Node {
         }
 
         let stakes = bank.current_epoch_stakes();
-        if self.schedules.announce_stakes(&stakes) || !self.config.compat.skips_unchanged_stakes {
+        if self.schedules.announce_stakes(&stakes) {
             self.gossip(sundog_gossip::Input::Stakes(Arc::new(stakes.by_node())));
         }
     }
@@ -249,11 +249,9 @@ impl Node {
     pub(super) fn announce_root(&mut self) {
         let slot = self.slots().root();
         let schedule = self.slots().root_bank().epoch_schedule();
-        let mut window = schedule.get_slots_in_epoch(schedule.get_epoch(slot.get()));
+        let epoch_slots = schedule.get_slots_in_epoch(schedule.get_epoch(slot.get()));
         // The reserve depends on what peers announce, and the tip may be several short epochs above the root.
-        if self.config.compat.reserves_schedule {
-            window = window.max(sundog_gossip::peer_slots::SPAN);
-        }
+        let window = epoch_slots.max(sundog_gossip::peer_slots::SPAN);
         self.gossip(sundog_gossip::Input::Root { slot, window });
         let retained = Slot::new(self.storage.retention.from().get().next_multiple_of(LOWEST_STEP));
         self.gossip(sundog_gossip::Input::Lowest(self.sync.lowest.max(retained)));

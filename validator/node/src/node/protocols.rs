@@ -5,7 +5,7 @@ use crate::{
     consensus::ports::Input as Consensus,
     job::{Done, Job, duplicate_proof::ProofCheck, replay::Tally},
     outbox::Outbox,
-    ports::{Effect, Event, Input, Socket},
+    ports::{Effect, Event, Input},
     producer::ports::{ExecutedBatch, Input as Produce},
     replay::{Input as Replay, progress::Arrival},
     roots::Input as Roots,
@@ -21,8 +21,9 @@ use sundog_gossip::{
 };
 use sundog_gulfstream::{Source, Step, bundles, signature_of};
 use sundog_turbine::sync;
+use sundog_turbine::{SendKind, backlog::Priority};
 use sundog_types::{
-    Machine, Now, ShredIndex, Slot, compact::CompactCollect, peer::Peer, shred::View as ShredView,
+    Machine, Now, ShredIndex, Slot, compact::CompactCollect, peer::Peer, peer::Socket, shred::View as ShredView,
     transaction::encode_transaction,
 };
 
@@ -156,7 +157,7 @@ impl Node {
     /// Counts a verified vote, and offers it for our blocks. Gulf Stream would check it again, even to drop it.
     fn route_gossip_vote(&mut self, vote: &VersionedTransaction) {
         self.consensus(Consensus::VerifiedVote(vote));
-        if !self.config.compat.offers_only_near_leader_slots || self.gulfstream.is_leading_soon() {
+        if self.gulfstream.is_leading_soon() {
             let packets = vec![encode_transaction(vote).into()];
             self.gulfstream(sundog_gulfstream::Input::Packets { source: Source::Vote, packets });
         }
@@ -229,7 +230,10 @@ impl Node {
             E::Timeline { slot, timeline } => {
                 self.out.extend(Effect::write(|batch| sundog_ledger::put_timeline(batch, slot, timeline.encode())));
             }
-            E::Send { to, addresses, shred, .. } => self.out.push(Effect::SendShred { to, addresses, shred }),
+            E::Send { to, addresses, shred, kind, .. } => {
+                let priority = if kind == SendKind::NextLeader { Priority::Spare } else { Priority::Normal };
+                self.out.push(Effect::SendShred { to, addresses, shred, priority });
+            }
             E::SendRepair { to, bytes, .. } => self.out.push(Effect::SendUdp { socket: Socket::Repair, to, bytes }),
             E::SendServed { to, bytes, .. } => {
                 self.out.push(Effect::SendUdp { socket: Socket::ServeRepair, to, bytes })

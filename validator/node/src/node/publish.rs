@@ -44,6 +44,7 @@ impl Node {
             confirmed: self.roots.confirmed,
             replayed: forks.highest(),
             cluster_voted: self.consensus.votes().reached_by(StakeThreshold::OverTwoThirds, forks).unwrap_or_default(),
+            highest_seen: self.highest_seen(),
             distance_slots: self.config.health_distance_slots,
             slot_time: self.consensus.slot_time(),
             is_replaying_ledger: self.ledger_replay.is_running(),
@@ -73,12 +74,10 @@ impl Node {
         holds.extend(self.consensus.slow_slots(chain, timeline));
         holds.extend(self.producer.batcher.queue.hold(self.consensus.slot_time(), &self.gulfstream));
 
-        let vote_view = VoteView {
+        View {
             identity: self.config.identity,
-            account: self.config.vote_account(),
             holds,
             queue: self.producer.batcher.queue.report(self.producer.block(), &self.gulfstream),
-            report: self.consensus.report(chain),
             bundles: self.gulfstream.bundles.statuses(),
             confirmed_fork: forks.chain_to(confirmed.slot()),
             is_reconfirming: self.ledger_replay.had_child_of(confirmed.slot()),
@@ -87,8 +86,6 @@ impl Node {
             last_busy_slot: self.publisher.last_busy_slot,
             readiness: self.publisher.readiness.readiness(),
             online_peers: self.publisher.readiness.reach().peers,
-        };
-        View {
             fork: Arc::new(forks.chain_to(processed.slot())),
             processed,
             confirmed,
@@ -119,7 +116,7 @@ impl Node {
             },
             marks: Vec::new(),
             backlog: self.gulfstream.backlog(),
-            vote_view: Arc::new(vote_view),
+            vote_view: Arc::new(VoteView { account: self.config.vote_account(), report: self.consensus.report(chain) }),
         }
     }
 }

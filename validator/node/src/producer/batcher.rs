@@ -5,12 +5,11 @@ use super::{
     ports::{ExecutedBatch, ProducerView},
     queue_status::QueueStatus,
 };
-use crate::compat::batches::CountedBatches;
 use std::time::Duration;
 use sundog_gulfstream::{Gulfstream, VerifiedTransaction};
+use sundog_queries::queue::QueueReason;
 use sundog_runtime::{Bank, bank::memory};
 use sundog_scheduler::{Budget, Queue, Scheduler, SlotPlan, Wait, Work};
-use sundog_telemetry::trace::QueueReason;
 use sundog_types::Slot;
 
 /// A long batch sends no shreds, so its leader shows this often that it has not crashed (protocol/poh.md#slow-blocks).
@@ -24,7 +23,6 @@ pub(crate) struct Batcher {
     /// The running time at which that batch needs its next heartbeat.
     heartbeat_due: Duration,
     pub(crate) queue: QueueStatus,
-    counted: CountedBatches,
 }
 
 impl Batcher {
@@ -37,10 +35,6 @@ impl Batcher {
     /// Takes the next batch for the bank of our block.
     pub(super) fn next(&mut self, bank: &Bank, view: &ProducerView<'_>, pool: &mut Gulfstream) -> Option<Batch> {
         let slot = bank.slot();
-        if !view.config.compat.schedules_by_time {
-            return self.counted.next(slot, view, pool);
-        }
-
         for queue in self.scheduler.queues() {
             if !has_work(queue, slot, pool) {
                 continue;
@@ -90,10 +84,8 @@ impl Batcher {
         view: &ProducerView<'_>,
         pool: &mut Gulfstream,
     ) -> Result<Batch, QueueReason> {
-        let (slot, mut count_max) = (bank.slot(), BATCH_TRANSACTIONS);
-        if view.config.compat.limits_batch_memory {
-            count_max = count_max.min(memory::batch_transactions_max(bank));
-        }
+        let slot = bank.slot();
+        let count_max = BATCH_TRANSACTIONS.min(memory::batch_transactions_max(bank));
 
         let budget = || match self.scheduler.budget(view.now, queue, view.confirmed) {
             _ if slot > view.vote_only_above => Err(QueueReason::VoteOnly),

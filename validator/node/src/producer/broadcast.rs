@@ -92,8 +92,8 @@ pub(crate) struct Broadcast {
     closed_sets: usize,
     /// The tick from which the newest block's first batch waits only [`COALESCE`].
     first_batch_tick: u64,
-    /// Set for old recordings, whose leaders sent votes as promptly as other transactions.
-    pub(super) hurries_votes: bool,
+    /// Whether the newest block's other batches wait until they are full, which saves their padding.
+    fills_batches: bool,
 }
 
 impl Batch {
@@ -128,11 +128,17 @@ impl Broadcast {
         self.interrupt(ticks_per_slot);
         self.open = Some(Batch::new(block, 0));
         self.closed_sets = 0;
+        self.fills_batches = false;
 
         // The next leader cannot begin before it has replayed a window's last FEC set, so little is left for that set.
         let ends_window = block.slot.next().get().is_multiple_of(LEADER_WINDOW_SLOTS);
-        let is_late = ends_window && block.parent.next() == block.slot && !self.hurries_votes;
+        let is_late = ends_window && block.parent.next() == block.slot;
         self.first_batch_tick = if is_late { ticks_per_slot * 5 / 8 } else { 0 };
+    }
+
+    /// Makes the open block as small as its entries allow, although followers can then begin to replay them only later.
+    pub(super) const fn fill_batches(&mut self) {
+        self.fills_batches = true;
     }
 
     /// Ends a block that gets no more entries: an empty batch closes its slot, so that nobody waits for more of it
@@ -151,7 +157,7 @@ impl Broadcast {
         let Some(open) = &mut self.open else { return };
 
         // A landed vote counts only once its block is complete, so like a tick it is not worth an FEC set.
-        let can_wait = entry.is_tick() || !self.hurries_votes && entry.transactions.iter().all(is_simple_vote);
+        let can_wait = self.fills_batches || entry.is_tick() || entry.transactions.iter().all(is_simple_vote);
         if !can_wait || (open.sets == 0 && ticks >= self.first_batch_tick) {
             open.close_at = open.close_at.or_else(|| Some(now.after(COALESCE)));
         }
@@ -588,5 +594,24 @@ mod tests {
         assert_eq!(closed_at_ticks(5, Some(30)), [8, 37, 64], "the transaction still waits only 50 ms");
         assert_eq!(closed_at_ticks(7, None), [47, 64], "the next leader has little left to replay");
         assert_eq!(closed_at_ticks(7, Some(30)), [37, 64]);
+    }
+
+    #[test]
+    fn a_block_that_must_be_small_sends_no_more_sets_than_its_entries_fill() {
+        let sets = [false, true].map(|fills_batches| {
+            let mut broadcast = Broadcast::default();
+            broadcast.open(position(5, 4), 64);
+            if fills_batches {
+                broadcast.fill_batches();
+            }
+            for number in 1..=64 {
+                let payer = Keypair::new_from_array([1; 32]);
+                let transfer = sundog_types::payments::transfer(&payer, &[2; 32].into(), number, Hash::default());
+                broadcast.push(after(number), Entry { transactions: vec![transfer], ..tick() }, number, false);
+                broadcast.push(after(number), tick(), number, number == 64);
+            }
+            drain(&mut broadcast)
+        });
+        assert_eq!(sets, [8, 2]);
     }
 }

@@ -3,7 +3,7 @@
 //! A bundle is a batch of its own, and so becomes one entry. The recorder takes or refuses an entry whole, which keeps a
 //! bundle atomic at the end of a slot under either consensus protocol.
 
-use super::ports::{ExecutedBatch, ProducerView};
+use super::ports::ExecutedBatch;
 use crate::fee_payer::fee_payer_problem;
 use solana_transaction_error::TransactionError;
 use sundog_gulfstream::bundles::{Auction, Candidate};
@@ -18,19 +18,14 @@ pub(super) struct Winner {
 }
 
 /// Returns the bundle if it is to be recorded. Otherwise the auction gets it back, or reports its failure.
-pub(super) fn settle(
-    mut candidate: Candidate,
-    batch: &ExecutedBatch,
-    view: &ProducerView<'_>,
-    auction: &mut Auction,
-) -> Option<Winner> {
+pub(super) fn settle(mut candidate: Candidate, batch: &ExecutedBatch, auction: &mut Auction) -> Option<Winner> {
     let slot = batch.bank.slot();
     if !batch.left.is_empty() {
         auction.give_back(candidate, slot.next());
         return None;
     }
 
-    let may_be_behind = candidate.is_early_in(slot) && view.config.compat.schedules_by_time;
+    let may_be_behind = candidate.is_early_in(slot);
     let success = match bundle::outcome(&batch.executed) {
         Ok(success) => success,
         Err(failure) if may_be_behind && failure.error == TransactionError::BlockhashNotFound => {

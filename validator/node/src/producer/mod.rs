@@ -44,6 +44,9 @@ use sundog_types::{
     machine::earliest,
 };
 
+/// A cluster is in trouble if its last confirmed block is more than this many slots old.
+const UNCONFIRMED_SLOTS_MAX: u64 = 4;
+
 pub(crate) struct BlockProducer {
     /// The block that takes transactions.
     block: Option<WorkingBlock>,
@@ -218,8 +221,11 @@ impl BlockProducer {
         self.begun = Some(slot);
         let block = self.block.insert(WorkingBlock::new(view.now, Box::new(Bank::child(&frozen.bank, slot, leader))));
         block.contents = Contents::after(frozen);
-        self.broadcast.hurries_votes = !view.config.compat.gathers_votes;
         self.broadcast.open(Position { slot, parent, chained: frozen.block_id }, view.config.ticks_per_slot);
+        // Links may be too slow for our blocks, of which a light load leaves the most for padding.
+        if slot > view.confirmed.saturating_add(UNCONFIRMED_SLOTS_MAX) {
+            self.broadcast.fill_batches();
+        }
         out.event(Event::BankCreated { slot, parent, root: view.root });
         out.event(Event::SlotStarted { slot, leader, mine: true });
         out.gulfstream(sundog_gulfstream::Input::Leading { slot: Some(slot) });
@@ -267,14 +273,14 @@ impl BlockProducer {
         if let Some(block) = self.block.as_mut().filter(|block| block.slot == batch.bank.slot()) {
             block.register_ticks(&mut batch.bank);
             if let Some(candidate) = block.bundle.take() {
-                let winner = bundle::settle(candidate, &batch, view, &mut pool.bundles.auction);
+                let winner = bundle::settle(candidate, &batch, &mut pool.bundles.auction);
                 return block.record_bundle(winner, batch, pool, out);
             }
         }
 
         // A rejected transaction, such as one that has just landed in the parent, reserved units that it did not use.
         // Those that it displaced must compete again now, or later arrivals would get the space whatever they pay.
-        if batch.executed.first_rejected().is_some() && view.config.compat.requeues_displaced {
+        if batch.executed.first_rejected().is_some() {
             pool.give_back(std::mem::take(&mut batch.left));
         }
         match &mut self.block {

@@ -3,10 +3,8 @@
 use super::block::WorkingBlock;
 use std::time::Duration;
 use sundog_gulfstream::Gulfstream;
-use sundog_telemetry::{
-    Cause, Hold,
-    trace::{LeaderQueue, QueueReason, counted},
-};
+use sundog_queries::queue::{LeaderQueue, QueueReason};
+use sundog_telemetry::{Cause, Hold, trace::counted};
 use sundog_types::Now;
 
 /// A transaction is not landing once a block of ours has passed it over after this many slots, and at least this long.
@@ -27,8 +25,7 @@ impl QueueStatus {
     }
 
     pub(crate) fn report(&self, block: Option<&WorkingBlock>, pool: &Gulfstream) -> LeaderQueue {
-        let mut queue = LeaderQueue::default();
-        queue.waiting = pool.held_transactions();
+        let mut queue = LeaderQueue { waiting: pool.held_transactions(), ..LeaderQueue::default() };
         let Some(block) = block else { return queue };
 
         // Views are published early in a slot, when only the previous block can show that blocks are full.
@@ -46,6 +43,6 @@ impl QueueStatus {
         }
         let count = counted(pool.held_transactions() as u64, "transaction");
         let text = format!("has {count} that it cannot land yet, the oldest for {} s", waited.as_secs());
-        Some(Hold { cause: Cause::TransactionsWaiting, text })
+        Some(Hold::new(Cause::TransactionsWaiting, text))
     }
 }

@@ -81,8 +81,6 @@ pub(crate) struct Roots {
     pub(crate) unwritten: Arc<Vec<Slot>>,
     /// The transactions that were rooted since the last write began.
     unwritten_transactions: u64,
-    /// Off only while an old recording is replayed.
-    pub(crate) writes_early_when_busy: bool,
     /// One entry for each slot above the root that was frozen, so the capacity of the forks bounds it.
     blocks: BTreeMap<Slot, Unconfirmed>,
     pub(crate) confirmation_times: Histogram,
@@ -180,7 +178,7 @@ impl Roots {
             self.moving = Some(target);
             let bank = Arc::clone(&forks.get(target).expect("it is an ancestor in the forks").bank);
             self.unwritten_transactions += bank.transaction_count() - forks.root_bank().transaction_count();
-            let is_busy = self.unwritten_transactions >= WRITE_AFTER_TRANSACTIONS && self.writes_early_when_busy;
+            let is_busy = self.unwritten_transactions >= WRITE_AFTER_TRANSACTIONS;
             let write = is_busy || self.unwritten.len() + new_roots >= WRITE_EVERY;
             if write {
                 self.unwritten_transactions = 0;

@@ -123,7 +123,11 @@ mod tests {
     fn a_later_activation_reaches_epochs_that_are_already_scheduled() {
         let id = feature("switch_to_chacha8_turbine");
         let mut fixture = Fixture::with_genesis(&[1_000], |genesis| {
-            let mut pending = genesis.build().expect("a genesis").accounts[&id].clone();
+            let mut pending = genesis
+                .build(&sundog_runtime::genesis::GenesisRules::new(sundog_runtime::Rules::V3_1))
+                .expect("a genesis")
+                .accounts[&id]
+                .clone();
             pending.data.fill(0);
             genesis.brought.insert(id, pending);
             genesis.slots_per_epoch = 32;

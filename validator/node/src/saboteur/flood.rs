@@ -1,7 +1,7 @@
 //! Floods that one node of a localnet sends to the others.
 
 use super::view::{Moment, NodeView};
-use crate::{Effect, Socket, payments};
+use crate::Effect;
 use bytes::Bytes;
 use solana_instruction::{AccountMeta, Instruction};
 use solana_keypair::Keypair;
@@ -17,7 +17,8 @@ use sundog_turbine::{
     repair::wire::{Ask, Request},
 };
 use sundog_types::{
-    Effects, Hash, Now, Slot,
+    Effects, Hash, Now, Slot, payments,
+    peer::Socket,
     peer::{Addresses, Peer},
     sign::{Identity, Sign},
     vote::{self, VoteOnWire},
@@ -146,6 +147,7 @@ impl Forger<'_> {
                     1,
                     config.shred_version,
                     &Addresses { gossip, ..Addresses::default() },
+                    None,
                 );
                 self.push(peer, CrdsData::ContactInfo(Box::new(contact)), &nobody)
             }
@@ -183,6 +185,7 @@ impl Forger<'_> {
                     to: peer.identity,
                     addresses: Route::of(&peer.addresses)?,
                     shred: shred.into(),
+                    priority: sundog_turbine::backlog::Priority::Normal,
                 })
             }
         }

@@ -64,8 +64,9 @@ pub(super) fn deployment(payer: &Pubkey, number: u64) -> Vec<Instruction> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{payments, test_harness::TestHarness};
+    use crate::test_harness::TestHarness;
     use solana_transaction_error::TransactionError::InstructionError;
+    use sundog_types::payments;
 
     #[test]
     fn the_loader_deploys_the_valid_program_and_survives_malformed_ones() {

@@ -13,9 +13,9 @@ mod tampering;
 mod targets;
 pub(crate) mod view;
 
-pub use tampering::BlockTampering;
+pub(crate) use tampering::BlockTampering;
 
-use crate::{Done, Effect, Input, Job, Replay, ShredJob, Socket, Start};
+use crate::{Done, Effect, Input, Job, Replay, ShredJob, Start};
 use bytes::Bytes;
 use diversions::Diversions;
 use flood::Flooder;
@@ -29,6 +29,7 @@ use sundog_types::{
     alpenglow::Marker,
     bounded::{BoundedMap, Evict},
     machine::earliest,
+    peer::Socket,
     shred::View as ShredView,
 };
 use targets::Targets;
@@ -219,6 +220,7 @@ impl Saboteur {
                 to: peer.identity,
                 addresses,
                 shred: shred.payload().clone(),
+                priority: sundog_turbine::backlog::Priority::Normal,
             }));
         }
     }

@@ -40,11 +40,11 @@ impl Slowdown {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_faults::ExtraFault;
+    use sundog_faults::Fault;
 
     #[test]
     fn a_job_counts_as_slowed_if_it_began_before_the_fault_ended() {
-        let slow = NodeFaults { faults: vec![ExtraFault::SlowCpu { factor: 30 }.into()], ..NodeFaults::default() };
+        let slow = NodeFaults { faults: vec![Fault::SlowCpu { factor: 30 }], ..NodeFaults::default() };
         let (mut slowdown, seconds) = (Slowdown::default(), Duration::from_secs);
         slowdown.set(&NodeFaults::default(), seconds(2));
         assert!(!slowdown.has_slowed(seconds(3), seconds(3)));

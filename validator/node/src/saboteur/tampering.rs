@@ -1,6 +1,6 @@
 //! A Byzantine leader's tampering with one block: it makes the block invalid, or equivocates.
 
-use crate::{Done, ShredJob, Slots, payments::transfer};
+use crate::{Done, ShredJob, Slots};
 use bytes::BytesMut;
 use solana_keypair::Keypair;
 use std::sync::Arc;
@@ -10,15 +10,13 @@ use sundog_types::{
     Hash, Pubkey, Slot,
     alpenglow::Marker,
     entry::{self, Entry},
+    payments::transfer,
     shred::{SHREDS_PER_KIND, seal},
     sign::Sign,
 };
 
-// Released signatures fix the name of the definition.
-pub use self::Lie as BlockTampering;
-
 /// The tampering with one block, as far as the block is produced.
-pub struct Lie {
+pub(crate) struct BlockTampering {
     pub slot: Slot,
     flaw: Option<Flaw>,
     /// Whether no batch has been changed yet.
@@ -55,12 +53,12 @@ impl BlockTampering {
     }
 
     /// Adds a version. The second pays 1 SOL, the third 2, and so on.
-    pub fn add_version(&mut self, batch: &ShredJob, payer: Keypair, payee: Pubkey) {
+    pub(crate) fn add_version(&mut self, batch: &ShredJob, payer: Keypair, payee: Pubkey) {
         self.others.push(Version { shredder: batch.shredder.as_ref().clone(), hash: self.hash, payer, payee });
     }
 
     /// Changes the block's next batch before it is shredded. Returns the same batch of each further version.
-    pub fn tell(&mut self, batch: &mut ShredJob) -> Vec<Vec<FecSet>> {
+    pub(crate) fn tell(&mut self, batch: &mut ShredJob) -> Vec<Vec<FecSet>> {
         let (begins, entries) = (std::mem::take(&mut self.begins), &mut batch.entries);
         match self.flaw.filter(|_| begins) {
             Some(Flaw::Hash) => entries.iter_mut().take(1).for_each(|entry| entry.hash = Hash::new_from_array([7; 32])),
@@ -90,7 +88,7 @@ impl BlockTampering {
 
     /// The same for a marker. A footer holds the bank hash, so another transaction would make a version invalid.
     /// Another user agent gives it a different block id and keeps it valid.
-    pub fn tell_marker(&mut self, batch: &ShredJob, marker: &Marker) -> Vec<Vec<FecSet>> {
+    pub(crate) fn tell_marker(&mut self, batch: &ShredJob, marker: &Marker) -> Vec<Vec<FecSet>> {
         self.has_markers = true;
         let made = (1..).zip(&mut self.others).map(|(number, other)| {
             let mut marker = marker.clone();
@@ -103,7 +101,7 @@ impl BlockTampering {
     }
 
     /// Spoils the block's last FEC set, if that is the flaw.
-    pub fn spoil(&self, done: &mut Done) {
+    pub(crate) fn spoil(&self, done: &mut Done) {
         if let Done::Shredded { shredder, sets, last_in_slot: true } = done
             && let Some(last) = sets.last_mut()
             && (self.slot, self.flaw) == (shredder.slot(), Some(Flaw::Erasure))

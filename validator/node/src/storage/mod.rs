@@ -43,6 +43,7 @@ pub(crate) enum Awaited {
 pub(crate) struct Storage {
     pub(crate) ledger: Ledger,
     pub(crate) retention: Kept,
+    has_logged_purge: bool,
     pub(crate) ids: Ids,
     pub(crate) shred_buffer: ShredBuffer,
     /// The durable writes in flight: those of the votes, of one root, and of a few leader slots.
@@ -56,7 +57,7 @@ pub(crate) struct Storage {
 impl Storage {
     pub(crate) fn new(retention: Kept, ledger: Ledger) -> Self {
         let (ids, shred_buffer, awaited, unsaved_votes, unwritten_blocks) = Default::default();
-        Self { ledger, retention, ids, shred_buffer, awaited, unsaved_votes, unwritten_blocks }
+        Self { ledger, retention, has_logged_purge: false, ids, shred_buffer, awaited, unsaved_votes, unwritten_blocks }
     }
 
     pub(crate) fn write_durably(&mut self, batch: Batch, purpose: Awaited, out: &mut Effects<Effect>) {
@@ -98,8 +99,21 @@ impl Storage {
         let below = unwritten.first().map_or(self.retention.from(), |first| self.retention.from().min(*first));
         match counted.and_then(|()| self.ledger.purge(below, PURGE_MAX)) {
             Ok(batch) if batch.is_empty() => {}
-            Ok(batch) => out.push(Effect::Write { batch, durable: None }),
+            Ok(batch) => {
+                self.log_purge(below);
+                out.push(Effect::Write { batch, durable: None });
+            }
             Err(error) => tracing::error!(%error, "cannot purge old blocks"),
+        }
+    }
+
+    /// Says once why blocks are purged. The limits can take turns, so only the first one is named.
+    fn log_purge(&mut self, below: Slot) {
+        if !self.has_logged_purge
+            && let Some(limit) = self.retention.reached()
+        {
+            tracing::info!(%below, "purging the oldest blocks from now on, because {limit}");
+            self.has_logged_purge = true;
         }
     }
 

@@ -1,6 +1,6 @@
-//! Which blocks the ledger keeps: those of the newest slots and no more than fit the limits for shreds and bytes.
+//! Which blocks the ledger keeps: the newest ones that fit its limits for slots, shreds and bytes.
 
-use std::collections::VecDeque;
+use std::{collections::VecDeque, fmt};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_types::Slot;
 
@@ -9,9 +9,9 @@ use sundog_types::Slot;
 pub const LEDGER_SLOTS_MIN: u64 = 512;
 
 /// What the operator wants kept.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retention {
-    /// The most slots below the root.
+    /// The most slots below the root. `u64::MAX` keeps blocks of any age.
     pub slots: u64,
     /// The most data shreds in rooted blocks, unless the last [`LEDGER_SLOTS_MIN`] slots have more, or those since the
     /// oldest root that is served.
@@ -22,7 +22,25 @@ pub struct Retention {
 
 impl Default for Retention {
     fn default() -> Self {
-        Self { slots: 20_000, shreds: None, bytes: None }
+        Self { slots: u64::MAX, shreds: None, bytes: None }
+    }
+}
+
+/// The limit that made a node give up a block, with its value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Limit {
+    Slots(u64),
+    Shreds(u64),
+    Bytes(u64),
+}
+
+impl fmt::Display for Limit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Slots(slots) => write!(f, "they are more than {slots} slots old (--ledger-slots)"),
+            Self::Shreds(shreds) => write!(f, "the ledger has reached {shreds} data shreds (--limit-ledger-size)"),
+            Self::Bytes(bytes) => write!(f, "the ledger has reached {} MiB (--ledger-mib)", bytes >> 20),
+        }
     }
 }
 
@@ -47,12 +65,22 @@ pub(crate) struct Kept {
     bytes: u64,
     /// The oldest root that this node serves.
     served: Option<Slot>,
+    /// The limit that last moved `from`.
+    reached: Option<Limit>,
 }
 
 impl Kept {
     /// What a ledger with this root keeps. It reads no more blocks than that.
     pub(crate) fn new(bounds: Retention, ledger: &Ledger, root: Slot) -> Result<Self, LedgerError> {
-        let mut kept = Self { bounds, from: Slot::ZERO, blocks: VecDeque::new(), shreds: 0, bytes: 0, served: None };
+        let mut kept = Self {
+            bounds,
+            from: Slot::ZERO,
+            blocks: VecDeque::new(),
+            shreds: 0,
+            bytes: 0,
+            served: None,
+            reached: None,
+        };
 
         // A node that has just synced its state has no blocks, and its root can be millions of slots above 0.
         let oldest = match ledger.lowest_slot()? {
@@ -62,7 +90,7 @@ impl Kept {
         let lowest = root.saturating_sub(bounds.slots).max(oldest);
 
         let mut next = bounds.shreds.or(bounds.bytes).and(Some(root));
-        while let Some(slot) = next.filter(|_| !kept.is_too_much(root)) {
+        while let Some(slot) = next.filter(|_| kept.exceeded(root).is_none()) {
             let counted = kept.count(slot, ledger)?;
             kept.blocks.push_front(counted);
             next = slot.previous().filter(|slot| *slot >= lowest);
@@ -74,6 +102,11 @@ impl Kept {
     /// The lowest slot whose block stays.
     pub(crate) const fn from(&self) -> Slot {
         self.from
+    }
+
+    /// The limit that last made it give up a block.
+    pub(crate) const fn reached(&self) -> Option<Limit> {
+        self.reached
     }
 
     /// Keeps the blocks after this root whatever their size.
@@ -102,22 +135,33 @@ impl Kept {
         Ok(())
     }
 
-    /// Whether the oldest block must go for a limit.
-    fn is_too_much(&self, root: Slot) -> bool {
+    /// The limit on size for which the oldest block must go.
+    fn exceeded(&self, root: Slot) -> Option<Limit> {
         let recent = root.saturating_sub(LEDGER_SLOTS_MIN);
         let needed = self.served.map_or(recent, |served| served.min(recent));
-        let old = self.blocks.front().is_some_and(|block| block.slot < needed);
-        let exceeds = |sum: u64, limit: Option<u64>| limit.is_some_and(|most| sum > most);
-        old && (exceeds(self.shreds, self.bounds.shreds) || exceeds(self.bytes, self.bounds.bytes))
+        if self.blocks.front().is_none_or(|block| block.slot >= needed) {
+            return None;
+        }
+
+        let shreds = self.bounds.shreds.filter(|most| self.shreds > *most).map(Limit::Shreds);
+        shreds.or(self.bounds.bytes.filter(|most| self.bytes > *most).map(Limit::Bytes))
     }
 
     fn cut(&mut self, root: Slot) {
-        self.from = self.from.max(root.saturating_sub(self.bounds.slots));
-        while self.is_too_much(root) || self.blocks.front().is_some_and(|block| block.slot < self.from) {
-            let Some(Counted { slot, shreds, bytes }) = self.blocks.pop_front() else { return };
+        if root.saturating_sub(self.bounds.slots) > self.from {
+            self.from = root.saturating_sub(self.bounds.slots);
+            self.reached = Some(Limit::Slots(self.bounds.slots));
+        }
+
+        while let Some(&Counted { slot, shreds, bytes }) = self.blocks.front() {
+            if slot >= self.from {
+                let Some(limit) = self.exceeded(root) else { return };
+                self.from = slot.next();
+                self.reached = Some(limit);
+            }
+            self.blocks.pop_front();
             self.shreds -= shreds;
             self.bytes -= bytes;
-            self.from = self.from.max(slot.next());
         }
     }
 }
@@ -211,5 +255,17 @@ mod tests {
         assert_eq!(kept.from().get(), 74);
         kept.root(&[Slot::new(700)], &ledger).expect("memory");
         assert_eq!(kept.from().get(), 75);
+    }
+
+    #[test]
+    fn only_a_limit_that_was_set_gives_up_blocks_and_it_is_named() {
+        let empty = Ledger::new(std::sync::Arc::new(sundog_ledger::MemoryStore::new()));
+        let root = Slot::new(100_000_000);
+        let kept = |bounds| Kept::new(bounds, &empty, root).expect("memory");
+
+        let roomy = kept(Retention { bytes: Some(1 << 30), ..Retention::default() });
+        assert_eq!((roomy.from(), roomy.reached()), (Slot::ZERO, None));
+        let aging = kept(Retention { slots: 600, ..Retention::default() });
+        assert_eq!((aging.from(), aging.reached()), (root.saturating_sub(600), Some(Limit::Slots(600))));
     }
 }

@@ -26,17 +26,10 @@ struct Part {
 }
 
 /// The sets that are not whole yet.
+#[derive(Default)]
 pub(crate) struct ShredBuffer {
     parts: BTreeMap<Set, Part>,
     held: usize,
-    /// Only old recordings change this.
-    pub(crate) wait: Duration,
-}
-
-impl Default for ShredBuffer {
-    fn default() -> Self {
-        Self { parts: BTreeMap::new(), held: 0, wait: WAIT }
-    }
 }
 
 impl ShredBuffer {
@@ -59,8 +52,7 @@ impl ShredBuffer {
 
     /// Takes the shreds that have waited long enough.
     pub(super) fn take_due(&mut self, now: Now) -> Vec<Shred<Signed>> {
-        let wait = self.wait;
-        self.take_if(|_, part| now.reached(part.since.after(wait)))
+        self.take_if(|_, part| now.reached(part.since.after(WAIT)))
     }
 
     /// Takes all shreds of a slot.
@@ -74,7 +66,7 @@ impl ShredBuffer {
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Now> {
-        self.parts.values().map(|part| Some(part.since.after(self.wait))).fold(None, earliest)
+        self.parts.values().map(|part| Some(part.since.after(WAIT))).fold(None, earliest)
     }
 
     fn take_if(&mut self, which: impl Fn(&Set, &Part) -> bool) -> Vec<Shred<Signed>> {

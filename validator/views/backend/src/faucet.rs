@@ -10,13 +10,14 @@ use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Mutex;
-use sundog_platform::lock;
 use sundog_rpc::chain::{AirdropRefusal, Submission};
-use sundog_runtime::{Bank, LAMPORTS_PER_SIGNATURE};
+use sundog_runtime::Bank;
 use sundog_types::{
-    Hash, Pubkey, Signature,
+    Hash, LAMPORTS_PER_SOL, Pubkey, Signature,
     bounded::{BoundedMap, Evict},
     compact::CompactSort,
+    cost::LAMPORTS_PER_SIGNATURE,
+    lock,
     payments::{numbered_transfer, transfer},
 };
 
@@ -48,7 +49,7 @@ impl Faucet {
     /// Refuses an amount that is too large, or that the faucet cannot pay.
     pub(crate) fn check(&self, bank: &Bank, lamports: u64) -> Result<(), AirdropRefusal> {
         if lamports > AIRDROP_LAMPORTS_MAX {
-            let sol = AIRDROP_LAMPORTS_MAX / 1_000_000_000;
+            let sol = AIRDROP_LAMPORTS_MAX / LAMPORTS_PER_SOL;
             return Err(AirdropRefusal::Refused(format!("The faucet pays at most {sol} SOL at a time; ask for less")));
         }
         check_funds(bank, &self.keypair.pubkey(), lamports)
@@ -64,7 +65,7 @@ impl Faucet {
         let view = node.view();
         let bank = &view.confirmed;
 
-        let node_index = view.peers.iter().filter(|peer| peer.identity < view.identity()).count();
+        let node_index = view.peers.iter().filter(|peer| peer.identity < view.identity).count();
         let candidates = match blockhash {
             Some(requested) if bank.is_blockhash_valid(&requested) => vec![requested],
             _ => blockhashes(bank, node_index, view.peers.len()),
@@ -180,7 +181,9 @@ pub(crate) mod tests {
             stake,
             delegated: SOL,
         };
-        let genesis = LocalnetGenesis::new(0, faucet().pubkey(), vec![validator]).build().expect("a genesis");
+        let genesis = LocalnetGenesis::new(0, faucet().pubkey(), vec![validator])
+            .build(&sundog_runtime::genesis::GenesisRules::new(sundog_runtime::Rules::V3_1))
+            .expect("a genesis");
         let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
         let child = |parent: Arc<Bank>| Bank::child(&parent, parent.slot().next(), identity);
         (1..=6).fold(child(Bank::genesis_block(&genesis, accounts).expect("a bank")), |mut bank, height| {

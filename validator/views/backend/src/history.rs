@@ -10,8 +10,10 @@ use sundog_ledger::{AddressRecord, Block, Ledger, Located, Overlay, Page};
 use sundog_node::View;
 use sundog_rpc::chain::{AddressWindow, SignatureStatus};
 use sundog_rpc::{Commitment, History, rewards};
-pub use sundog_storage::rooted::readable;
-use sundog_storage::{queued::Queued, rooted::Rooted};
+use sundog_storage::{
+    queued::Queued,
+    rooted::{Rooted, readable},
+};
 use sundog_types::{Pubkey, Signature, Slot};
 
 /// The ledger, and the fork it is seen from.
@@ -155,7 +157,7 @@ mod tests {
     const NODE: usize = 2;
 
     fn view(world: &World) -> &Arc<View> {
-        world.hosts[NODE].view.as_ref().expect("a view")
+        world.hosts[NODE].observed.view.as_ref().expect("a view")
     }
 
     fn history(world: &World, view: &Arc<View>) -> LedgerHistory {
@@ -214,7 +216,7 @@ mod tests {
     #[test]
     fn a_restarted_node_is_healthy_only_once_it_has_confirmed_its_blocks_again() {
         for setup in [Setup::default(), Setup::alpenglow(Scheme::StandIn)] {
-            let mut world = World::with_setup(WorldConfig::default(), setup);
+            let mut world = World::new(WorldConfig { setup, ..WorldConfig::default() });
             confirm(&mut world, 24);
             let confirmed = view(&world).confirmed.slot();
             world.kill(NODE);

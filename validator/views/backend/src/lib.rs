@@ -23,14 +23,12 @@ mod bank_facts;
 pub mod chain;
 mod cheats;
 mod clients;
-mod compat;
 mod faucet;
-pub mod history;
+mod history;
 mod node;
 mod remote_faucet;
 pub mod view;
 
 pub use bank_facts::BankFacts;
 pub use chain::NodeChain;
-pub use compat::{follow, serve};
 pub use node::NodeHandle;

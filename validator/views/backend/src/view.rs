@@ -28,7 +28,7 @@ pub(crate) fn winning_level(view: &View) -> Commitment {
 pub(crate) fn fork_at(view: &View, level: Commitment) -> &[Slot] {
     match level {
         Commitment::Processed => &view.fork,
-        Commitment::Confirmed => view.confirmed_fork(),
+        Commitment::Confirmed => &view.confirmed_fork,
         Commitment::Finalized => &[],
     }
 }

@@ -4,7 +4,8 @@ use crate::explain::{explain, explain_with};
 use solana_transaction_error::TransactionError;
 use sundog_ledger::Ledger;
 use sundog_node::{View, fee_payer_problem};
-use sundog_telemetry::{Failure, FailureKind, Failures};
+use sundog_queries::failures::FailureKind;
+use sundog_telemetry::{Failure, Failures};
 use sundog_types::executed::ExecutedTransaction;
 
 /// The failure of a transaction that preflight refused. Details that depend on the chain's state are worked out now,
@@ -35,7 +36,7 @@ pub fn rejection(at: u64, simulated: ExecutedTransaction, view: &View) -> Failur
 
 /// The failures to list, with their errors named. A transaction that was dropped or rejected but landed later is left out.
 #[must_use]
-pub fn lasting_failures(failures: &Failures, ledger: &Ledger) -> Vec<Failure> {
+pub(crate) fn lasting_failures(failures: &Failures, ledger: &Ledger) -> Vec<Failure> {
     let mut lasting = Vec::new();
     for failure in failures.iter() {
         let positions = ledger.positions(&failure.signature).unwrap_or_default();

@@ -24,8 +24,7 @@
 //! # What this crate does not know
 //! Sockets, other nodes' state, or how an answer is displayed.
 
-mod compat;
-pub mod explain;
+mod explain;
 pub mod failures;
 mod forks;
 pub mod mechanisms;
@@ -34,7 +33,7 @@ mod pages;
 mod questions;
 #[cfg(test)]
 mod tests;
-pub mod trace;
+mod trace;
 
 pub use pages::Explorer;
 pub use questions::Records;

@@ -1,10 +1,10 @@
 //! Converts ledger slots to the slot numbers that apps see, which are ahead after time travel.
 
-pub use crate::compat::renumber_messages;
 use sundog_backend::view::timeline;
 use sundog_net::page::numbering_of;
 use sundog_node::View;
-use sundog_telemetry::{Failure, Numbering};
+use sundog_queries::Numbering;
+use sundog_telemetry::Failure;
 
 /// The node's conversion from slots to numbers, in a form that can be sent to the dashboard.
 #[must_use]
@@ -14,7 +14,7 @@ pub fn numbering(view: &View) -> Numbering {
 
 /// Renumbers the failures in blocks, and leaves out those that a network reset has undone.
 #[must_use]
-pub fn renumber_failures(mut failures: Vec<Failure>, view: &View) -> Vec<Failure> {
+pub(crate) fn renumber_failures(mut failures: Vec<Failure>, view: &View) -> Vec<Failure> {
     let numbering = numbering(view);
     failures.retain_mut(|failure| {
         let Some(slot) = failure.slot else { return true };

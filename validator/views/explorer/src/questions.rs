@@ -6,10 +6,7 @@ use std::fmt::Display;
 use sundog_gulfstream::Mark;
 use sundog_ledger::Ledger;
 use sundog_node::View;
-use sundog_queries::{
-    Facts as _, Question, Unanswered,
-    failures::{FailureReply, FailureReport},
-};
+use sundog_queries::{Facts as _, Question, Unanswered, failures::FailureReport};
 use sundog_telemetry::{Failure, Failures};
 use sundog_types::{RpcSlot, Signature};
 
@@ -45,15 +42,12 @@ impl Records<'_> {
         })
     }
 
-    fn failure_reports(&self) -> Vec<FailureReply> {
+    fn failure_reports(&self) -> Vec<FailureReport> {
         let failures = numbers::renumber_failures(lasting_failures(self.failures, self.ledger), self.view);
         let mut reports = Vec::new();
-        for failure in failures {
-            let is_expiry = self.failures.is_expiry(&failure);
-            let Failure { at, signature, kind, slot, why, .. } = failure;
-            let report =
-                FailureReport { at, kind, signature: signature.to_string(), slot: slot.map(RpcSlot::new), why };
-            reports.push(FailureReply::new(report, is_expiry));
+        for Failure { at, signature, kind, slot, why, is_expiry, .. } in failures {
+            let (signature, slot) = (signature.to_string(), slot.map(RpcSlot::new));
+            reports.push(FailureReport { at, kind, signature, slot, why, is_expiry });
         }
         reports
     }

@@ -8,7 +8,6 @@ const ENTRIES_MAX: usize = 2_048;
 
 /// A tick, or a batch of transactions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PohEntry {
     /// Its index in the block, from 0.
     pub index: u64,
@@ -34,7 +33,6 @@ impl PohEntry {
 
 /// One block's part of the chain. It includes the ticks of any skipped slots before it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PohSlot {
     /// The parent's blockhash.
     pub start_hash: String,
@@ -45,7 +43,6 @@ pub struct PohSlot {
 
 /// The entry that holds a transaction, with what it takes to recompute its hash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct PohPosition {
     pub entry: PohEntry,
     pub previous_hash: String,

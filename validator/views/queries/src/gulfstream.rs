@@ -8,7 +8,7 @@ use sundog_types::{RpcSlot, Slot};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct GulfStreamReport {
     pub slot: RpcSlot,
-    pub ledger_slot: Option<Slot>,
+    pub ledger_slot: Slot,
     #[serde(default)]
     pub confirmed_height: u64,
     #[serde(default)]

@@ -1,6 +1,6 @@
 //! Each query that the tools send to a node, with the type of its reply.
 //!
-//! This crate is internal, apart from what `sundog-telemetry` and `sundog-net` re-export.
+//! This crate is internal.
 //!
 //! # Design
 //!
@@ -14,13 +14,12 @@
 //!
 //! # Invariants
 //! - A node that does not respond, or whose reply does not parse, is a [`Silence`]. If all are silent, the query fails.
-//! - A field that an earlier release did not send is optional or has a default.
+//! - A field that the oldest supported node does not send is optional or has a default.
 //! - Times are in milliseconds since the Unix epoch, unless a field says otherwise.
 //!
 //! # What this crate does not know
 //! Sockets, ledgers, and how a reply is displayed.
 
-mod compat;
 pub mod decodable;
 pub mod entries;
 pub mod executions;
@@ -47,6 +46,3 @@ pub use numbering::Numbering;
 pub use query::{Facts, Query};
 pub use question::Question;
 pub use replies::{Answer, Gathered, NodeId, Reply, Silence, Source, Unanswered};
-
-#[doc(hidden)]
-pub use compat::Who;

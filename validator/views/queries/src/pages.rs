@@ -184,6 +184,8 @@ pub struct TokenAccount {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Abilities {
     pub faults: bool,
+    /// Whether a console serves the page, whose commands cannot start or stop a node.
+    pub engine_owns_processes: bool,
     /// The command line for this localnet, with `VERB` as a placeholder.
     pub command: String,
 }

@@ -39,7 +39,6 @@ pub struct PohBlock {
 
 /// Why a block can never be confirmed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Invalid {
     pub why: String,
     /// The index of the entry at fault, if the flaw lies in one entry.

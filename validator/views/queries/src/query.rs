@@ -3,12 +3,7 @@
 use crate::executions::{Executions, RecordingReport, WriterReport};
 use crate::pages::{Abilities, AccountPage, FeedPage, HistoryPage, HoldingsPage, SlotPage};
 use crate::{Answer, NodeId, Question, Reply, Silence, Source, Unanswered};
-use crate::{
-    failures::{FailureReply, FailureReport},
-    features::FeatureReport,
-    gossip::GossipReport,
-    gulfstream::GulfStreamReport,
-};
+use crate::{failures::FailureReport, features::FeatureReport, gossip::GossipReport, gulfstream::GulfStreamReport};
 use crate::{poh::PohReport, shreds::ShredsReport, transaction::TransactionReport};
 use serde_json::Value;
 use std::marker::PhantomData;
@@ -21,11 +16,6 @@ pub fn transaction(signature: Signature) -> Query<TransactionReport> {
 
 /// The transactions that went wrong lately, oldest first.
 pub fn failures() -> Query<Vec<FailureReport>> {
-    Query::of_all(Question::Failures)
-}
-
-/// Like [`failures`], and says which of them are expiries.
-pub fn failure_replies() -> Query<Vec<FailureReply>> {
     Query::of_all(Question::Failures)
 }
 
@@ -148,7 +138,7 @@ macro_rules! facts {
 }
 
 facts!(TransactionReport, Vec<FailureReport>, ShredsReport, PohReport, GulfStreamReport, GossipReport);
-facts!(Vec<FailureReply>, Executions, RecordingReport, WriterReport, FeatureReport);
+facts!(Executions, RecordingReport, WriterReport, FeatureReport);
 facts!(FeedPage, SlotPage, AccountPage, HistoryPage, HoldingsPage, Abilities);
 
 /// Adds to answers on their way to a client. One that does not parse is passed on, for the client to report.

@@ -6,7 +6,6 @@ use std::fmt;
 
 /// A node's queue of transactions for its own blocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct LeaderQueue {
     pub waiting: usize,
     pub reason: QueueReason,
@@ -17,7 +16,6 @@ pub struct LeaderQueue {
 /// What holds up a leader's queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum QueueReason {
     #[default]
     NotLeading,

@@ -5,12 +5,9 @@ use serde_json::Value;
 use std::{fmt, ops::Deref};
 use sundog_types::Pubkey;
 
-// Released signatures fix the name of the definition.
-pub use self::Who as NodeId;
-
 /// A node, as a number that JavaScript holds exactly.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Who(pub u64);
+pub struct NodeId(pub u64);
 
 impl NodeId {
     /// Stands for the cluster as a whole.

@@ -42,13 +42,10 @@ pub struct Arrival {
     pub from: Option<String>,
 }
 
-// Released signatures fix the name of the definition.
-pub use self::How as ArrivalPath;
-
 /// How a node got a shred.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum How {
+pub enum ArrivalPath {
     /// It made the shred as the leader.
     Own,
     /// It filled in an empty shred, which need not have been lost.

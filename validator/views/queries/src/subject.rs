@@ -3,9 +3,8 @@
 use std::{collections::BTreeMap, str::FromStr};
 use sundog_types::{Pubkey, Signature, Slot};
 
-/// What a lookup is about. Its slots are RPC's numbers, in the type that they were released with.
+/// What a lookup is about. Its slots are RPC's numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Subject {
     /// The newest transactions other than votes.
     Feed(FeedFilter),
@@ -41,7 +40,6 @@ pub enum Subject {
 
 /// Which transactions a feed lists.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct FeedFilter {
     pub outcome: Option<FeedOutcome>,
     /// A program that it calls, directly or through another.
@@ -52,7 +50,6 @@ pub struct FeedFilter {
 
 /// What became of a transaction in a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum FeedOutcome {
     Succeeded,
     Failed,

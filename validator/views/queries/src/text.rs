@@ -18,3 +18,15 @@ pub fn counted(number: impl Display, noun: &str) -> String {
 pub fn grouped(number: u64) -> String {
     if number < 1_000 { number.to_string() } else { format!("{},{:03}", grouped(number / 1_000), number % 1_000) }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_one_is_singular() {
+        let phrases = [(1, "seed"), (0, "seed"), (11, "path"), (1, "crash"), (2, "switch")];
+        let phrases = phrases.map(|(number, noun)| counted(number, noun));
+        assert_eq!(phrases, ["1 seed", "0 seeds", "11 paths", "1 crash", "2 switches"]);
+    }
+}

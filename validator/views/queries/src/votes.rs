@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// How a vote reached a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Route {
     /// The node cast it.
     Own,
@@ -20,7 +19,6 @@ pub enum Route {
 /// A Tower BFT vote, or one of Alpenglow's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum VoteKind {
     Tower,
     Notarize,
@@ -32,7 +30,6 @@ pub enum VoteKind {
 /// What a block has reached on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Milestone {
     Confirmed,
     Rooted,

@@ -7,7 +7,6 @@ use std::fmt;
 /// The kind of an event or a hold. Scenario files use these names, so they never change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
 pub enum Code {
     /// The node voted on a different fork from its last vote.
     ForkSwitch,
@@ -47,12 +46,34 @@ impl fmt::Display for Code {
     }
 }
 
-/// The typed successor of the string in [`crate::NoteKind::Event`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
+/// Something that happened, in words. In JSON it is its text, and its code is a field of its [`crate::Note`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(transparent)]
 pub struct Event {
-    /// `None` if the event comes from a tool or an older node.
+    /// `None` if the event comes from a tool.
+    #[serde(skip)]
     pub code: Option<Code>,
     /// Follows the node's name.
     pub text: String,
+}
+
+impl Event {
+    /// An event without a code.
+    #[must_use]
+    pub fn plain(text: impl Into<String>) -> Self {
+        Self { code: None, text: text.into() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn codes_keep_their_names() {
+        for (code, name) in [(Code::ForkSwitch, "fork_switch"), (Code::Hold(Cause::LostTower), "lost_tower")] {
+            assert_eq!((code.to_string().as_str(), Code::from_name(name)), (name, Some(code)));
+        }
+        assert_eq!(["hold", "fork switch", ""].map(Code::from_name), [None; 3]);
+    }
 }

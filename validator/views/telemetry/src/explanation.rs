@@ -3,7 +3,7 @@
 use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::BTreeMap;
-pub use sundog_queries::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
+use sundog_queries::explanation::Explanation;
 
 /// Anchor IDLs by program address.
 #[derive(Debug, Default)]
@@ -50,7 +50,6 @@ impl Idls {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Answer;
     use serde_json::json;
 
     #[test]
@@ -66,10 +65,9 @@ mod tests {
             let call = json!({"path": "1", "depth": 0, "program": program, "failed": true, "head": [1, 3, 9]});
             let error = json!({"text": "0x1770", "code": 6000});
             let explanation = json!({"error": error, "instructions": [call], "logs": [], "fee": 0, "balances": []});
-            let facts = json!({"blocks": [], "rejection": {"explanation": explanation}});
-            let mut answer = Answer { node: crate::NodeId::ALL, facts };
-            idls.annotate_answer(&mut answer);
-            let named = &answer.facts["rejection"]["explanation"];
+            let mut explanation = serde_json::from_value(explanation).unwrap();
+            idls.annotate(&mut explanation);
+            let named = json!(explanation);
             json!([named["instructions"][0]["program_name"], named["instructions"][0]["name"], named["error"]["name"]])
         };
         assert_eq!(annotated("Vault"), json!(["vault", "close", "Locked"]));

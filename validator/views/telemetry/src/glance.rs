@@ -1,10 +1,8 @@
 //! The cluster as it is now, from its notes.
 
-use crate::{
-    About, Batch, Network, NodeId, Note, NoteKind, Numbering, Pace, State, Usage, Vote, diagnosis::Progress,
-    event::Event, overload,
-};
+use crate::{About, Batch, Network, Note, NoteKind, Pace, State, Usage, Vote, diagnosis::Progress, overload};
 use std::collections::{BTreeMap, VecDeque};
+use sundog_queries::{NodeId, Numbering};
 use sundog_types::{
     ConsensusKind,
     compact::{CompactCollect, CompactSort},
@@ -70,7 +68,7 @@ impl Glance {
         match &what {
             NoteKind::Round(_) => self.protocol = Some(ConsensusKind::Alpenglow),
             NoteKind::Vote(vote) if !vote.tower.is_empty() => self.protocol = Some(ConsensusKind::Tower),
-            NoteKind::Event(words) if node == NodeId::ALL => overload::follow(&mut self.overload, words),
+            NoteKind::Event(event) if node == NodeId::ALL => overload::follow(&mut self.overload, event),
             _ => {}
         }
         match (what, self.rows.get_mut(&of)) {
@@ -83,10 +81,10 @@ impl Glance {
                 self.progress.values_mut().for_each(|progress| progress.idle_slots = 0);
                 self.track_health();
             }
-            (NoteKind::Event(words), Some(_)) => {
-                self.events.push_back((at, format!("{} {}", self.name(node), Event::from(words.as_str()).text)));
+            (NoteKind::Event(event), Some(_)) => {
+                self.events.push_back((at, format!("{} {}", self.name(node), event.text)));
             }
-            (NoteKind::Event(words), None) => self.events.push_back((at, Event::from(words.as_str()).text)),
+            (NoteKind::Event(event), None) => self.events.push_back((at, event.text)),
             (NoteKind::Broken(words), _) => self.events.push_back((at, words)),
             (NoteKind::State(state), Some(row)) => {
                 let is_new_slot = self.progress.values().all(|progress| progress.clock != state.clock);
@@ -138,12 +136,13 @@ impl Glance {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event::Event;
 
     #[test]
     fn only_the_newest_events_and_leaders_and_no_strangers_are_kept_until_another_run_begins() {
         let notes = |at| {
             let kinds = [
-                NoteKind::Event(String::new()),
+                NoteKind::Event(Event::plain("")),
                 NoteKind::Leaders { from: at, leaders: vec![NodeId(1)] },
                 NoteKind::Pace(Pace::default()),
             ];

@@ -1,8 +1,9 @@
 //! The newest notes, which readers fetch at their own pace.
 
-use crate::{BlockKey, Member, Network, NodeId, Note, NoteKind};
+use crate::{BlockKey, Member, Network, Note, NoteKind, event::Event};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
+use sundog_queries::NodeId;
 use sundog_types::bounded::{BoundedMap, Evict};
 
 /// The most notes in an answer, about half a megabyte.
@@ -19,17 +20,9 @@ pub struct About {
     pub members: Vec<Member>,
     /// Whether whoever serves the notes also takes orders.
     pub acts: bool,
-}
-
-impl About {
-    /// How a console's title begins. This struct is released, so it cannot gain a field for that.
-    pub const CONSOLE_TITLE: &str = "cluster";
-
     /// Whether the notes are a console's, whose commands cannot start or stop a node.
-    #[must_use]
-    pub fn engine_owns_processes(&self) -> bool {
-        self.acts && self.title.starts_with(Self::CONSOLE_TITLE)
-    }
+    #[serde(default)]
+    pub engine_owns_processes: bool,
 }
 
 /// Some notes.
@@ -93,7 +86,7 @@ impl Journal {
 
     /// Adds an event that is about no single node.
     pub fn event(&mut self, at: u64, words: String) {
-        self.push(Note { at, node: NodeId::ALL, what: NoteKind::Event(words) });
+        self.push(Note { at, node: NodeId::ALL, what: NoteKind::Event(Event::plain(words)) });
     }
 
     /// Notes the faults, if they have changed.

@@ -8,7 +8,7 @@
 //!   a simulated world ---'                      `--> Glance --> the terminal, and the Diagnosis
 //! ```
 //!
-//! What is too much to note, the way of each shred and transaction, is asked for when somebody looks: [`Question`].
+//! What is too much to note, the way of each shred and transaction, is asked for when somebody looks: [`sundog_queries::Question`].
 //!
 //! # Invariants
 //! - Notes say what nodes did. No reader works out a rule of the protocol again.
@@ -16,7 +16,6 @@
 //! # What this crate does not know
 //! Nodes, sockets and clocks.
 
-mod compat;
 mod diagnosis;
 pub mod event;
 pub mod explanation;
@@ -24,26 +23,21 @@ mod failures;
 mod glance;
 mod hold;
 mod journal;
-pub mod junit;
 mod meter;
 mod network;
 mod note;
 mod overload;
 mod recording;
-pub mod text;
 pub mod trace;
+mod worded;
 
 pub use diagnosis::{Condition, Diagnosis, Finding};
-pub use failures::{Failure, FailureRecord, Failures};
+pub use failures::{Failure, Failures};
 pub use glance::{Glance, Row};
 pub use hold::{Cause, Duty, Hold, SKIP_WINDOW_SLOTS};
 pub use journal::{About, Batch, Journal};
 pub use meter::{Meter, Totals};
-pub use network::{Link, Network};
+pub use network::{Link, Location, Network};
 pub use note::{BlockKey, LEADERS_AT_ONCE, Member, Note, NoteKind, Pace, State, Usage, Vote};
 pub use overload::OverloadWatch;
 pub use recording::Recording;
-pub use sundog_queries::{Answer, NodeId, Numbering, Question, failures::FailureKind};
-
-#[doc(hidden)]
-pub use compat::names::{What, Who};

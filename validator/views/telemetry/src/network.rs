@@ -16,6 +16,17 @@ pub struct Network {
     /// What single nodes do wrong, a sentence for each fault.
     #[serde(default)]
     pub faults: Vec<String>,
+    /// Where each node is. Empty if the cluster has no regions.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub locations: Vec<Location>,
+}
+
+/// A node's region.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Location {
+    pub region: String,
+    /// The round trip to each node, without any faults.
+    pub round_trips_ms: Vec<u32>,
 }
 
 /// One direction of a link with a fault.

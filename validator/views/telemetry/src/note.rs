@@ -1,7 +1,13 @@
 //! What is noted.
 
-use crate::{Network, NodeId};
-use serde::{Deserialize, Serialize};
+use crate::{
+    Duty, Hold, Network,
+    event::{Code, Event},
+    worded,
+};
+use serde::{Deserialize, Serialize, Serializer};
+use std::fmt;
+use sundog_queries::NodeId;
 use sundog_types::{Hash, Pubkey, Slot, consensus_report::Round, vote::VoteOnWire};
 
 /// Leaders are noted for so many slots at once, from a multiple of this.
@@ -45,7 +51,8 @@ impl From<(Slot, Hash)> for BlockKey {
 }
 
 /// Something that happened at a node.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
+#[serde(from = "SentNote<NoteKind>")]
 pub struct Note {
     /// Milliseconds since the Unix epoch.
     pub at: u64,
@@ -53,13 +60,44 @@ pub struct Note {
     pub what: NoteKind,
 }
 
-// Released signatures fix the name of the definition.
-pub use self::What as NoteKind;
+/// A note in JSON. An event's code is beside its text, because in a mixed localnet the supervisor may be of a build that
+/// reads an event only as a string.
+#[derive(Serialize, Deserialize)]
+struct SentNote<K> {
+    at: u64,
+    node: NodeId,
+    what: K,
+    /// A name, because a node of a later build may know codes that this one does not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    code: Option<String>,
+}
+
+impl Serialize for Note {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let code = match &self.what {
+            NoteKind::Event(event) => event.code.map(|code| code.to_string()),
+            _ => None,
+        };
+        SentNote { at: self.at, node: self.node, what: &self.what, code }.serialize(serializer)
+    }
+}
+
+impl From<SentNote<NoteKind>> for Note {
+    fn from(SentNote { at, node, mut what, code }: SentNote<NoteKind>) -> Self {
+        if let NoteKind::Event(event) = &mut what {
+            match code {
+                Some(name) => event.code = Code::from_name(&name),
+                None => *event = worded::event(&event.text),
+            }
+        }
+        Self { at, node, what }
+    }
+}
 
 /// What happened.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum What {
+pub enum NoteKind {
     /// Who leads the slots from this one on.
     Leaders { from: u64, leaders: Vec<NodeId> },
     /// The node executed a block with so many transactions that are not votes. `last` is the signature of the last.
@@ -76,12 +114,20 @@ pub enum What {
     Gossip { knows: Vec<NodeId>, pushes: Vec<NodeId> },
     /// The faults changed.
     Network(Box<Network>),
-    /// An event in words. They follow the node's name, and may end with a stable code in brackets.
-    Event(String),
+    /// An event in words.
+    Event(Event),
     /// A rule was broken.
     Broken(String),
     /// Under Alpenglow, the votes on a slot have changed.
     Round(Round),
+}
+
+impl Code {
+    /// An event of this kind.
+    #[must_use]
+    pub fn event(self, text: impl fmt::Display) -> NoteKind {
+        NoteKind::Event(Event { code: Some(self), text: text.to_string() })
+    }
 }
 
 /// A vote with its tower.
@@ -127,12 +173,31 @@ pub struct State {
     pub tip: u64,
     pub confirmed: u64,
     pub finalized: u64,
-    /// Why it does not vote or lead: see [`Self::holds`].
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub why: Option<String>,
+    /// Why it does not vote or lead.
+    #[serde(default, alias = "why", deserialize_with = "worded::holds", skip_serializing_if = "Vec::is_empty")]
+    pub holds: Vec<Hold>,
     /// What is wrong with it, in a word or two.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trouble: Option<String>,
+}
+
+impl State {
+    /// Whether a hold keeps the node from voting, as opposed to leading.
+    #[must_use]
+    pub fn is_abstaining(&self) -> bool {
+        self.holds.iter().any(|hold| hold.duty == Some(Duty::Vote))
+    }
+
+    /// The holds in words, with a line for each.
+    #[must_use]
+    pub fn why(&self) -> Option<String> {
+        self.holds.iter().map(Hold::to_string).reduce(|lines, line| format!("{lines}\n{line}"))
+    }
+
+    /// The codes of the node's holds and of its health.
+    pub fn codes(&self) -> impl Iterator<Item = Code> {
+        self.holds.iter().map(|hold| Code::Hold(hold.cause)).chain(self.trouble.as_deref().and_then(Code::from_name))
+    }
 }
 
 /// What a process takes.
@@ -147,7 +212,9 @@ pub struct Usage {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Cause;
     use proptest::prelude::*;
+    use serde_json::json;
 
     fn runs(slots: Vec<(u64, u32)>) -> Vec<[u64; 3]> {
         let (vote_account, root, hash, block_id, timestamp) = Default::default();
@@ -157,6 +224,30 @@ mod tests {
     #[test]
     fn a_tower_without_gaps_is_one_run() {
         assert_eq!(runs((100..).zip((1..=31).rev()).collect()), [[100, 31, 31]]);
+    }
+
+    #[test]
+    fn a_code_is_sent_beside_its_text_and_an_unknown_one_spoils_no_note() {
+        let mut sent = json!({"at": 1, "node": 2, "what": {"event": "a [dead_slot]"}, "code": "fork_switch"});
+        let note = Note { at: 1, node: NodeId(2), what: Code::ForkSwitch.event("a [dead_slot]") };
+        assert_eq!(json!(note), sent);
+        assert_eq!(Note::deserialize(&sent).unwrap(), note);
+
+        sent["code"] = "of_a_later_build".into();
+        assert_eq!(Note::deserialize(&sent).unwrap().what, NoteKind::Event(Event::plain("a [dead_slot]")));
+    }
+
+    #[test]
+    fn holds_are_sent_with_their_cause_and_duty_and_an_unknown_cause_spoils_no_state() {
+        for duty in [Duty::Vote, Duty::Lead, Duty::GetLeaderSlots] {
+            let state = State { holds: vec![Hold::of_duty(duty, Cause::Starting, ": it waits")], ..State::default() };
+            let mut sent = json!(state);
+            assert_eq!(State::deserialize(&sent).unwrap(), state);
+            assert_eq!(state.is_abstaining(), duty == Duty::Vote);
+
+            sent["holds"][0]["cause"] = "of_a_later_build".into();
+            assert_eq!(State::deserialize(&sent).unwrap().holds[0].cause, Cause::NoProgress);
+        }
     }
 
     proptest! {

@@ -1,8 +1,7 @@
 //! Events that say when a localnet's machine is overloaded, which the diagnosis reads back.
 
 use crate::{
-    Cause,
-    compat::{self, OVERLOADED, RELIEVED},
+    Cause, NoteKind,
     event::{Code, Event},
 };
 
@@ -13,6 +12,9 @@ const ENDS_BELOW: f64 = 2.0;
 /// An overload is reported again after this long, because journals forget old events.
 const REPEAT_MS: u64 = 120_000;
 
+/// A diagnosis leaves this out, because it names the cause itself.
+const OVERLOADED: &str = "the machine is overloaded: ";
+
 /// Turns readings of the load average into events.
 #[derive(Debug, Default)]
 pub struct OverloadWatch {
@@ -20,20 +22,14 @@ pub struct OverloadWatch {
 }
 
 impl OverloadWatch {
-    /// The code of the last event.
-    #[must_use]
-    pub const fn code(&self) -> Code {
-        if self.reported_at.is_some() { Code::Hold(Cause::OverloadedMachine) } else { Code::OverloadEnded }
-    }
-
     /// Takes the load average at a time in milliseconds, and returns the event to note, if any.
-    pub fn update(&mut self, at: u64, load: f64, cpus: usize) -> Option<String> {
+    pub fn update(&mut self, at: u64, load: f64, cpus: usize) -> Option<NoteKind> {
         let per_cpu = load / cpus.max(1) as f64;
         let is_due = match self.reported_at {
             None => per_cpu >= BEGINS_AT,
             Some(_) if per_cpu < ENDS_BELOW => {
                 self.reported_at = None;
-                return Some(RELIEVED.to_owned());
+                return Some(Code::OverloadEnded.event("the machine is no longer overloaded"));
             }
             Some(before) => at.saturating_sub(before) >= REPEAT_MS,
         };
@@ -42,14 +38,15 @@ impl OverloadWatch {
         }
         self.reported_at = Some(at);
         let noun = if cpus == 1 { "CPU" } else { "CPUs" };
-        Some(format!("{OVERLOADED}the load average is {load:.0} on {cpus} {noun}, so nodes can miss slots and votes"))
+        let text =
+            format!("{OVERLOADED}the load average is {load:.0} on {cpus} {noun}, so nodes can miss slots and votes");
+        Some(Code::Hold(Cause::OverloadedMachine).event(text))
     }
 }
 
 /// Updates the description of the current overload, if this event is about one.
-pub(crate) fn follow(overload: &mut Option<String>, event: &str) {
-    let Event { code, text } = Event::from(event);
-    match code.or_else(|| compat::overload_code(&text)) {
+pub(crate) fn follow(overload: &mut Option<String>, Event { code, text }: &Event) {
+    match code {
         Some(Code::Hold(Cause::OverloadedMachine)) => *overload = Some(text.trim_start_matches(OVERLOADED).to_owned()),
         Some(Code::OverloadEnded) => *overload = None,
         _ => {}
@@ -63,9 +60,9 @@ mod tests {
     #[test]
     fn an_overload_is_followed_by_its_code_whatever_its_wording() {
         let mut overload = None;
-        follow(&mut overload, "it is busy [overloaded_machine]");
+        follow(&mut overload, &Event { code: Some(Code::Hold(Cause::OverloadedMachine)), text: "it is busy".into() });
         assert_eq!(overload.as_deref(), Some("it is busy"));
-        follow(&mut overload, "it is calm [overload_ended]");
+        follow(&mut overload, &Event { code: Some(Code::OverloadEnded), text: "it is calm".into() });
         assert_eq!(overload, None);
     }
 
@@ -76,7 +73,9 @@ mod tests {
         let readings = [(0, 5.0), (1, 6.0), (2, 5.0), (3, 70.0), (121, 70.0), (122, 3.0), (123, 5.0)];
         let seen = readings.map(|(seconds, load)| {
             let event = watch.update(seconds * 1_000, load, 2);
-            event.iter().for_each(|event| follow(&mut overload, event));
+            if let Some(NoteKind::Event(event)) = &event {
+                follow(&mut overload, event);
+            }
             (event.is_some(), overload.is_some())
         });
         assert_eq!(seen.map(|(has_event, _)| has_event), [false, true, false, false, true, true, false]);

@@ -1,10 +1,10 @@
 //! A history for the dashboard to show offline: the nodes' notes, and their answers to the questions that it may ask.
 
-use crate::{Answer, Batch, Diagnosis, Glance, NoteKind, Numbering, Question, trace::Journey};
+use crate::{Batch, Diagnosis, Glance, NoteKind, trace::Journey};
 use serde::Serialize;
 use serde_json::json;
 use std::collections::BTreeMap;
-use sundog_queries::{Facts as _, failures::FailureReport, query::rank_poh};
+use sundog_queries::{Answer, Facts as _, Numbering, Question, failures::FailureReport, query::rank_poh};
 use sundog_types::{
     Signature, Slot,
     compact::{CompactCollect, CompactSort},
@@ -31,18 +31,9 @@ pub struct Recording {
 }
 
 impl Recording {
-    /// Notes, with what `ask` answers about their blocks, the last transaction of each, and recent failures.
-    pub fn new(batch: Batch, ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
-        Self::with_transactions(batch, &[], ask)
-    }
-
-    /// The same, and the answers about these transactions.
-    pub fn with_transactions(batch: Batch, named: &[Signature], ask: impl FnMut(Question) -> Vec<Answer>) -> Self {
-        Self::numbered(batch, Numbering::default(), named, ask)
-    }
-
-    /// The same for a chain that may have traveled in time.
-    pub fn numbered(
+    /// Notes, with what `ask` answers about their blocks, the last transaction of each, recent failures, and the `named`
+    /// transactions.
+    pub fn new(
         batch: Batch,
         numbering: Numbering,
         named: &[Signature],
@@ -124,7 +115,8 @@ fn diagnoses(batch: &Batch, numbering: &Numbering) -> Vec<(u64, Diagnosis)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{BlockKey, NodeId, Note};
+    use crate::{BlockKey, Note};
+    use sundog_queries::NodeId;
 
     #[test]
     fn a_question_is_read_from_its_path() {
@@ -143,7 +135,7 @@ mod tests {
             Question::Failures => Vec::new(),
             _ => vec![Answer { node: NodeId(1), facts: "x".repeat(ANSWER_BYTES_MAX / 2).into() }],
         };
-        let recording = Recording::new(Batch { notes, ..Batch::default() }, half);
+        let recording = Recording::new(Batch { notes, ..Batch::default() }, Numbering::default(), &[], half);
         assert_eq!(recording.answers.keys().collect::<Vec<_>>(), ["failures", "shreds/4", "shreds/5"]);
     }
 }

@@ -32,7 +32,7 @@ class Moment {
     const trouble = isHalted && state?.trouble === 'behind' ? undefined : state?.trouble;
     const withheld = withholdsVotes(this.network, node) ? 'withholding votes' : undefined;
     const refusal = this.lockout(node) ? 'locked out' : 'not voting';
-    const held = state?.why && (state.why.includes('does not vote') ? refusal : 'waiting');
+    const held = state?.holds && (state.holds.some(({ duty }) => duty === 'vote') ? refusal : 'waiting');
     const otherwise = isHalted ? 'halted' : this.#injected(node) ?? 'ok';
     return this.halted(node) ?? withheld ?? trouble ?? held ?? (state && otherwise);
   }
@@ -49,7 +49,8 @@ class Moment {
   /** The vote whose lockout keeps a node off the heaviest fork, as the node itself reports it. */
   lockout(node) {
     const [state, vote] = [node.state, votesOf(node)].map((series) => series.last(this.at));
-    const [, slot, until] = state?.why?.match(/the vote for (\d+) is locked out until (\d+)/)?.map(Number).map(ledgerSlot) ?? [];
+    const reasons = state?.holds?.map(({ text }) => text).join('\n');
+    const [, slot, until] = reasons?.match(/the vote for (\d+) is locked out until (\d+)/)?.map(Number).map(ledgerSlot) ?? [];
     // A node notes a vote just before the state that follows from it.
     const isOver = slot === undefined || this.halted(node) || vote?.block[0] > until;
     return isOver ? undefined : { slot, until };
@@ -70,6 +71,11 @@ class Moment {
         return isMutual && from > to ? [] : `node-${from} ${isMutual ? '↔' : '→'} node-${to}: ${fault}`;
       }),
     ].flat();
+  }
+
+  /** A node's region, and its round trip to each node, if the cluster has regions. */
+  location({ place }) {
+    return this.network.locations?.[place];
   }
 
   /** The fault on the way from one node to another, if there is one. */

@@ -17,7 +17,8 @@ function nodeOrders(context, order) {
       give('Kill', { verb: 'kill', node }),
       give('Restart', { verb: 'restart', node }),
     ];
-    return [nodeName(member), h('span', { class: 'condition' }, nodeCondition(moment, member) ?? '–'), [
+    const region = moment.location(member)?.region;
+    return [[nodeName(member), region ? ` in ${region}` : ''], h('span', { class: 'condition' }, nodeCondition(moment, member) ?? '–'), [
       give('Partition', { verb: 'partition', groups: [[node]] }),
       ...engineOwnsProcesses(context) ? [] : processOrders,
     ]];
@@ -48,8 +49,10 @@ function networkView(context) {
   };
   const link = (from, to) => {
     const fault = moment.fault(from, to);
+    const state = fault?.fault ?? (source.isLive && !past.about.acts ? 'unknown' : 'ok');
+    const roundTrip = moment.location(from)?.round_trips_ms[to.place];
     return {
-      words: fault?.fault ?? (source.isLive && !past.about.acts ? 'unknown' : 'ok'),
+      words: roundTrip ? `${state}, ${roundTrip} ms round trip` : state,
       kind: fault ? (fault.blocked ? 'bad dashed' : 'warn dotted') : 'grey',
       isChosen: String(ui.link) === String([from.place, to.place]),
       onclick: () => set({ link: [from.place, to.place] }),

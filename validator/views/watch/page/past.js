@@ -83,7 +83,7 @@ class Past {
     for (const note of notes) this.#note(note);
   }
 
-  #note({ at, node: id, what }) {
+  #note({ at, node: id, what, code }) {
     const [[kind, facts]] = Object.entries(what);
     const node = this.#byId.get(id);
     if (kind === 'state') this.first = Math.min(this.first, at);
@@ -91,7 +91,7 @@ class Past {
     this.isAlpenglow ||= kind === 'round';
     if (this.isAlpenglow) this.protocol = 'Alpenglow';
     else if (kind === 'vote' && facts.tower.length) this.protocol = 'Tower BFT';
-    if (kind === 'event') this.#event(at, node, facts);
+    if (kind === 'event') this.#event(at, node, facts, code);
     else if (kind === 'broken') this.events.add((this.broken = { at, words: `Invariant violated: ${facts}` }));
     else if (kind === 'leaders') facts.leaders.forEach((leader, offset) => this.leaders.set(facts.from + offset, leader));
     else if (kind === 'block') this.#block({ at, ...facts });
@@ -100,8 +100,7 @@ class Past {
     else node?.[kind]?.add({ at, ...facts });
   }
 
-  #event(at, node, text) {
-    const [, words = text, code] = text.match(/^(.*) \[([a-z_]+)\]$/s) ?? [];
+  #event(at, node, words, code) {
     if (node) this.events.add({ ...nodeEvent(at, `${node.name} ${words}`), code });
     else this.events.add({ at, words, code });
   }

@@ -45,7 +45,7 @@ function votingWords(moment, node) {
   if (moment.halted(node)) return `It does not vote: it is ${moment.halted(node)}.`;
   if (!node.stake && !vote) return 'It does not vote: it has no stake.';
   if (withholdsVotes(moment.network, node)) return 'It withholds its votes: they enter its tower, but no peer sees them.';
-  if (state?.why) return `It ${state.why.replaceAll('\n', '. It ')}.`;
+  if (state?.holds) return state.holds.map(({ cause, text }) => `It ${text} (${cause.replaceAll('_', ' ')}).`).join(' ');
   if (!vote) return 'It has not voted yet.';
   return state ? `It voted for ${rpcSlot(vote.block[0])} and is waiting for a newer block.` : `Its last known vote is for ${rpcSlot(vote.block[0])}.`;
 }

@@ -12,8 +12,8 @@ const OUTCOMES = {
   unknown: { colour: 'grey', title: 'Unknown' },
 };
 
-/** Whether Agave's error, or an older node's reason, only says that the blockhash is too old. An earlier reason says more. */
-const isExpiry = (why) => /^(Blockhash not found|its blockhash expired)/.test(why);
+/** Whether Agave's error only says that the blockhash is too old. An earlier reason says more. */
+const isExpiry = (why) => /^Blockhash not found/.test(why);
 
 /** What all nodes know of a transaction, as one story. */
 function traceOf(past, answers) {
@@ -140,7 +140,7 @@ function transactionStory(context, signature, answers) {
 function failuresOf({ past, moment }, answers) {
   const reports = answers.flatMap(({ facts }) => facts).filter(({ at }) => at <= moment.at || moment.at >= past.last);
   const bySignature = Map.groupBy(reports.sort((a, b) => a.at - b.at), ({ signature }) => signature);
-  const decisive = (same) => same.find(({ kind }) => kind === 'failed') ?? same.findLast((failure) => !(failure.is_expiry ?? isExpiry(failure.why))) ?? same.at(-1);
+  const decisive = (same) => same.find(({ kind }) => kind === 'failed') ?? same.findLast((failure) => !failure.is_expiry) ?? same.at(-1);
   return [...bySignature.values()].map(decisive).sort((a, b) => b.at - a.at);
 }
 

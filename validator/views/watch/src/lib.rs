@@ -1,8 +1,7 @@
 //! The dashboard: one HTML page, live or with a recorded history.
 //!
 //! # Design
-//! [`page`] joins the files in `page/` into one document. It shows the events of [`sundog_telemetry`], which were
-//! released under this crate's name and are re-exported here.
+//! [`page`] joins the files in `page/` into one document. It shows the events of [`sundog_telemetry`].
 //!
 //! # Invariants
 //! - Text in an event stays text: the page never reads it as markup.
@@ -11,5 +10,3 @@
 //! Nodes, sockets and clocks.
 
 pub mod page;
-
-pub use sundog_telemetry::*;

@@ -1,10 +1,10 @@
 //! The page as one document, put together from the files in `page/`.
 
-use crate::Recording;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use flate2::{Compression, write::GzEncoder};
 use sha2::{Digest as _, Sha256};
 use std::io::{self, BufWriter};
+use sundog_telemetry::Recording;
 
 const STYLE: &str = include_str!("../page/style.css");
 

@@ -1,7 +1,7 @@
 //! `surfnet_cloneProgramAccount`: a copy of an upgradeable program at another address.
 
-use super::{apply, cheater, fork, take_address};
-use crate::{Chain, Commitment, RpcError, methods::send::newest, params::Params};
+use super::{apply, cheater, fetch, take_address};
+use crate::{Chain, RpcError, methods::send::newest, params::Params};
 use serde_json::Value;
 use solana_account::Account;
 use solana_sdk_ids::bpf_loader_upgradeable;
@@ -16,11 +16,11 @@ fn data_address(program: &Pubkey) -> Pubkey {
 }
 
 pub(in crate::methods) fn clone_program_account(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
-    let cheater = cheater(chain)?;
+    cheater(chain)?;
     params.arity(2, 2)?;
     let source = take_address(&mut params, 0)?;
     let destination = take_address(&mut params, 1)?;
-    fork::import_missing(cheater, &[source], Commitment::Confirmed)?;
+    fetch(chain, &[source])?;
 
     let bank = chain.bank(newest(chain));
     let read = |address: Pubkey| {

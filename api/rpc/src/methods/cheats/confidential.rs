@@ -1,6 +1,6 @@
 //! The keys and balances of Token-2022's confidential accounts. Errors never quote a key or a signature.
 
-use super::{cheater, fork, take_address};
+use super::{cheater, fetch, take_address};
 use crate::{Chain, Commitment, RpcError, methods::with_context, params::Params};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use curve25519_dalek::Scalar;
@@ -42,7 +42,7 @@ pub(in crate::methods) fn derive_confidential_keys(chain: &dyn Chain, mut params
 
 /// `surfnet_getConfidentialBalance`
 pub(in crate::methods) fn get_confidential_balance(chain: &dyn Chain, mut params: Params) -> Result<Value, RpcError> {
-    let cheater = cheater(chain)?;
+    cheater(chain)?;
     params.arity(2, 2)?;
     let address = take_address(&mut params, 0)?;
     let keys: Keys = params.take(1).unwrap_or_default();
@@ -51,7 +51,7 @@ pub(in crate::methods) fn get_confidential_balance(chain: &dyn Chain, mut params
         return Err(RpcError::invalid_params(why));
     }
 
-    fork::import_missing(cheater, &[address], Commitment::Confirmed)?;
+    fetch(chain, &[address])?;
     let bank = chain.bank(Commitment::Confirmed);
     let invalid = |why: &str| RpcError::invalid_params(format!("Account {address} {why}"));
     let account = bank.account(&address).ok_or_else(|| invalid("not found"))?;

@@ -8,7 +8,6 @@ pub(super) mod address_history;
 pub(super) mod clone;
 pub(super) mod confidential;
 mod export;
-pub(crate) mod fork;
 pub(super) mod idls;
 pub(super) mod profiles;
 pub(super) mod signatures;
@@ -20,7 +19,12 @@ pub(super) use export::export_snapshot;
 pub(super) use time::{pause_clock, resume_clock, time_travel};
 
 use super::{send::newest, with_context};
-use crate::{Chain, Commitment, RpcError, cheater::Cheater, params::Params};
+use crate::{
+    Chain, Commitment, Origin, RpcError,
+    cheater::Cheater,
+    fork::{Footprint, Selection},
+    params::Params,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_account::ReadableAccount as _;
@@ -70,10 +74,23 @@ fn hex(text: impl AsRef<[u8]>) -> Result<Vec<u8>, RpcError> {
     sundog_cheats::from_hex(text).map_err(|why| RpcError::invalid_params(format!("Invalid hex data provided: {why}")))
 }
 
-/// Applies cheats on top of a fork's copies of the accounts that they change in part.
-fn apply(chain: &dyn Chain, needed: &[Pubkey], cheats: Vec<Cheat>) -> Result<Value, RpcError> {
+/// Fetches the accounts that a cheatcode reads from a fork's source. Only local callers get as far as a cheatcode.
+fn fetch(chain: &dyn Chain, read: &[Pubkey]) -> Result<(), RpcError> {
+    Footprint::at(Commitment::Confirmed).reading(read.iter().copied()).fetch(chain, Origin::Local)
+}
+
+/// The same for an account that a cheatcode changes in part. Setting a balance also works without the source.
+fn fetch_changed(chain: &dyn Chain, address: Pubkey, sets_balance: bool) -> Result<(), RpcError> {
+    if !sets_balance {
+        return fetch(chain, &[address]);
+    }
+    Footprint::at(Commitment::Confirmed).funding([address]).fetch(chain, Origin::Local)
+}
+
+/// Applies cheats on top of a fork's copies of the accounts that they read.
+fn apply(chain: &dyn Chain, read: &[Pubkey], cheats: Vec<Cheat>) -> Result<Value, RpcError> {
     let cheater = cheater(chain)?;
-    fork::import_missing(cheater, needed, Commitment::Confirmed)?;
+    fetch(chain, read)?;
     cheater.apply(cheats)?;
     with_context(chain, chain.bank(Commitment::Finalized).slot().get(), Value::Null)
 }
@@ -128,9 +145,10 @@ pub(super) fn set_account(chain: &dyn Chain, mut params: Params) -> Result<Value
     if let (sysvar::clock::ID, Some(data)) = (address, &change.data) {
         return apply(chain, &[], time::with_hold(chain, time::set_clock(chain, data)?));
     }
-    let has_all = change.lamports.is_some() && change.data.is_some() && change.owner.is_some();
-    let is_whole = has_all || change.lamports == Some(0);
-    apply(chain, (!is_whole).then_some(address).as_slice(), vec![Cheat::PutAccount { address, change }])
+    if !change.is_whole() {
+        fetch_changed(chain, address, change.lamports.is_some())?;
+    }
+    apply(chain, &[], vec![Cheat::PutAccount { address, change }])
 }
 
 #[derive(Deserialize)]
@@ -169,8 +187,8 @@ pub(super) fn set_token_account(chain: &dyn Chain, mut params: Params) -> Result
         delegated_amount: update.delegated_amount,
         close_authority: clearable(update.close_authority)?,
     };
-    let needed = [mint, token::associated_address(&owner, &mint, &program)];
-    apply(chain, &needed, vec![Cheat::SetTokenAccount { owner, mint, program, change }])
+    fetch_changed(chain, token::associated_address(&owner, &mint, &program), change.amount.is_some())?;
+    apply(chain, &[mint], vec![Cheat::SetTokenAccount { owner, mint, program, change }])
 }
 
 #[derive(Default, Deserialize)]
@@ -195,8 +213,18 @@ pub(super) fn reset_account(chain: &dyn Chain, mut params: Params) -> Result<Val
     if cheats.len() > RESETS_MAX {
         return Err(RpcError::too_many(RESETS_MAX));
     }
-    fork::forget(chain, address, includes_owned)?;
+    forget(chain, Selection::new(address, includes_owned))?;
     apply(chain, &[], cheats)
+}
+
+/// Makes the next import of an account, and of its program data, ask the fork's source again.
+fn forget(chain: &dyn Chain, selection: Selection) -> Result<(), RpcError> {
+    let Some(source) = chain.cheater().and_then(Cheater::fork_source) else { return Ok(()) };
+    let account = chain.bank(Commitment::Processed).account(&selection.address);
+    if let Some(data) = account.as_ref().and_then(sundog_cheats::program::data_address) {
+        source.forget(Selection::new(data, false))?;
+    }
+    Ok(source.forget(selection)?)
 }
 
 /// `surfnet_writeProgram`

@@ -1,10 +1,11 @@
 //! Methods that profile transactions.
 
-use super::{cheater, fork};
+use super::cheater;
 use crate::{
-    BankView, Chain, RpcError,
+    BankView, Chain, Commitment, Origin, RpcError,
     cheater::Landing,
     encoding::{accounts::show_account, wire::decode_transaction},
+    fork::Footprint,
     methods::{
         send::{newest, preflight_bank, sanitize},
         write_with_context,
@@ -47,8 +48,9 @@ pub(in crate::methods) fn profile_transaction(
     let tag: Option<String> = params.take(1)?;
     let config: Config = params.config(2)?;
     let transaction = decode_transaction(chain.node(), &encoded, UiTransactionEncoding::Base64)?.transaction;
-    let as_simulation = json!([encoded, {"encoding": "base64", "commitment": "confirmed"}]);
-    fork::prepare(chain, "simulateTransaction", Some(&as_simulation))?;
+    if transaction.sanitize().is_ok() {
+        Footprint::at(Commitment::Confirmed).executing([transaction.message.clone()]).fetch(chain, Origin::Local)?;
+    }
 
     let bank = preflight_bank(chain, &transaction, newest(chain), None)?;
     let (_, loaded) = sanitize(&*bank, &transaction)?;

@@ -6,7 +6,7 @@
 use super::{address, cheater, take_address};
 use crate::{
     Chain, Commitment, RpcError,
-    fork_source::{ForkSource, Selection},
+    fork::{ForkSource, Selection},
     methods::with_context,
     params::Params,
 };

@@ -10,8 +10,9 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use std::{
     collections::BTreeSet,
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{Mutex, MutexGuard},
 };
+use sundog_types::lock;
 
 /// These two can be disabled only with `lockout`, because nothing could enable them again.
 const CONTROLS: [&str; 2] = ["surfnet_enableCheatcode", "surfnet_disableCheatcode"];
@@ -48,7 +49,7 @@ pub(crate) struct Switches {
 
 impl Switches {
     fn disabled(&self) -> MutexGuard<'_, BTreeSet<&'static str>> {
-        self.disabled.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.disabled)
     }
 
     /// Refuses a method that is disabled.

@@ -150,7 +150,7 @@ fn has_sha() -> bool {
 
 /// The digests of messages of any lengths, each given in parts: two at a time where the processor has SHA instructions.
 #[must_use]
-pub fn digests_of_parts<'a, const PARTS: usize>(
+pub(crate) fn digests_of_parts<'a, const PARTS: usize>(
     messages: impl ExactSizeIterator<Item = [&'a [u8]; PARTS]>,
 ) -> Vec<[u8; DIGEST]> {
     #[cfg(target_arch = "x86_64")]

@@ -3,6 +3,40 @@
 use super::rounds::{Words, chains, digests};
 use std::arch::x86_64::*;
 
+/// Defines a vector of 32-bit words, and how it does the operations of a trait, each with one expression of intrinsics.
+/// The trait also has `from_lanes` and `into_lanes`. Whoever uses the vector must be in a function with the
+/// `target_feature` that its intrinsics need, and its callers must have asked the processor.
+macro_rules! vector {
+    ($(#[$about:meta])* $vector:ident($raw:ty): $words:ident<$lanes:literal> {
+        $($operation:ident $(<$($by:ident),+>)? ($word:ident $(, $other:ident)*) = $value:expr;)+
+    }) => {
+        $(#[$about])*
+        #[derive(Clone, Copy)]
+        #[repr(transparent)]
+        struct $vector($raw);
+
+        impl $words<$lanes> for $vector {
+            #[inline(always)]
+            fn from_lanes(lanes: [u32; $lanes]) -> Self {
+                // SAFETY: a vector register is that many words, of any value.
+                Self(unsafe { std::mem::transmute::<[u32; $lanes], $raw>(lanes) })
+            }
+
+            #[inline(always)]
+            fn into_lanes(self) -> [u32; $lanes] {
+                // SAFETY: as above.
+                unsafe { std::mem::transmute::<$raw, [u32; $lanes]>(self.0) }
+            }
+
+            $(#[inline(always)]
+            fn $operation $(<$(const $by: i32),+>)? (self $(, $other: Self)*) -> Self {
+                let ($word, $($other),*) = (self.0, $($other.0),*);
+                Self($value)
+            })+
+        }
+    };
+}
+
 macro_rules! sigma {
     ($x:expr, $one:literal, $two:literal, $three:expr) => {
         _mm512_ternarylogic_epi32::<0x96>(_mm512_ror_epi32::<$one>($x), _mm512_ror_epi32::<$two>($x), $three)
@@ -10,7 +44,7 @@ macro_rules! sigma {
 }
 
 // SAFETY (of all intrinsics in the two tables): they only compute on registers, and the processor has them.
-crate::vector! {
+vector! {
     /// Sixteen lanes.
     Wide(__m512i): Words<16> {
         add(a, b) = unsafe { _mm512_add_epi32(a, b) };
@@ -38,7 +72,7 @@ macro_rules! rotate {
     };
 }
 
-crate::vector! {
+vector! {
     /// Eight lanes.
     Half(__m256i): Words<8> {
         add(a, b) = unsafe { _mm256_add_epi32(a, b) };

@@ -22,7 +22,6 @@ use sundog_types::{
 
 /// Why a block breaks Alpenglow's rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum MarkerError {
     /// A marker does not decode.
     #[error("invalid block marker: {0}")]
@@ -176,7 +175,7 @@ fn verify_certificates(
     for (vote, votes) in reward_proofs(footer) {
         let ranks = ranks_at(state, cache, vote.slot())?;
         let signature = bls.scheme().decompress(&votes.signature).ok_or(CertificateError::Signature)?;
-        ranks.verify_votes_cached((vote, None), (&votes.signers, &signature), bls, version)?;
+        ranks.verify_votes((vote, None), (&votes.signers, &signature), bls, version)?;
     }
     Ok(())
 }

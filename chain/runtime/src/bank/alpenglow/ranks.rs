@@ -1,10 +1,11 @@
 //! Ranks the validators of an epoch by stake, with their BLS keys.
 
 use crate::{bank::state::BankState, stakes::EpochTerms};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use sundog_types::{
     Epoch, Pubkey,
     alpenglow::{Key, Member, Ranks},
+    lock,
     stakes::VoteStake,
 };
 
@@ -22,7 +23,7 @@ impl RankCache {
     pub(in crate::bank) fn get(&self, state: &BankState, epoch: Epoch) -> Option<Arc<Ranks>> {
         let stakes = state.epoch_stakes.get(&epoch.get())?;
         let terms = state.epoch_terms.get(&epoch.get())?;
-        let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = lock(&self.0);
         // Forks may fix different stakes for one epoch, so its number is not enough of a key.
         if let Some((_, ranks)) = cache.iter().find(|(known, _)| Arc::ptr_eq(known, terms)) {
             return Some(Arc::clone(ranks));

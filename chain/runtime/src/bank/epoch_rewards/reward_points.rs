@@ -12,11 +12,11 @@ use crate::{
 };
 use solana_account::ReadableAccount as _;
 use solana_vote_interface::state::VoteStateV4;
-use sundog_types::Pubkey;
+use sundog_types::{LAMPORTS_PER_SOL, Pubkey};
 use svm_stake::state::{Delegation, Stake};
 
 /// The least delegation that earns rewards, with the gate for it.
-const REWARDED_DELEGATION_MIN: u64 = 1_000_000_000;
+const REWARDED_DELEGATION_MIN: u64 = LAMPORTS_PER_SOL;
 /// A commission of 100%, in basis points.
 pub(in crate::bank) const WHOLE_BPS: u16 = 10_000;
 

@@ -51,6 +51,8 @@ pub struct Import {
     genesis_hash: Hash,
     /// The nanoseconds per slot and hashes per tick of the genesis, if it was given.
     first_slot_time: Option<(u128, Option<u64>)>,
+    /// The creation time of the genesis, if it was given. A snapshot has no other trace of its genesis.
+    creation_time: Option<i64>,
     version: bool,
     bank: Option<Vec<u8>>,
     statuses: Option<Vec<u8>>,
@@ -60,7 +62,15 @@ impl Import {
     /// An import into an empty store, for the chain of this genesis.
     #[must_use]
     pub fn new(store: Arc<dyn Store>, genesis_hash: Hash) -> Self {
-        Self { store, genesis_hash, first_slot_time: None, version: false, bank: None, statuses: None }
+        Self {
+            store,
+            genesis_hash,
+            first_slot_time: None,
+            creation_time: None,
+            version: false,
+            bank: None,
+            statuses: None,
+        }
     }
 
     /// The same, given the whole genesis. A chain whose slot time a gate has shortened needs this, because the snapshot
@@ -68,7 +78,7 @@ impl Import {
     #[must_use]
     pub fn of_genesis(store: Arc<dyn Store>, genesis: &GenesisConfig) -> Self {
         let first_slot_time = Some((genesis.nanoseconds_per_slot(), genesis.hashes_per_tick()));
-        Self { first_slot_time, ..Self::new(store, genesis.hash()) }
+        Self { first_slot_time, creation_time: Some(genesis.creation_time), ..Self::new(store, genesis.hash()) }
     }
 
     /// Takes in a file of this length. Files with other names than the format has are not touched.
@@ -137,6 +147,9 @@ impl Import {
         let bank = bincode::deserialize(&bank).or_else(|_| bincode::deserialize(&bank).map(|fields| (fields, None)));
         let (mut bank, block_id): (BankFile, Option<Hash>) =
             bank.map_err(|_| SnapshotError::Malformed("its bank file"))?;
+        if self.creation_time.is_some_and(|time| time != bank.creation_time) {
+            return Err(SnapshotError::OtherGenesis);
+        }
         if let Some(first) = self.first_slot_time {
             (bank.nanoseconds_per_slot, bank.hashes_per_tick) = first;
         }

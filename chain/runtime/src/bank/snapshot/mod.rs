@@ -17,10 +17,10 @@ mod status_file;
 mod write;
 
 pub use import::{Import, Imported};
-pub(super) use part::TakePart;
 pub use part::{PART_BYTES, PART_BYTES_MAX, Subtotal, read_part, write_parts};
 pub use rebuild::{Proven, Rebuild, oldest_usable_block};
-pub use write::{AccountsPart, Parts, parts};
+pub(crate) use write::AccountsPart;
+pub use write::{Parts, parts};
 
 use super::RestoreError;
 use sundog_types::{Hash, read::ReadError, store::StoreError};
@@ -50,6 +50,9 @@ pub enum SnapshotError {
     /// It has another format, or is damaged.
     #[error("the snapshot is damaged or not version {VERSION}: {0}; fetch it again, or from another node")]
     Malformed(&'static str),
+    /// It is of another chain.
+    #[error("the snapshot belongs to a chain with another genesis; use that chain's genesis")]
+    OtherGenesis,
     /// The rewards of an epoch are still being paid.
     #[error("the snapshot was taken during the epoch rewards period; use a later one")]
     Paying,

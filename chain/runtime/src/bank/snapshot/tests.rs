@@ -38,8 +38,9 @@ fn chain(blocks: u8) -> (Arc<Bank>, VersionedTransaction) {
 
 fn archive(bank: &Bank) -> Archive {
     let mut accounts = Vec::new();
-    let part = bank.write_accounts(&mut accounts).expect("memory");
-    let parts = bank.snapshot_parts(&part);
+    let part =
+        write_parts(bank, PART_BYTES, &mut |_, bytes| std::io::Write::write_all(&mut accounts, bytes)).expect("memory");
+    let parts = parts(bank, &part);
     let [bank_file, statuses, account_file] = files(bank.slot().get());
     let all = [(VERSION_FILE.to_owned(), VERSION.into()), (bank_file, parts.bank), (statuses, parts.statuses)];
     all.into_iter().chain([(account_file, accounts)]).collect()

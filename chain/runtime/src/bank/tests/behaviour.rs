@@ -285,7 +285,8 @@ fn the_ed25519_precompile_checks_and_the_others_refuse() {
 fn a_squashed_bank_and_its_children_read_from_the_store() {
     let store = Arc::new(Memory::default());
     let accounts = Arc::new(RootedAccounts::with_capacity(Arc::clone(&store) as Arc<dyn Store>, 4_096));
-    let mut bank = Bank::genesis_block(&localnet(8_192).build().unwrap(), accounts).unwrap();
+    let mut bank =
+        Bank::genesis_block(&localnet(8_192).build(&GenesisRules::new(Rules::V3_1)).unwrap(), accounts).unwrap();
     let mut hashes = Vec::new();
     for number in 0..40u8 {
         let mut child = next(&bank);
@@ -363,7 +364,7 @@ fn a_hard_fork_changes_the_block_that_reaches_it_executed_or_restored() {
     let store = Arc::new(Memory::default());
     let genesis = || {
         let accounts = Arc::new(RootedAccounts::new(Arc::clone(&store) as Arc<dyn Store>));
-        Bank::genesis_block(&localnet(8_192).build().unwrap(), accounts).unwrap()
+        Bank::genesis_block(&localnet(8_192).build(&GenesisRules::new(Rules::V3_1)).unwrap(), accounts).unwrap()
     };
     let plain = finish(next(&genesis()));
     let forks = HardForks::new(&[Slot::new(1), Slot::new(1)]);

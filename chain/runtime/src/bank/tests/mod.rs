@@ -119,7 +119,8 @@ pub(super) fn localnet(slots_per_epoch: u64) -> LocalnetGenesis {
 
 pub(super) fn start(genesis: &LocalnetGenesis) -> Arc<Bank> {
     let accounts = Arc::new(RootedAccounts::new(Arc::new(Memory::default())));
-    Bank::genesis_block(&genesis.build().expect("a genesis"), accounts).expect("it can be run")
+    Bank::genesis_block(&genesis.build(&GenesisRules::new(Rules::V3_1)).expect("a genesis"), accounts)
+        .expect("it can be run")
 }
 
 /// The state of slot 1 before any part has begun the block, for tests of a single part.
@@ -139,7 +140,7 @@ pub(super) fn keyed(rules: Rules, genesis: &LocalnetGenesis) -> GenesisRules {
 
 pub(super) fn start_under(rules: &GenesisRules, genesis: &LocalnetGenesis) -> Arc<Bank> {
     let accounts = Arc::new(RootedAccounts::new(Arc::new(Memory::default())));
-    Bank::genesis_block(&genesis.build_under(rules).expect("a genesis"), accounts).expect("it can be run")
+    Bank::genesis_block(&genesis.build(rules).expect("a genesis"), accounts).expect("it can be run")
 }
 
 fn tick_all(bank: &mut Bank, seed: u8) {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::{
-    genesis::{BuildError, LoadError, check_program_for, code_address, program_accounts},
+    genesis::{BuildError, LoadError, check_program, code_address, program_accounts},
     rules::gates,
 };
 use solana_account::Account;
@@ -55,7 +55,7 @@ fn pending() -> Account {
 fn the_rules_come_from_the_genesis_and_survive_a_restart() {
     let genesis = localnet(64);
     for rules in BOTH {
-        assert_eq!(Rules::of(&genesis.build_under(&keyed(rules, &genesis)).unwrap()), rules);
+        assert_eq!(Rules::of(&genesis.build(&keyed(rules, &genesis)).unwrap()), rules);
         let bank = finish(open(rules, &genesis));
         bank.set_block_id(Hash::new_from_array([8; 32]));
         let store = Arc::clone(bank.rooted_accounts().store());
@@ -65,7 +65,7 @@ fn the_rules_come_from_the_genesis_and_survive_a_restart() {
         assert_eq!(restored.state.epoch_terms, bank.state.epoch_terms);
         assert_eq!(finish(next(&restored)).hash(), finish(next(&bank)).hash());
     }
-    assert_eq!(genesis.build_under(&GenesisRules::default()), Err(BuildError::NoBlsKey(address(3))));
+    assert_eq!(genesis.build(&GenesisRules::default()), Err(BuildError::NoBlsKey(address(3))));
 }
 
 #[test]
@@ -95,10 +95,10 @@ fn the_first_block_has_the_leader_that_agave_computes_when_it_loads_a_snapshot()
 fn an_unsupported_gate_is_refused_by_name_whether_active_or_pending() {
     let genesis = localnet(64);
     let mut rules = keyed(Rules::V4_4, &genesis);
-    let mut config = genesis.build_under(&rules).unwrap();
+    let mut config = genesis.build(&rules).unwrap();
     let gate = Rules::V4_4.gates().iter().find(|gate| gate.name == "block_revenue_sharing").unwrap();
     rules.activated.insert(gate.id);
-    assert_eq!(genesis.build_under(&rules), Err(BuildError::Unsupported(gate.name)));
+    assert_eq!(genesis.build(&rules), Err(BuildError::Unsupported(gate.name)));
     config.accounts.insert(gate.id, pending());
     let accounts = Arc::new(RootedAccounts::new(Arc::new(Memory::default())));
     assert_eq!(Bank::from_genesis(&config, accounts).err(), Some(BankError::Unsupported(gate.name)));
@@ -114,7 +114,7 @@ fn an_sbpf_v3_program_runs_only_under_the_4_4_rules() {
         let call = unsigned(&[Instruction::new_with_bytes(PROGRAM, &[], vec![])], &FAUCET, bank.last_blockhash());
         assert_eq!(run(&mut bank, call).unwrap().status, Err(TransactionError::InstructionError(0, end)));
     }
-    let loads = |rules| check_program_for(&v3_program(0), &|id| bank_has(rules, id));
+    let loads = |rules| check_program(&v3_program(0), &|id| bank_has(rules, id));
     assert_eq!(BOTH.map(loads), [Err(LoadError::SbpfV3), Ok(())]);
 }
 
@@ -126,7 +126,11 @@ fn bank_has(rules: Rules, gate: &Pubkey) -> bool {
 fn extend_program_checked_works_only_under_the_3_1_rules() {
     let mut genesis = localnet(64);
     let memo = Pubkey::from_str_const("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr");
-    let accounts = program_accounts(PROGRAM, &genesis.build().unwrap().accounts[&memo].data, Some(FAUCET));
+    let accounts = program_accounts(
+        PROGRAM,
+        &genesis.build(&GenesisRules::new(Rules::V3_1)).unwrap().accounts[&memo].data,
+        Some(FAUCET),
+    );
     let code = code_address(&accounts[0].1).unwrap();
     genesis.brought.extend(accounts);
     let extends = |rules| {

@@ -124,7 +124,7 @@ fn a_transfer_to_the_settings_address_changes_no_setting() {
 #[test]
 fn the_settings_format_is_frozen_and_an_unknown_one_is_refused() {
     let settings = ChainSettings { clock_catches_up: true, compute_unit_limit: Some(7), ..ChainSettings::default() };
-    let mut genesis = genesis_with(settings).build().expect("a genesis");
+    let mut genesis = genesis_with(settings).build(&GenesisRules::new(Rules::V3_1)).expect("a genesis");
     let data = &mut genesis.accounts.get_mut(&ChainSettings::ADDRESS).expect("the account").data;
     assert_eq!(*data, [1, 1, 7, 0, 0, 0, 0, 0]);
     data.push(1);

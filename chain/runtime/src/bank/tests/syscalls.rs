@@ -57,7 +57,7 @@ fn a_v3_programs_missing_syscall_is_named_with_its_cause() {
 
 #[test]
 fn a_v0_programs_missing_syscall_is_named_by_its_symbol_and_sound_programs_get_no_warning() {
-    let bundled = localnet(64).build().unwrap().accounts;
+    let bundled = localnet(64).build(&GenesisRules::new(Rules::V3_1)).unwrap().accounts;
     let mut memo = bundled[&MEMO].clone();
     let symbol = memo.data.windows(9).position(|bytes| bytes == b"sol_log_\0").unwrap();
     memo.data[symbol..symbol + 8].copy_from_slice(b"sol_new\n");

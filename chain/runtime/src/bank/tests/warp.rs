@@ -61,7 +61,8 @@ fn a_warped_chain_crosses_epochs_lands_transactions_and_is_restored() {
     let genesis = LocalnetGenesis { first_slot: 70 * EPOCH - 3, ..localnet(EPOCH) };
     let store: Arc<dyn Store> = Arc::new(Memory::default());
     let accounts = || Arc::new(RootedAccounts::new(Arc::clone(&store)));
-    let mut bank = Bank::genesis_block(&genesis.build().expect("a genesis"), accounts()).expect("it can be run");
+    let mut bank = Bank::genesis_block(&genesis.build(&GenesisRules::new(Rules::V3_1)).expect("a genesis"), accounts())
+        .expect("it can be run");
     store.commit(&bank.root_batch(), true).expect("memory");
     bank.squash();
     bank.written();

@@ -10,7 +10,8 @@ use bare::BareSvm;
 use serde::Serialize;
 use solana_keypair::Keypair;
 use std::{fmt, time::Duration};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_types::compact::CompactSort;
 
 /// The limit is the median of several rounds, since a shared machine changes its speed from second to second.

@@ -3,9 +3,12 @@
 use super::output::Output;
 use serde_json::json;
 use sundog_localnet::nodes::Nodes;
-use sundog_net::client::{Client, METHOD_NOT_FOUND, RequestError};
+use sundog_net::client::{Client, RequestError};
 use sundog_queries::Unanswered;
-use sundog_rpc::block_engine::{BundleReport, BundleStatus};
+use sundog_rpc::{
+    block_engine::{BundleReport, BundleStatus},
+    error::METHOD_NOT_FOUND,
+};
 
 /// The hexadecimal digits of a bundle id.
 const ID_DIGITS: usize = 64;

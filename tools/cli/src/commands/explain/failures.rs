@@ -9,7 +9,7 @@ use std::{cmp::Reverse, collections::BTreeMap};
 use sundog_localnet::nodes::Nodes;
 use sundog_net::page::WorkspaceIdls;
 use sundog_queries::{
-    failures::{FailureKind, FailureReply, FailureReport},
+    failures::{FailureKind, FailureReport},
     query,
 };
 
@@ -19,7 +19,7 @@ const LISTED_MAX: usize = 30;
 const CUSTOM_ERROR: &str = "custom program error";
 
 pub(super) fn list(nodes: &Nodes, idls: &mut WorkspaceIdls) -> anyhow::Result<Output> {
-    let mut failures = newest(query::failure_replies().ask(nodes)?.into_iter().flat_map(|reply| reply.facts));
+    let mut failures = newest(query::failures().ask(nodes)?.into_iter().flat_map(|reply| reply.facts));
 
     // Nodes do not have the workspace's IDLs, so a program's own error gets its name here.
     for failure in failures.iter_mut().filter(|failure| failure.why.contains(CUSTOM_ERROR)) {
@@ -45,16 +45,16 @@ pub(super) fn list(nodes: &Nodes, idls: &mut WorkspaceIdls) -> anyhow::Result<Ou
 }
 
 /// One report for each transaction, newest first. Failing in a block says the most, and an expiry the least.
-fn newest(replies: impl IntoIterator<Item = FailureReply>) -> Vec<FailureReport> {
-    let rank = |reply: &FailureReply| (reply.report.kind == FailureKind::Failed, !reply.is_expiry(), reply.report.at);
+fn newest(replies: impl IntoIterator<Item = FailureReport>) -> Vec<FailureReport> {
+    let rank = |reply: &FailureReport| (reply.kind == FailureKind::Failed, !reply.is_expiry, reply.at);
     let mut best = BTreeMap::new();
     for reply in replies {
-        if best.get(&reply.report.signature).is_none_or(|known| rank(&reply) > rank(known)) {
-            best.insert(reply.report.signature.clone(), reply);
+        if best.get(&reply.signature).is_none_or(|known| rank(&reply) > rank(known)) {
+            best.insert(reply.signature.clone(), reply);
         }
     }
 
-    let mut failures = Vec::from_iter(best.into_values().map(|reply| reply.report));
+    let mut failures = Vec::from_iter(best.into_values());
     failures.sort_by_key(|failure| Reverse(failure.at));
     failures.truncate(LISTED_MAX);
     failures
@@ -66,10 +66,13 @@ mod tests {
 
     #[test]
     fn one_nodes_expiry_does_not_hide_another_nodes_reason() {
-        let reports = [(1, "no funds", false), (2, "too old", true)].map(|(at, why, is_expiry)| {
-            let report =
-                FailureReport { at, kind: FailureKind::Dropped, signature: "s".into(), slot: None, why: why.into() };
-            FailureReply::new(report, is_expiry)
+        let reports = [(1, "no funds", false), (2, "too old", true)].map(|(at, why, is_expiry)| FailureReport {
+            at,
+            kind: FailureKind::Dropped,
+            signature: "s".into(),
+            slot: None,
+            why: why.into(),
+            is_expiry,
         });
         assert!(matches!(&newest(reports)[..], [only] if only.why == "no funds"));
     }

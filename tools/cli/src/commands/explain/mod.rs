@@ -17,9 +17,9 @@ use std::path::PathBuf;
 use story::Story;
 use sundog_localnet::{debugging, genesis::workspace, nodes::Nodes};
 use sundog_net::page::WorkspaceIdls;
+use sundog_telemetry::trace::Journey;
 use sundog_terminal::{invocation::meant, tell};
 use sundog_types::Signature;
-use sundog_watch::trace::Journey;
 
 pub(super) const UNKNOWN: &str = "no running node knows this transaction; it was not sent here, or has been purged";
 
@@ -29,7 +29,7 @@ pub(super) const UNKNOWN: &str = "no running node knows this transaction; it was
   sundog explain
   sundog explain SIGNATURE --profile
   sundog explain SIGNATURE --idl target/idl/vault.json")]
-pub struct ExplainArgs {
+pub(crate) struct ExplainArgs {
     /// The transaction, or a bundle id. Without one, list the recent failed, dropped and preflight-rejected transactions.
     #[arg(value_parser = subject)]
     signature: Option<Subject>,
@@ -77,7 +77,7 @@ impl ExplainArgs {
 }
 
 /// Runs `sundog explain`.
-pub fn run(args: &ExplainArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &ExplainArgs) -> anyhow::Result<()> {
     let mut idls = read_idls(&args.idl)?;
     let target = Target { dir: args.dir.clone(), url: args.url.clone(), json: args.json };
 
@@ -122,7 +122,7 @@ fn explain_transaction(
 
     let localnet = target.url.is_none().then(|| target.layout());
     let slot = story.as_ref().and_then(|story| story.slot);
-    let mut traced = debugging::trace_on(localnet.as_ref(), nodes, &signature, slot);
+    let mut traced = debugging::trace(localnet.as_ref(), nodes, &signature, slot);
     if !args.has_profile() {
         traced.profile = None;
     } else if let Some(why) = &traced.unavailable {

@@ -1,9 +1,10 @@
 //! What `sundog explain` prints.
 
-use crate::printer::{Printer, printable};
+use crate::printer::Printer;
 use serde_json::Value;
+use sundog_telemetry::trace::Step;
 use sundog_terminal::{say, say_json};
-use sundog_watch::trace::Step;
+use sundog_types::quote::printable;
 
 /// An explanation in both of its forms.
 #[derive(Default)]

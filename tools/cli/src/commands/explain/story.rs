@@ -4,12 +4,13 @@ use super::{arguments, blame::Blame, output::Output, trace};
 use serde::Serialize;
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
-use sundog_debug::report::{Kind, Report, Run};
+use sundog_debug::report::{Report, Run};
 use sundog_localnet::nodes::Nodes;
 use sundog_net::page::WorkspaceIdls;
 use sundog_queries::explanation::{Balance, Call, Explanation, InstructionDetails};
 use sundog_queries::transaction::{BlockReport, Fate, TransactionReport};
 use sundog_queries::{Reply, Unanswered, decodable, query};
+use sundog_runtime::bank::retained::Kind;
 use sundog_types::{RpcSlot, Signature};
 
 /// Every node's report on a transaction, decoded with the workspace's IDLs.
@@ -254,7 +255,7 @@ mod tests {
 
     fn story(facts: &[Value]) -> Vec<String> {
         let answer = |(node, facts): (usize, &Value)| Reply {
-            node: sundog_watch::NodeId::ALL,
+            node: sundog_queries::NodeId::ALL,
             name: format!("node-{node}"),
             facts: serde_json::from_value(facts.clone()).unwrap(),
         };

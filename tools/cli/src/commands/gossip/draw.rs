@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 /// If no localnet runs there, none of its nodes answers, or the file cannot be written.
-pub fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
+pub(crate) fn run(file: &Path, dir: &Path, json: bool) -> anyhow::Result<()> {
     let cluster = Cluster::read(&Layout::new(dir).cluster())?;
     let nodes = Nodes::of(&cluster)?;
     let mut pages = Vec::new();

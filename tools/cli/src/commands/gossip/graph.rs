@@ -12,7 +12,7 @@ const SHORT: usize = 8;
 
 /// The facts that the picture shows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Graph {
+pub(crate) struct Graph {
     /// The nodes drawn: the localnet's nodes in their order, then guests by identity.
     pub nodes: Vec<Node>,
     /// Who pushes to whom, in the order of the nodes.
@@ -23,7 +23,7 @@ pub struct Graph {
 
 /// A node of the picture.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Node {
+pub(crate) struct Node {
     /// Its name, or the start of its identity.
     pub name: String,
     /// Its identity, base58.
@@ -37,7 +37,7 @@ pub struct Node {
 /// The state of a node, as far as it is known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum NodeState {
+pub(crate) enum NodeState {
     /// It reports which nodes it pushes to.
     Running,
     /// It does not answer.
@@ -48,7 +48,7 @@ pub enum NodeState {
 
 /// One node that pushes to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Arrow {
+pub(crate) struct Arrow {
     /// The node that pushes.
     pub from: String,
     /// The node that it pushes to.
@@ -61,7 +61,7 @@ pub struct Arrow {
 
 impl Graph {
     /// The picture of a localnet, from the page of each of its nodes, if there is one.
-    pub fn new(nodes: &[ClusterNode], pages: &[Option<PushPage>]) -> Self {
+    pub(crate) fn new(nodes: &[ClusterNode], pages: &[Option<PushPage>]) -> Self {
         let own: BTreeSet<&str> = nodes.iter().map(|node| node.identity.as_str()).collect();
         let reporting = nodes.iter().zip(pages).filter_map(|(node, page)| Some((node, page.as_ref()?)));
         let pushes: Vec<_> =
@@ -101,7 +101,7 @@ impl Graph {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
     use sundog_shell::run::pushes::PushedTo;
 
@@ -121,7 +121,7 @@ pub mod tests {
     }
 
     /// Three nodes, the third of which is silent, and a guest.
-    pub fn graph() -> Graph {
+    pub(crate) fn graph() -> Graph {
         let pages =
             [page(&[("identity2", 10), ("identity1", 400), ("stranger <&>", 0)]), page(&[("identity0", 100)]), None];
         Graph::new(&[node(0, 1_000), node(1, 600), node(2, 0)], &pages)

@@ -74,7 +74,7 @@ Examples:
   sundog gossip --entrypoint 10.0.0.5:8001 --timeout 60
   sundog gossip --num 3 --json
   sundog gossip --graph gossip.svg                  (the localnet's push graph)")]
-pub struct GossipArgs {
+pub(crate) struct GossipArgs {
     /// Gossip address of an entrypoint; pass several in case one is down. Default: the running nodes of the localnet in
     /// --dir, or else 127.0.0.1:8000.
     #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with = "graph")]
@@ -113,7 +113,7 @@ impl GossipArgs {
 ///
 /// # Errors
 /// One line with the cause and one with the remedy.
-pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &GossipArgs) -> anyhow::Result<()> {
     if let Some(file) = &args.graph {
         return draw::run(file, &args.localnet(), args.json);
     }

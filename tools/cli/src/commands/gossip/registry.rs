@@ -8,10 +8,9 @@ use std::{
 use sundog_bootstrap::spy::Sighting;
 use sundog_localnet::nodes::why_silent;
 use sundog_net::client::Client;
-use sundog_node::VERSION;
+use sundog_queries::text::counted;
 use sundog_rpc::peers::{PATH, PeerFacts, PeerList};
-use sundog_terminal::text::counted;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, peer::CLIENT_ID};
 
 /// How long the node may take to respond.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -21,7 +20,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(15);
 
 /// One node's registry, or why it is unknown.
 #[derive(Clone, Serialize)]
-pub struct Registry {
+pub(crate) struct Registry {
     /// The node that was asked, in base58.
     pub identity: String,
     #[serde(flatten)]
@@ -45,7 +44,7 @@ enum Reply {
 
 impl Registry {
     /// An error follows the node's name, as in "is not responding".
-    pub fn new(identity: &Pubkey, reply: Result<PeerList, String>) -> Self {
+    pub(crate) fn new(identity: &Pubkey, reply: Result<PeerList, String>) -> Self {
         let reply = match reply {
             Ok(PeerList { count, connected_count, max_peers, peers, .. }) => {
                 Reply::Listed { count, connected_count, max_peers, peers }
@@ -56,13 +55,13 @@ impl Registry {
     }
 
     /// What the node knows of a peer.
-    pub fn peer(&self, identity: &str) -> Option<&PeerFacts> {
+    pub(crate) fn peer(&self, identity: &str) -> Option<&PeerFacts> {
         let Reply::Listed { peers, .. } = &self.reply else { return None };
         peers.iter().find(|peer| peer.identity == identity)
     }
 
     /// The line below the table, which says whose connections it shows.
-    pub fn summary(&self, name: &str) -> String {
+    pub(crate) fn summary(&self, name: &str) -> String {
         match &self.reply {
             Reply::Listed { count, connected_count, max_peers, .. } => {
                 let limit = max_peers.map(|max| format!(" (max-peers {max})")).unwrap_or_default();
@@ -78,13 +77,13 @@ impl Registry {
 
 /// Asks for the registry, and remembers a failure.
 #[derive(Default)]
-pub struct RegistryQuery {
+pub(crate) struct RegistryQuery {
     failure: Option<(Instant, Registry)>,
 }
 
 impl RegistryQuery {
     /// Asks the first entrypoint that is a Sundog node with an RPC port. Returns `None` if there is none.
-    pub fn ask(&mut self, entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Option<Registry> {
+    pub(crate) fn ask(&mut self, entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Option<Registry> {
         if let Some((at, failure)) = &self.failure
             && at.elapsed() < RETRY_AFTER
         {
@@ -103,7 +102,7 @@ impl RegistryQuery {
 fn first_with_registry(entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Option<(Pubkey, SocketAddr)> {
     for entrypoint in entrypoints {
         if let Some(node) = sightings.iter().find(|node| node.addresses.gossip == Some(*entrypoint))
-            && node.version.client == VERSION.client
+            && node.version.client == CLIENT_ID
             && let Some(rpc) = node.addresses.rpc
         {
             return Some((node.identity, rpc));

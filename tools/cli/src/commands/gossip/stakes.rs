@@ -7,7 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_bootstrap::spy::Sighting;
-use sundog_net::client::{Client, Commitment, VoteAccounts};
+use sundog_net::client::{Client, VoteAccounts};
+use sundog_rpc::Commitment;
 use sundog_types::Pubkey;
 
 /// How often a live list asks again: rarely, since stakes change only once an epoch.
@@ -19,7 +20,7 @@ const TRIES_MAX: usize = 5;
 
 /// The stakes, as far as they are known.
 #[derive(Default)]
-pub struct Stakes {
+pub(crate) struct Stakes {
     known: Option<BTreeMap<Pubkey, u64>>,
     under_way: Option<Receiver<Option<BTreeMap<Pubkey, u64>>>>,
     answered: Option<Instant>,
@@ -28,7 +29,7 @@ pub struct Stakes {
 
 impl Stakes {
     /// Takes an answer if one has come, and asks again if it is time and some node can be asked.
-    pub fn update(&mut self, sightings: &[Sighting]) {
+    pub(crate) fn update(&mut self, sightings: &[Sighting]) {
         if let Some(under_way) = &self.under_way {
             match under_way.try_recv() {
                 Ok(Some(stakes)) => {
@@ -55,12 +56,12 @@ impl Stakes {
     }
 
     /// Whether no request is in progress.
-    pub const fn is_settled(&self) -> bool {
+    pub(crate) const fn is_settled(&self) -> bool {
         self.under_way.is_none()
     }
 
     /// A node's stake in lamports; `None` if stakes are not known.
-    pub fn of(&self, node: &Pubkey) -> Option<u64> {
+    pub(crate) fn of(&self, node: &Pubkey) -> Option<u64> {
         self.known.as_ref().map(|stakes| stakes.get(node).copied().unwrap_or(0))
     }
 }

@@ -70,7 +70,7 @@ struct Disc<'a> {
 }
 
 /// The picture as an SVG file. The same graph gives the same text.
-pub fn draw(graph: &Graph) -> String {
+pub(crate) fn draw(graph: &Graph) -> String {
     let circle = CIRCLE_MIN.max(CIRCLE_PER_NODE * graph.nodes.len() as f64);
     let (width, height) = (2.0 * (circle + SIDE), 2.0 * circle + ABOVE + BELOW);
     let discs = discs(graph, circle);

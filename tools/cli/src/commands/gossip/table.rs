@@ -1,27 +1,24 @@
 //! The nodes that a spy sees, as a page of text and as JSON.
 
 use super::{registry::Registry, stakes::Stakes, traffic::Traffic};
-use crate::printer::printable;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, net::SocketAddr, time::Duration};
 use sundog_bootstrap::spy::{Sighting, Spy};
 use sundog_localnet::nodes::Nodes;
-use sundog_node::VERSION;
-use sundog_queries::Silence;
-use sundog_terminal::{
-    table::{Column, Table},
-    text::counted,
+use sundog_queries::{Silence, text::counted};
+use sundog_terminal::table::{Column, Table};
+use sundog_types::{
+    LAMPORTS_PER_SOL, Sol,
+    peer::{Addresses, CLIENT_ID, Version},
+    quote::printable,
 };
-use sundog_types::peer::{Addresses, Version};
 
-/// Lamports in a SOL.
-const LAMPORTS_PER_SOL: f64 = 1e9;
 /// Shown where a value is not known.
 const NOTHING: &str = "-";
 
 /// Everything that one look at a cluster shows.
 #[derive(Serialize)]
-pub struct Seen {
+pub(crate) struct Seen {
     /// The addresses that the look started from.
     pub entrypoints: Vec<SocketAddr>,
     /// The cluster's shred version; 0 while it is not known.
@@ -45,7 +42,7 @@ pub struct Seen {
 
 /// The spy that looks.
 #[derive(Serialize)]
-pub struct Me {
+pub(crate) struct Me {
     /// The identity made for this look, base58.
     pub identity: String,
     /// The gossip address that it advertises.
@@ -54,7 +51,7 @@ pub struct Me {
 
 /// A node.
 #[derive(Serialize)]
-pub struct Row {
+pub(crate) struct Row {
     /// Its identity, base58.
     pub identity: String,
     /// Its name in the localnet.
@@ -90,7 +87,7 @@ pub struct Row {
 
 impl Seen {
     /// What the spy sees at this moment.
-    pub fn new(spy: &Spy, entrypoints: &[SocketAddr], stakes: &Stakes, after: Duration) -> Self {
+    pub(crate) fn new(spy: &Spy, entrypoints: &[SocketAddr], stakes: &Stakes, after: Duration) -> Self {
         let mut nodes: Vec<Row> = spy.sightings().iter().map(|s| Row::new(s, stakes.of(&s.identity))).collect();
         sort(&mut nodes);
         Self {
@@ -106,7 +103,7 @@ impl Seen {
     }
 
     /// Adds what an entrypoint knows of its peers.
-    pub fn add_registry(&mut self, registry: Registry) {
+    pub(crate) fn add_registry(&mut self, registry: Registry) {
         for row in &mut self.nodes {
             if let Some(peer) = registry.peer(&row.identity) {
                 row.latest_slot = peer.latest_slot;
@@ -123,7 +120,7 @@ impl Seen {
     }
 
     /// Adds the localnet's names and messages, unless the entrypoints led to another cluster.
-    pub fn add_localnet(&mut self, localnet: &Nodes) {
+    pub(crate) fn add_localnet(&mut self, localnet: &Nodes) {
         for row in &mut self.nodes {
             let member = localnet.members.iter().find(|member| member.identity == row.identity);
             row.name = member.map(|member| member.name.clone());
@@ -205,7 +202,7 @@ fn client(version: Version) -> String {
         1 => "Jito".to_owned(),
         2 => "Firedancer".to_owned(),
         3 => "Agave".to_owned(),
-        ours if ours == VERSION.client => "Sundog".to_owned(),
+        ours if ours == CLIENT_ID => "Sundog".to_owned(),
         other => format!("client {other}"),
     }
 }
@@ -237,10 +234,10 @@ fn beside(address: SocketAddr, gossip: Option<SocketAddr>) -> String {
     }
 }
 
-/// Lamports as SOL, without trailing zeros.
+/// Lamports as SOL, rounded to three decimals.
 fn sol(lamports: u64) -> String {
-    let text = format!("{:.3}", lamports as f64 / LAMPORTS_PER_SOL);
-    text.trim_end_matches('0').trim_end_matches('.').to_owned()
+    const STEP: u64 = LAMPORTS_PER_SOL / 1_000;
+    Sol::from_lamports(lamports.saturating_add(STEP / 2) / STEP * STEP).to_string()
 }
 
 /// The columns: `voted` is the newest slot that the node voted for.
@@ -266,7 +263,7 @@ const WHOLE: usize = 44;
 const WHOLE_FROM: usize = 110;
 
 /// The page. `rows`: the lines for nodes and messages; `columns`: characters in a line.
-pub fn page(seen: &Seen, rows: usize, columns: usize) -> String {
+pub(crate) fn page(seen: &Seen, rows: usize, columns: usize) -> String {
     let stake: u64 = seen.nodes.iter().filter_map(|row| row.stake).fold(0, u64::saturating_add);
     let stake = if stake > 0 { format!(", {} SOL", sol(stake)) } else { String::new() };
     let entrypoints = match &seen.entrypoints[..] {
@@ -307,7 +304,10 @@ mod tests {
         let sighting = Sighting {
             identity: sundog_types::Pubkey::new_from_array([number; 32]),
             addresses,
-            version: Version { client: if number == 1 { 3 } else { VERSION.client }, ..VERSION },
+            version: Version {
+                client: if number == 1 { 3 } else { CLIENT_ID },
+                ..sundog_node::version(sundog_runtime::Rules::V3_1)
+            },
             shred_version: 7_351,
             outset_us: 9,
             seen_ago: Duration::from_millis(1_240),

@@ -1,6 +1,5 @@
 //! The latest pushes, pulls and prunes between a localnet's nodes, as their receivers recorded them.
 
-use crate::printer::printable;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _};
 use sundog_localnet::nodes::Nodes;
@@ -9,8 +8,10 @@ use sundog_queries::{
     Reply, Unanswered,
     gossip::{GossipMessage, GossipReport, MessageKind},
     query,
+    text::grouped,
 };
-use sundog_watch::trace::{Names, grouped};
+use sundog_telemetry::trace::Names;
+use sundog_types::quote::printable;
 
 /// Each kind of message with its heading, and how many of it a page lists at most.
 const SECTIONS: [(MessageKind, &str, usize); 4] = [
@@ -23,7 +24,7 @@ const NO_PRUNES: &str = "A node keeps two paths from each origin, so prunes take
 
 /// The reports of all nodes together.
 #[derive(Default, Serialize)]
-pub struct Traffic {
+pub(crate) struct Traffic {
     /// The messages of each kind that the running nodes have received since they started.
     totals: BTreeMap<MessageKind, u64>,
     /// Newest first.
@@ -44,7 +45,7 @@ struct Message {
 
 impl Traffic {
     /// Asks the running nodes. `spy` is this command's identity.
-    pub fn ask(nodes: &Nodes, spy: &str) -> Result<Self, Unanswered> {
+    pub(crate) fn ask(nodes: &Nodes, spy: &str) -> Result<Self, Unanswered> {
         let reports = query::gossip().ask(nodes)?;
         Ok(Self { asked_at: unix_ms(), ..Self::merge(reports, nodes.names(), spy) })
     }
@@ -66,7 +67,7 @@ impl Traffic {
     }
 
     /// A section for each kind, in about this many lines. Each lists at least its newest message.
-    pub fn page(&self, lines: usize) -> String {
+    pub(crate) fn page(&self, lines: usize) -> String {
         let rows = (lines.saturating_sub(1) / SECTIONS.len()).saturating_sub(1).max(1);
         let mut page = String::from("\n");
         for (kind, heading, most) in SECTIONS {
@@ -102,7 +103,7 @@ fn with_names(text: &str, names: Names<'_>, spy: &str) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
-    use sundog_watch::Member;
+    use sundog_telemetry::Member;
 
     fn traffic() -> Traffic {
         let members = [0_u8, 1].map(|number| Member::new(&[number + 1; 32].into(), 1).numbered(number.into()));

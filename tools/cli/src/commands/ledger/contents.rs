@@ -13,7 +13,7 @@ use sundog_types::{Pubkey, Slot, executed::ExecutedTransaction, vote::is_simple_
 
 /// Arguments of `sundog ledger list`.
 #[derive(Args)]
-pub struct ListArgs {
+pub(crate) struct ListArgs {
     #[command(flatten)]
     stopped: Stopped,
     /// The first slot. Default: the oldest in the ledger.
@@ -26,7 +26,7 @@ pub struct ListArgs {
 
 /// Arguments of `sundog ledger block`.
 #[derive(Args)]
-pub struct BlockArgs {
+pub(crate) struct BlockArgs {
     #[command(flatten)]
     stopped: Stopped,
     /// The slot of the block.
@@ -35,7 +35,7 @@ pub struct BlockArgs {
 
 /// Arguments of `sundog ledger accounts`.
 #[derive(Args)]
-pub struct AccountsArgs {
+pub(crate) struct AccountsArgs {
     #[command(flatten)]
     stopped: Stopped,
     /// Only these accounts.
@@ -61,7 +61,7 @@ fn block_facts(slot: Slot, meta: &SlotMeta) -> Value {
 }
 
 /// Lists may be long, so each line is printed as it is read, also as JSON.
-pub fn list(args: &ListArgs) -> anyhow::Result<()> {
+pub(crate) fn list(args: &ListArgs) -> anyhow::Result<()> {
     let store = args.stopped.store()?;
     let reader = SlotReader::of_store(&store)?;
     let ledger = Ledger::new(store);
@@ -90,7 +90,7 @@ pub fn list(args: &ListArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub fn block(args: &BlockArgs) -> anyhow::Result<()> {
+pub(crate) fn block(args: &BlockArgs) -> anyhow::Result<()> {
     let store = args.stopped.store()?;
     let slot = SlotReader::of_store(&store)?.read(args.slot);
     let missing = || format!("the ledger has no complete block in slot {slot}; `sundog ledger list` shows its blocks");
@@ -126,7 +126,7 @@ fn transaction_facts(executed: &ExecutedTransaction) -> Value {
     })
 }
 
-pub fn accounts(args: &AccountsArgs) -> anyhow::Result<()> {
+pub(crate) fn accounts(args: &AccountsArgs) -> anyhow::Result<()> {
     let (bank, json) = (stopped::bank(&args.stopped.store()?)?, args.stopped.json);
     if !json {
         say(account_line(HEAD.map(str::to_owned)));

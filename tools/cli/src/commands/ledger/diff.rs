@@ -12,7 +12,8 @@ use std::{
     path::PathBuf,
 };
 use sundog_localnet::{Cluster, ClusterNode, Layout};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_shell::run::written::{Written, WrittenAccount};
 use sundog_terminal::{
     say, say_json,
@@ -32,7 +33,7 @@ A node keeps the account writes of its last 512 blocks. An Agave node reports on
 Examples:
   sundog ledger diff 118 node-0 node-2
   sundog ledger diff 118 0 2 --json")]
-pub struct DiffArgs {
+pub(crate) struct DiffArgs {
     /// The slot.
     slot: u64,
     /// A localnet node, by name or number.
@@ -68,7 +69,7 @@ struct Report {
     accounts: Vec<Difference>,
 }
 
-pub fn run(args: &DiffArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &DiffArgs) -> anyhow::Result<()> {
     let dir = directory(args.dir.as_deref());
     let cluster = Cluster::read(&Layout::new(&dir).cluster())?;
     let [one, other] = [&args.one, &args.other].map(|node| awake(&cluster, &dir, node));

@@ -11,10 +11,7 @@ pub(crate) mod restart;
 mod stopped;
 mod verify;
 
-use crate::{
-    printer::printable,
-    query::{member::Member, slots::SlotReader},
-};
+use crate::query::{member::Member, slots::SlotReader};
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 use std::{collections::BTreeMap, path::Path, sync::Arc};
@@ -25,7 +22,7 @@ use sundog_net::{client::Client, page::Remote};
 use sundog_queries::query;
 use sundog_storage::store::FjallStore;
 use sundog_terminal::{say, say_json, screen::Screen, tell};
-use sundog_types::store::Store;
+use sundog_types::{quote::printable, store::Store};
 
 /// Characters in a line unless another number is given.
 const WIDTH: usize = 100;
@@ -40,7 +37,7 @@ const WIDTH: usize = 100;
   sundog ledger block localnet/node-0/ledger 120
   sundog ledger accounts localnet/node-0/ledger --owner PROGRAM
   sundog ledger repair localnet/node-0/ledger")]
-pub struct LedgerArgs {
+pub(crate) struct LedgerArgs {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -85,7 +82,7 @@ struct ShredsArgs {
     width: Option<u16>,
 }
 
-pub fn run(args: &LedgerArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &LedgerArgs) -> anyhow::Result<()> {
     let args = match &args.verb {
         Verb::Shreds(args) => args,
         Verb::Verify(args) => return verify::verify(args),
@@ -113,11 +110,11 @@ pub fn run(args: &LedgerArgs) -> anyhow::Result<()> {
 }
 
 fn from_node(url: &str, number: u64) -> anyhow::Result<SlotShreds> {
-    // An older node does not know this query, but still serves its shreds.
+    // Without an answer to this query, the number is taken as a ledger slot.
     let server = Server { name: "the node".to_owned(), id: None, dashboard: Remote::new(url), rpc: None };
     let clocks = query::gulfstream().ask(&server);
     let clock = clocks.iter().flatten().next_back();
-    let reader = clock.map(|clock| SlotReader { tip: clock.current_slot(), numbering: clock.facts.numbering.clone() });
+    let reader = clock.map(|clock| SlotReader { tip: clock.ledger_slot, numbering: clock.facts.numbering.clone() });
     let slot = reader.unwrap_or_default().read(number);
 
     let base = &server.dashboard.url;

@@ -1,7 +1,8 @@
 //! A slot's shreds as a page of text.
 
 use std::{collections::BTreeMap, fmt::Write as _};
-use sundog_explorer::mechanisms::shreds::{ArrivedBy, ShredArrival, ShredKind, SlotShreds};
+use sundog_explorer::mechanisms::shreds::{ArrivedBy, ShredArrival, SlotShreds};
+use sundog_queries::shreds::ShredKind;
 use sundog_terminal::screen::folded;
 use sundog_types::shred::{MAX_SHREDS_PER_SLOT, SHREDS_PER_KIND};
 
@@ -19,7 +20,7 @@ const COLUMNS_MIN: usize = 20;
 const SHORT: usize = 8;
 
 /// The whole page. `width`: characters in a line.
-pub fn page(shreds: &SlotShreds, width: usize) -> String {
+pub(crate) fn page(shreds: &SlotShreds, width: usize) -> String {
     let page = whole(shreds, width);
     let lines = page.lines().flat_map(|line| folded(line, width));
     lines.map(|line| line + "\n").collect()

@@ -15,7 +15,7 @@ Examples:
   sundog ledger renew localnet/node-2/ledger
   sundog ledger renew localnet/node-2/ledger --from localnet/node-1/ledger"
 )]
-pub struct RenewArgs {
+pub(crate) struct RenewArgs {
     /// The ledger directory of a stopped node.
     ledger: PathBuf,
     /// Copy this ledger instead of fetching from peers. Its node must also be stopped.
@@ -23,7 +23,7 @@ pub struct RenewArgs {
     from: Option<PathBuf>,
 }
 
-pub fn run(args: &RenewArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &RenewArgs) -> anyhow::Result<()> {
     let aside = progress::during("renewing the ledger", || renew(&args.ledger, args.from.as_deref()))?;
     let then = match &args.from {
         Some(from) => format!("the ledger is now a copy of {}", from.display()),

@@ -7,15 +7,15 @@ use std::{
 };
 use sundog_faults::hard_fork::StoppedNode;
 use sundog_ledger::{Ledger, MemoryStore};
-use sundog_localnet::{Ledgers, Survey};
+use sundog_localnet::Ledgers;
 use sundog_node::way_back;
 use sundog_queries::Numbering;
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::{store::FjallStore, tower_file::TowerFile};
-use sundog_types::{HardForks, Hash, Pubkey, Slot, store::Store};
+use sundog_types::{HardForks, Hash, Pubkey, Slot, alpenglow::Scheme, store::Store};
 
 /// Reads ledgers with the node's own code.
-pub struct NodeLedgers;
+pub(crate) struct NodeLedgers;
 
 fn open(ledger: &Path) -> anyhow::Result<Arc<dyn Store>> {
     Ok(Arc::new(FjallStore::open(ledger)?))
@@ -30,20 +30,10 @@ impl Ledgers for NodeLedgers {
         Ok(sundog_node::survey(store, tower.as_deref(), &identities, node)?)
     }
 
-    fn survey(&self, ledger: &Path, identity: &Pubkey, stake: u64) -> anyhow::Result<Survey> {
-        let node = self.stopped_node(ledger, &[(*identity, stake)], 0)?;
-        Ok(Survey {
-            stake,
-            root: node.root.map(Slot::new).unwrap_or_default(),
-            blocks: node.parents.iter().map(|(slot, parent)| (Slot::new(*slot), Slot::new(*parent))).collect(),
-            voted: node.votes.and_then(|mut votes| votes.pop()).map(Slot::new),
-        })
-    }
-
     fn bank_hash(&self, ledger: &Path, forks: &HardForks, slot: Slot) -> anyhow::Result<Hash> {
         let store = open(ledger)?;
         let bank = Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(&store))))?;
-        Ok(way_back(&Ledger::new(store), bank, forks, slot)?.bank.hash())
+        Ok(way_back(Scheme::Bls, &Ledger::new(store), bank, forks, slot)?.bank.hash())
     }
 
     fn numbering(&self, ledger: &Path) -> anyhow::Result<Numbering> {

@@ -12,7 +12,7 @@ use sundog_terminal::progress;
 use sundog_types::store::Store;
 
 #[derive(Args)]
-pub struct Stopped {
+pub(crate) struct Stopped {
     /// The ledger directory of a stopped node.
     pub ledger: PathBuf,
     /// Print JSON.
@@ -21,7 +21,7 @@ pub struct Stopped {
 }
 
 impl Stopped {
-    pub fn store(&self) -> anyhow::Result<Arc<dyn Store>> {
+    pub(crate) fn store(&self) -> anyhow::Result<Arc<dyn Store>> {
         renew::finish(&self.ledger)?;
         // Opening would create one.
         ensure!(
@@ -34,6 +34,6 @@ impl Stopped {
 }
 
 /// The rooted bank, once its accounts are checked against its lattice hash.
-pub fn bank(store: &Arc<dyn Store>) -> Result<Arc<Bank>, RestoreError> {
+pub(crate) fn bank(store: &Arc<dyn Store>) -> Result<Arc<Bank>, RestoreError> {
     progress::during("checking the accounts", || Bank::restore(Arc::new(RootedAccounts::new(Arc::clone(store)))))
 }

@@ -7,7 +7,10 @@ use std::sync::Arc;
 use sundog_ledger::{Block, Ledger, LedgerError, SlotMeta};
 use sundog_storage::{
     ledger_files::renew::renew,
-    store::{OpenError, salvage::Salvage},
+    store::{
+        OpenError,
+        salvage::{Salvage, back_up_intact_blocks},
+    },
 };
 use sundog_terminal::{invocation::quoted, progress::Spinner, say, say_json};
 use sundog_types::{Hash, Slot, sign::Verifier, store::Store};
@@ -30,7 +33,7 @@ struct Report {
     repair: Option<String>,
 }
 
-pub fn verify(args: &Stopped) -> anyhow::Result<()> {
+pub(crate) fn verify(args: &Stopped) -> anyhow::Result<()> {
     let report = examine(args)?;
     tell(&report, args.json);
     let place = quoted(&args.ledger.to_string_lossy()).to_string();
@@ -38,7 +41,7 @@ pub fn verify(args: &Stopped) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub fn repair(args: &Stopped) -> anyhow::Result<()> {
+pub(crate) fn repair(args: &Stopped) -> anyhow::Result<()> {
     let mut report = examine(args)?;
     report.repair = match (&report.problem, report.damaged_slot) {
         (None, _) => None,
@@ -57,16 +60,25 @@ pub fn repair(args: &Stopped) -> anyhow::Result<()> {
 
 fn remove_blocks(args: &Stopped, through: Option<Slot>) -> anyhow::Result<String> {
     let _spinner = Spinner::start("removing the damaged blocks");
+    let mut done = Vec::new();
+    if let Some(slot) = through {
+        let backup = back_up_intact_blocks(&args.ledger)?;
+        done.push(format!(
+            "moved the blocks up to slot {slot} to {}, where `sundog ledger block` reads the intact ones",
+            backup.display()
+        ));
+    }
+
     let unrooted = Salvage::open(&args.ledger)?.repair(through)?;
-    Ok(match (through, unrooted.first()) {
+    done.push(match (through, unrooted.first()) {
         (None, None) => "removed damaged data that replay restores; the accounts and all blocks are kept".to_owned(),
-        (Some(slot), None) => format!("removed the blocks up to slot {slot}; the accounts and later blocks are kept"),
+        (Some(_), None) => "the accounts and later blocks are kept".to_owned(),
         (_, Some(first)) => format!(
-            "removed {}the damaged blocks above the root; the rooted accounts are kept, but transactions from slot \
-             {first} on are lost unless another node has them",
-            through.map(|slot| format!("the blocks up to slot {slot} and ")).unwrap_or_default()
+            "removed the damaged blocks above the root; the rooted accounts are kept, but transactions from slot \
+             {first} on are lost unless another node has them"
         ),
-    })
+    });
+    Ok(done.join("; "))
 }
 
 fn tell(report: &Report, json: bool) {
@@ -193,7 +205,7 @@ impl Expected {
             recorded.iter().eq(transactions.iter().map(|each| &each.transaction)),
             "its results do not match its transactions"
         );
-        sundog_runtime::verify_signatures_under(authority, &recorded, verifier)
+        sundog_runtime::verify_signatures(authority, &recorded, verifier)
             .map_err(|index| anyhow!("transaction {index} is not signed"))?;
         let bank_hash = details.header.map(|header| header.parent_hash);
         Ok((Self { slot: parent, blockhash: previous_blockhash, bank_hash }, recorded.len()))

@@ -11,8 +11,9 @@ use solana_system_interface::instruction::SystemInstruction;
 use solana_transaction::versioned::VersionedTransaction;
 use std::{path::PathBuf, str::FromStr, time::Duration};
 use sundog_light::{Checkpoint, Inclusion, Refusal, Stakes, WriteSet, wire};
-use sundog_net::client::{Commitment, METHOD_NOT_FOUND};
-use sundog_terminal::{say, say_json, tell, text::counted};
+use sundog_queries::text::counted;
+use sundog_rpc::{Commitment, error::METHOD_NOT_FOUND};
+use sundog_terminal::{say, say_json, tell};
 use sundog_types::{Pubkey, Signature, Slot};
 use wallet::{Wallet, refused};
 
@@ -28,7 +29,7 @@ Examples:
   sundog light checkpoint --url http://trusted:8899
   sundog light follow --url http://any:8899 --checkpoint EPOCH:HASH"
 )]
-pub struct LightArgs {
+pub(crate) struct LightArgs {
     #[command(subcommand)]
     verb: Verb,
     #[command(flatten)]
@@ -100,7 +101,7 @@ fn base58<T: FromStr>(text: &str) -> Result<T, &'static str> {
 /// A result as JSON, and in words.
 type Report = (Value, String);
 
-pub fn run(args: &LightArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &LightArgs) -> anyhow::Result<()> {
     let mut wallet = Wallet::new(&args.asked.url(|node| &node.rpc)?, Duration::from_secs(args.wait));
     wallet.checkpoints.clone_from(&args.checkpoint);
     wallet.localnet = args.asked.localnet().filter(|_| args.genesis.is_none() && args.checkpoint.is_empty());

@@ -33,7 +33,7 @@ const ASK_EVERY: Duration = Duration::from_millis(100);
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT_MAX: Duration = Duration::from_secs(60);
 
-pub struct Wallet {
+pub(crate) struct Wallet {
     pub client: Client,
     roots: Roots,
     trust: Trust,
@@ -60,7 +60,7 @@ fn published_checkpoints(layout: &Layout) -> Vec<Checkpoint> {
 }
 
 /// A refusal with its remedy.
-pub fn refused(refusal: Refusal) -> anyhow::Error {
+pub(crate) fn refused(refusal: Refusal) -> anyhow::Error {
     match refusal {
         Refusal::Epoch(_) | Refusal::NoStakes | Refusal::Format(_) => refusal.into(),
         Refusal::Stakes(_) => anyhow!("refused: {refusal}; check --checkpoint, or try another node"),
@@ -70,7 +70,7 @@ pub fn refused(refusal: Refusal) -> anyhow::Error {
 
 impl Wallet {
     /// One that trusts nothing yet.
-    pub fn new(url: &str, patience: Duration) -> Self {
+    pub(crate) fn new(url: &str, patience: Duration) -> Self {
         Self {
             client: Client::with_timeout(url, patience.clamp(REQUEST_TIMEOUT_MIN, REQUEST_TIMEOUT_MAX)),
             roots: Roots::new(url),
@@ -85,7 +85,7 @@ impl Wallet {
         }
     }
 
-    pub fn trust_genesis(&mut self, file: &Path) -> anyhow::Result<()> {
+    pub(crate) fn trust_genesis(&mut self, file: &Path) -> anyhow::Result<()> {
         let accounts = Arc::new(RootedAccounts::new(Arc::new(MemoryStore::new())));
         let first = Bank::genesis_block(&files::read_genesis(file)?, accounts)?;
         self.trust = Trust::new(stakes_of(&first, first.epoch()).context("the genesis has no stakes")?);
@@ -94,7 +94,7 @@ impl Wallet {
     }
 
     /// Calls a method until it has a result.
-    pub fn wait_for(&self, what: &str, method: &str, params: &Value) -> anyhow::Result<Value> {
+    pub(crate) fn wait_for(&self, what: &str, method: &str, params: &Value) -> anyhow::Result<Value> {
         let began = Instant::now();
         loop {
             match self.client.request(method, params)? {
@@ -109,7 +109,7 @@ impl Wallet {
         }
     }
 
-    pub fn decode<T: DeserializeOwned>(&mut self, result: &Value) -> anyhow::Result<T> {
+    pub(crate) fn decode<T: DeserializeOwned>(&mut self, result: &Value) -> anyhow::Result<T> {
         let Some(Ok(bytes)) = result.as_str().map(|text| BASE64_STANDARD.decode(text)) else {
             bail!("the node returned a proof that is not base64; try another node");
         };
@@ -118,7 +118,7 @@ impl Wallet {
     }
 
     /// The block that the node has in a slot, if the cluster has confirmed it.
-    pub fn block(&mut self, slot: Slot, wanted: &Value) -> anyhow::Result<Confirmed> {
+    pub(crate) fn block(&mut self, slot: Slot, wanted: &Value) -> anyhow::Result<Confirmed> {
         let began = Instant::now();
         loop {
             let result = self.wait_for("supermajority of votes", "sundog_getCertificate", &json!([slot, wanted]))?;
@@ -167,7 +167,7 @@ impl Wallet {
     }
 
     /// Whether a trusted block is known. A checkpoint of stakes alone names none.
-    pub fn is_anchored(&self) -> bool {
+    pub(crate) fn is_anchored(&self) -> bool {
         self.genesis.is_some() || self.checkpoints.iter().any(|each| Anchor::from_checkpoint(each).is_some())
     }
 
@@ -205,7 +205,7 @@ impl Wallet {
     }
 
     /// An account as of the newest root that the node serves, by the sum of all.
-    pub fn among_all(&mut self, address: &Pubkey) -> anyhow::Result<(Slot, Confirmed, Option<State>)> {
+    pub(crate) fn among_all(&mut self, address: &Pubkey) -> anyhow::Result<(Slot, Confirmed, Option<State>)> {
         let newest = self.roots.slots().context("the node does not list its roots")?.into_iter().max();
         let slot = newest.context("the node does not serve a root yet; a new cluster needs about 250 slots")?;
         let bytes = self.roots.offer(slot, OFFER_BYTES_MAX)?;

@@ -5,12 +5,13 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 use std::time::{Duration, Instant};
 use sundog_localnet::{Cluster, Layout, nodes::Nodes};
-use sundog_net::client::{Client, METHOD_NOT_FOUND};
+use sundog_net::client::Client;
 use sundog_queries::{
     Query,
     features::{FeatureReport, Gate, GateState},
     query,
 };
+use sundog_rpc::error::METHOD_NOT_FOUND;
 use sundog_runtime::rules::{gate_address, slot_time_gates};
 use sundog_scenario::Activation;
 use sundog_terminal::{invocation::Invocation, progress, say, tell};

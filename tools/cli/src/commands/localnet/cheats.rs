@@ -13,7 +13,7 @@ use sundog_cheats::{ACCOUNT_BYTES_MAX, AccountChange, Cheat, Destination, TokenC
 use sundog_localnet::{Layout, genesis::accounts::program, nodes::Nodes};
 use sundog_net::client::{Client, WithContext};
 use sundog_queries::{features::GateState, query};
-use sundog_runtime::genesis::check_program_for;
+use sundog_runtime::genesis::check_program;
 use sundog_scenario::Cheating;
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, progress, say, tell};
@@ -28,7 +28,7 @@ const READINGS_MAX: usize = 4;
 
 /// Arguments of `sundog localnet export-snapshot`.
 #[derive(Args)]
-pub struct ExportArgs {
+pub(crate) struct ExportArgs {
     /// The file to write.
     file: PathBuf,
     /// Also export programs.
@@ -41,7 +41,7 @@ pub(super) fn client(layout: &Layout) -> anyhow::Result<Client> {
 }
 
 /// Applies a cheat, and says so once it has had its effect.
-pub fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
+pub(crate) fn run(layout: &Layout, cheating: &Cheating) -> anyhow::Result<()> {
     let mut cheating = cheating.clone();
     if let Cheating::WriteProgram { code, offset, .. } = &mut cheating {
         let bytes = read_code(code, *offset)?;
@@ -100,7 +100,7 @@ fn warn_unless_loadable(layout: &Layout, code: &[u8]) {
         reports.iter().any(|report| report.gate(&gate.to_string()).is_some_and(|gate| gate.state == GateState::Active))
     };
     if let Ok(genesis) = files::read_genesis(&layout.genesis())
-        && let Err(why) = check_program_for(code, &|gate| genesis.accounts.contains_key(gate) || was_requested(gate))
+        && let Err(why) = check_program(code, &|gate| genesis.accounts.contains_key(gate) || was_requested(gate))
     {
         tell(format_args!("warning: calls to this program will fail unless you write the rest with --offset: {why}"));
     }
@@ -139,7 +139,7 @@ fn call_of(cheat: Cheat) -> anyhow::Result<(&'static str, Value)> {
 }
 
 /// Writes the chain's accounts to a file for `--snapshot`.
-pub fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
+pub(crate) fn export(layout: &Layout, args: &ExportArgs) -> anyhow::Result<()> {
     let client = client(layout)?;
     let filter = json!({"includeProgramAccounts": args.programs, "excludeSysvars": true, "excludeFeatureGates": true});
     let spinner = progress::Spinner::start("reading the accounts");
@@ -166,7 +166,7 @@ fn read_pages(page: &mut impl FnMut(Option<Pubkey>) -> anyhow::Result<Accounts>)
     loop {
         let found = page(after)?;
         let last = found.keys().filter_map(|key| key.parse().ok()).max();
-        // A node of an older release ignores the page, and sends everything again.
+        // An empty page ends the list, and so does one that makes no progress.
         if last <= after {
             return Ok((accounts, pages));
         }

@@ -6,16 +6,15 @@ use std::{path::PathBuf, time::Duration};
 use sundog_localnet::{
     Interrupt, Layout,
     console::control,
-    recording::{gather, unwritable, write_replay},
+    recording::{check_replay_file, gather, unwritable, write_replay},
 };
 use sundog_terminal::{invocation::meant, live, say, tell};
 
 /// Arguments of `sundog localnet save-dashboard`.
 #[derive(Args)]
 pub(crate) struct RecordArgs {
-    /// The file to write.
-    #[arg(default_value = "localnet.html")]
-    file: PathBuf,
+    /// The file to write. Default: localnet.html.
+    file: Option<PathBuf>,
     /// Keep recording for this many seconds, or until Ctrl-C or the localnet stops.
     #[arg(long, default_value_t = 0)]
     seconds: u32,
@@ -35,11 +34,15 @@ pub(crate) fn open(layout: &Layout) -> anyhow::Result<()> {
 pub(crate) fn record(layout: &Layout, args: &RecordArgs) -> anyhow::Result<()> {
     let (remote, interrupt) = (control::page(layout)?, Interrupt::listen(|| {})?);
     // Nobody should learn only after an hour that the file cannot be written.
-    let file = meant(&args.file);
+    let named = args.file.clone().unwrap_or_else(|| "localnet.html".into());
+    if args.file.is_none() {
+        check_replay_file(&named)?;
+    }
+    let file = meant(&named);
     let existed = file.symlink_metadata().is_ok();
     std::fs::File::options().append(true).create(true).open(&file).with_context(|| unwritable(&file))?;
     if !existed {
         std::fs::remove_file(&file).with_context(|| unwritable(&file))?;
     }
-    write_replay(&args.file, &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?)
+    write_replay(&named, &gather(remote, Duration::from_secs(args.seconds.into()), &interrupt, None, &[])?)
 }

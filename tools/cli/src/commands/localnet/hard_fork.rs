@@ -3,7 +3,8 @@
 use anyhow::{bail, ensure};
 use std::time::{Duration, Instant};
 use sundog_localnet::{Cluster, Layout, console::control, directory::gateway};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_terminal::{invocation::Invocation, progress, say};
 use sundog_types::Slot;
 
@@ -13,7 +14,7 @@ const ROOT_WAIT: Duration = Duration::from_secs(180);
 const ASK_EVERY: Duration = Duration::from_millis(200);
 
 /// Asks the running localnet to restart, and waits until it roots blocks again.
-pub fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::Result<()> {
+pub(crate) fn ask(layout: &Layout, called: &Invocation, slot: Option<u64>) -> anyhow::Result<()> {
     let restart = progress::during("restarting the cluster", || control::hard_fork(layout, slot))?;
     say(called.reworded(&restart.summary));
     if let Some(obstacle) = restart.obstacle() {

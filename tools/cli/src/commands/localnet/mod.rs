@@ -7,7 +7,7 @@ mod hard_fork;
 mod node_order;
 mod restart;
 mod setup;
-pub mod shortcuts;
+pub(crate) mod shortcuts;
 mod start;
 
 use super::{
@@ -22,17 +22,15 @@ use std::{
     collections::VecDeque,
     path::{Path, PathBuf},
 };
-use sundog_faults::Order;
+use sundog_faults::{Order, Region};
 use sundog_localnet::{
     Cluster, Layout, Ledgers, StartArgs,
     console::{
-        control::{self, Request, SetupRequest},
+        control::{self, Request},
         orders,
     },
     directory::{
-        self,
-        overview::Overview,
-        saves,
+        self, saves,
         search::{self, USUAL_DIR},
     },
     embedded::stand_in,
@@ -65,10 +63,11 @@ Examples:
   sundog localnet start --instant --reset --bpf-program ADDRESS program.so
   sundog localnet lag 2 20 --for 30s
   sundog localnet --validators 4 --fast --reset
+  sundog localnet --regions frankfurt,virginia,tokyo
   sundog localnet start --rpc-port 0 --dir OTHER    (a second cluster beside the first)
   sundog localnet --validators 4 --agave ~/agave/bin=2    (two validators of each client)
   (trap 'sundog localnet stop' EXIT; sundog localnet start && npm test)")]
-pub struct LocalnetArgs {
+pub(crate) struct LocalnetArgs {
     #[command(flatten)]
     pub(crate) options: StartArgs,
     #[command(subcommand)]
@@ -82,7 +81,6 @@ enum Verb {
     ///
     /// It takes the options of `sundog localnet`. If the localnet is already running, it fails only if those options
     /// ask for something else.
-    #[command(alias = "up")]
     Start,
     /// Show the cluster's health, and how to fix a problem.
     ///
@@ -93,12 +91,10 @@ enum Verb {
     /// Open the dashboard in a browser.
     ///
     /// It prints the dashboard's URL, with the token that enables its controls. Without a terminal, it opens nothing.
-    #[command(alias = "page")]
     Dashboard,
     /// Save the dashboard's last few minutes as an HTML file.
     ///
     /// The file opens in a browser, without a localnet.
-    #[command(alias = "record")]
     SaveDashboard(dashboard::RecordArgs),
     /// Print a node's log.
     Logs {
@@ -136,9 +132,6 @@ enum Verb {
         #[command(flatten)]
         args: SetIdentityArgs,
     },
-    /// Stop the localnet and keep its ledger, as `stop` does.
-    #[command(hide = true)]
-    Down,
     #[command(flatten)]
     Order(NodeOrder),
     #[command(flatten)]
@@ -148,14 +141,14 @@ enum Verb {
 }
 
 /// Runs `sundog localnet`.
-pub fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
+pub(crate) fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let is_start = matches!(verb, Some(Verb::Start));
     let default_dir = args.persona.default_dir();
     if stand_in::is_active() {
         let ledger = invocation::meant(args.dir.as_deref().unwrap_or(default_dir));
         return match verb {
             None | Some(Verb::Start) => stand_in::start(args, Some(&ledger), is_start),
-            Some(Verb::Down | Verb::Order(NodeOrder::StopAll)) => stand_in::stop(Some(&ledger), None),
+            Some(Verb::Order(NodeOrder::StopAll)) => stand_in::stop(Some(&ledger), None),
             Some(_) => anyhow::bail!("under `sundog test`, a suite can only start and stop its validator"),
         };
     }
@@ -170,7 +163,7 @@ pub fn run(LocalnetArgs { options: args, verb }: &LocalnetArgs, ledgers: &dyn Le
 
     let environment = Environment::of_this_process();
     let done = match args.wait.or(is_start.then_some(START_SECONDS)) {
-        Some(seconds) if !args.awaited => start::run(args, &environment, is_start, seconds),
+        Some(seconds) if !args.awaited => start::run(args, &environment, seconds),
         _ => sundog_localnet::start(args.clone(), &environment, ledgers),
     };
     done.map_err(|error| Problem::of(&error).spelled_for(args.persona).reworded(&args.invocation()).into())
@@ -215,7 +208,7 @@ impl Verb {
         }
 
         if matches!(self, Self::Cheat(_) | Self::ExportSnapshot(_)) && control::is_console(layout) {
-            let has_cheatcodes = Overview::read(layout).is_none_or(|chain| chain.has("cheatcodes"));
+            let has_cheatcodes = Cluster::read(&layout.cluster())?.chain.has("cheatcodes");
             anyhow::ensure!(has_cheatcodes, "cheatcodes need a chain from `sundog genesis --cheatcodes`");
         }
 
@@ -229,7 +222,7 @@ impl Verb {
             Self::Save { name } => ask(format!("saving {name}"), Request::Save { name: name.clone() }),
             Self::Restore { name } => ask(format!("restoring {name}"), Request::Restore { name: name.clone() }),
             Self::SetIdentity { node, args } => args.apply_to_node(layout, *node).map(say),
-            Self::Order(NodeOrder::Add { sol, setup }) => add(layout, called, *sol, setup),
+            Self::Order(NodeOrder::Add { sol, region, setup }) => add(layout, called, *sol, *region, setup),
             Self::Order(NodeOrder::Restart { node, vote_without_tower, resets, setup }) => {
                 // Without a localnet, this says so before any option is judged.
                 Cluster::read(&layout.cluster())?;
@@ -237,7 +230,7 @@ impl Verb {
                 let Some(node) = node else { return restart::rolling(layout, called, &change) };
                 restart::one(layout, *node, *vote_without_tower, &change).map(|done| say(called.reworded(&done)))
             }
-            Self::Down | Self::Order(NodeOrder::StopAll) => {
+            Self::Order(NodeOrder::StopAll) => {
                 ask("stopping the nodes".to_owned(), Request::Down)?;
                 if let Some(notice) = directory::ledger_notice(layout) {
                     say(called.reworded(&notice));
@@ -261,15 +254,21 @@ impl Verb {
 }
 
 /// Adds a node with a stake, a build or settings.
-fn add(layout: &Layout, called: &Invocation, sol: Option<u64>, setup: &setup::SetupArgs) -> anyhow::Result<()> {
+fn add(
+    layout: &Layout,
+    called: &Invocation,
+    sol: Option<u64>,
+    region: Option<Region>,
+    setup: &setup::SetupArgs,
+) -> anyhow::Result<()> {
     Cluster::read(&layout.cluster())?;
     let change = setup.change(layout, false)?;
     if let Some(sol) = sol {
-        return staking::add_with(layout, called, sol, change);
+        return staking::add(layout, called, sol, region, change);
     }
 
-    let request = SetupRequest::AddWith { sol: None, change };
-    let node: usize = progress::during("adding a node", || control::ask_for_setup(layout, request))?.parse()?;
+    let request = Request::AddWith { sol: None, region, change };
+    let node: usize = progress::during("adding a node", || control::ask(layout, &request))?.parse()?;
     let rpc = &Cluster::read(&layout.cluster())?.nodes[node].rpc;
     say(format_args!("node-{node} was added as an unstaked node; its RPC is {rpc}"));
     Ok(())

@@ -3,15 +3,16 @@
 
 use super::setup::SetupArgs;
 use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, FromArgMatches, Subcommand};
-use sundog_faults::Order;
+use sundog_faults::{Order, Region};
 use sundog_localnet::staking;
 
 /// A fault command. Scenario files share that grammar, but have only [`Self::Order`].
-pub enum NodeOrder {
+pub(crate) enum NodeOrder {
     Order(Order),
     StopAll,
     Add {
         sol: Option<u64>,
+        region: Option<Region>,
         setup: SetupArgs,
     },
     /// Without a node, it restarts all of them in turn.
@@ -80,7 +81,7 @@ impl FromArgMatches for NodeOrder {
             Some(("add", add)) => {
                 let (sol, setup) = (add.get_one("stake").copied(), SetupArgs::from_arg_matches(add)?);
                 if sol.is_some() || setup != SetupArgs::default() {
-                    return Ok(Self::Add { sol, setup });
+                    return Ok(Self::Add { sol, region: add.get_one("region").copied(), setup });
                 }
             }
             Some(("restart", restart)) => {

@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 use sundog_faults::{Act, FaultCommand};
 use sundog_localnet::{
     Cluster, ClusterNode, Layout,
-    console::control::{self, Request, SetupRequest},
+    console::control::{self, Request},
     directory::{kept_plan, setups::SetupChange},
 };
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
+use sundog_rpc::Commitment;
 use sundog_terminal::{invocation::Invocation, progress, say, tell};
 use sundog_types::{ConsensusKind, Slot};
 
@@ -25,15 +26,11 @@ pub(super) fn one(
     change: &SetupChange,
 ) -> anyhow::Result<String> {
     progress::during(format!("restarting node-{node}"), || {
-        // The supervisor of an earlier release knows only the first.
         if change.is_empty() {
             let line = FaultCommand::Act(node, Act::Restart { vote_without_tower }).to_string();
             control::ask(layout, &Request::Order { line })
         } else {
-            control::ask_for_setup(
-                layout,
-                SetupRequest::RestartWith { node, vote_without_tower, change: change.clone() },
-            )
+            control::ask(layout, &Request::RestartWith { node, vote_without_tower, change: change.clone() })
         }
     })
 }

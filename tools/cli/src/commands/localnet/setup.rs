@@ -1,20 +1,16 @@
 //! The options of `restart` and `add` that give a node its own build and settings.
 
 use crate::node_settings::{self, Origin};
-use anyhow::ensure;
 use clap::Args;
 use std::path::PathBuf;
 use sundog_localnet::{
-    Layout,
-    directory::{
-        builds::NodeBuild,
-        setups::{NodeSetup, SetupChange, binary_path},
-    },
+    Cluster, Layout,
+    directory::setups::{NodeSetup, SetupChange, binary_path},
 };
 
 // A doc comment here would replace the help of the commands that take these options.
 #[derive(Args, Clone, Default, PartialEq, Eq)]
-pub struct SetupArgs {
+pub(crate) struct SetupArgs {
     /// Run the node with this `sundog` binary, until it is given another. A resume keeps it.
     #[arg(long, value_name = "FILE")]
     binary: Option<PathBuf>,
@@ -31,19 +27,13 @@ fn key_and_value(text: &str) -> Result<(String, String), String> {
 impl SetupArgs {
     /// What the options ask of the localnet in a directory. `resets` is `--defaults`.
     pub(super) fn change(&self, layout: &Layout, resets: bool) -> anyhow::Result<SetupChange> {
-        let builds = NodeBuild::read_all(layout);
-        let has_other_build = builds.iter().flatten().any(|build| build.setup.binary.is_some()) && !resets;
+        let builds = Cluster::read(&layout.cluster()).unwrap_or_default().builds;
+        let has_other_build = builds.iter().any(|build| build.setup.binary.is_some()) && !resets;
         let origin =
             if self.binary.is_some() || has_other_build { Origin::CommandForOtherBuild } else { Origin::Command };
         let settings = node_settings::resolve(self.settings.iter().map(|(key, value)| (&**key, &**value)), origin)?;
         let binary = self.binary.as_deref().map(binary_path).transpose()?;
 
-        let change = SetupChange { resets, new: NodeSetup { binary, settings } };
-        ensure!(
-            change.is_empty() || builds.is_some(),
-            "an earlier release started this localnet, and cannot give a node its own build or settings; run \
-             `sundog localnet stop`, and then `sundog localnet start`"
-        );
-        Ok(change)
+        Ok(SetupChange { resets, new: NodeSetup { binary, settings } })
     }
 }

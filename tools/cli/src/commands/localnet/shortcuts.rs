@@ -8,7 +8,7 @@ use sundog_localnet::directory::search;
 
 /// Arguments of `sundog status`.
 #[derive(Args)]
-pub struct Status {
+pub(crate) struct Status {
     #[command(flatten)]
     args: StatusArgs,
     /// The localnet's directory. Default: the nearest localnet, here or above.
@@ -18,7 +18,7 @@ pub struct Status {
 
 /// Arguments of `sundog airdrop`.
 #[derive(Args)]
-pub struct Airdrop {
+pub(crate) struct Airdrop {
     #[command(flatten)]
     args: AirdropArgs,
     /// The localnet's directory. Default: the nearest localnet, here or above.
@@ -27,12 +27,12 @@ pub struct Airdrop {
 }
 
 /// Runs `sundog status`.
-pub fn status(Status { args, dir }: Status) -> anyhow::Result<()> {
+pub(crate) fn status(Status { args, dir }: Status) -> anyhow::Result<()> {
     run(&Verb::Status(args), dir.as_deref())
 }
 
 /// Runs `sundog airdrop`.
-pub fn airdrop(Airdrop { args, dir }: Airdrop) -> anyhow::Result<()> {
+pub(crate) fn airdrop(Airdrop { args, dir }: Airdrop) -> anyhow::Result<()> {
     run(&Verb::Airdrop(args), dir.as_deref())
 }
 

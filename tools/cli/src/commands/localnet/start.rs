@@ -14,22 +14,22 @@ use sundog_localnet::{
     console::control,
     directory,
     events::Event,
-    flags::{conceal, environment::Environment},
+    flags::{conceal, environment::Environment, no_op},
     predecessor,
     spec::unmet,
     supervisor::{interrupt::Interrupt, node_process::signal, terminal::Terminal, watch::Watch},
 };
 use sundog_platform::kernel::process::Signal;
 use sundog_storage::{disk, files};
+use sundog_telemetry::{Condition, Diagnosis};
 use sundog_terminal::tell;
-use sundog_watch::{Condition, Diagnosis};
 
 /// How often to look whether it is ready.
 const LOOK_EVERY: Duration = Duration::from_millis(20);
 
 /// Starts a localnet in the background, unless one runs in the directory already, and returns once all of its nodes are
 /// ready. If they are not after so many `seconds`, what was started is ended again.
-pub fn run(args: &StartArgs, environment: &Environment, is_start_command: bool, seconds: u64) -> anyhow::Result<()> {
+pub(crate) fn run(args: &StartArgs, environment: &Environment, seconds: u64) -> anyhow::Result<()> {
     let layout = &args.layout();
     let called = args.invocation();
     let interrupt = Interrupt::listen(|| ())?;
@@ -46,8 +46,7 @@ pub fn run(args: &StartArgs, environment: &Environment, is_start_command: bool, 
     if runs && (args.reset || control::is_console(layout)) {
         bail!(directory::taken(layout));
     }
-    // `--wait` only warns about this, as it always has.
-    if runs && is_start_command {
+    if runs {
         until_ready(None, layout, &Terminal::silent(called.clone())?, || interrupt.is_asked(), seconds)?;
         unmet::check_running(args, environment)?;
     }
@@ -60,7 +59,7 @@ pub fn run(args: &StartArgs, environment: &Environment, is_start_command: bool, 
             if let Some(degraded) = diagnosis::fetch(layout).filter(|found| found.state != Condition::Healthy) {
                 terminal.warn(&degraded.to_string());
             }
-            unmet::beside_running(args, environment).iter().for_each(|line| tell(called.reworded(line)));
+            no_op::warnings(&args.given).iter().for_each(|line| tell(called.reworded(line)));
             terminal.say("it was already running and keeps its settings and accounts; `sundog localnet stop` stops it");
         }
         (Ok(()), Some(background)) => {
@@ -142,6 +141,7 @@ impl<'a> Background<'a> {
     /// Starts this program again with the same arguments.
     fn start(layout: &'a Layout, continues: bool) -> anyhow::Result<Self> {
         files::make_directory(&layout.dir)?;
+        directory::ownership::check_log(layout)?;
         // A localnet that was killed has left its own.
         directory::forget(layout);
         let log = File::create(layout.log()).with_context(|| format!("{}", layout.log().display()))?;

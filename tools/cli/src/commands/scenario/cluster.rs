@@ -9,13 +9,13 @@ use sundog_localnet::{
     Cluster, Interrupt, Layout, LocalStage,
     console::{control, orders},
     directory::{hosts::ConsoleInfo, overview::Overview},
-    genesis::LAMPORTS_PER_SOL,
     nodes::none_awake,
     transfer,
 };
 use sundog_net::client::Client;
 use sundog_scenario::{Protocol, Scenario};
 use sundog_storage::files;
+use sundog_types::LAMPORTS_PER_SOL;
 
 /// What a run's payer gets: enough for the heaviest load that a file can ask for, for ten minutes.
 const PAYER_SOL: u64 = 10_000;
@@ -39,7 +39,7 @@ impl RunningCluster {
         let cluster = Cluster::read(&layout.cluster())?;
         ensure!(cluster.network.is_whole(), "the cluster has faults already; `sundog localnet heal` clears them");
         let (console, chain) =
-            ConsoleInfo::read(&layout).zip(Overview::read(&layout)).context("the console has just stopped")?;
+            (cluster.console.clone().context("the console has just stopped")?, cluster.chain.clone());
         Ok(Self { layout, cluster, console, chain })
     }
 
@@ -60,9 +60,10 @@ impl RunningCluster {
             bail!("it applies only to {only}, and the cluster runs {}; use --on localnet", self.console.consensus);
         }
         ensure!(
-            !scenario.is_instant() || self.chain.has("instant"),
+            !scenario.cluster.instant || self.chain.has("instant"),
             "it needs a genesis with --instant; use --on localnet"
         );
+        ensure!(scenario.cluster.regions.is_empty(), "it places its nodes in regions; use --on localnet");
         ensure!(
             !scenario.cheats() || self.chain.has("cheatcodes") && !self.cluster.faucet.is_empty(),
             "it needs a chain from `sundog genesis --cheatcodes`, and its faucet's key on the console; use --on localnet"
@@ -76,7 +77,7 @@ impl RunningCluster {
         (scenario.cluster.stakes, scenario.cluster.nodes) = (stakes, None);
         (scenario.cluster.slot_ms, scenario.cluster.slots_per_epoch) =
             (self.chain.slot_ms, self.console.slots_per_epoch);
-        scenario.rules.set_protocol(protocol);
+        scenario.rules.protocol = protocol;
         Ok(warning)
     }
 

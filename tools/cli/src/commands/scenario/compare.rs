@@ -1,9 +1,10 @@
 //! `sundog scenario run --compare`: one failure under both protocols, as a table and a plot.
 
-use super::{library::Found, printable};
+use super::library::Found;
 use serde::Serialize;
 use std::fmt::Write as _;
 use sundog_scenario::{Measures, Protocol, Report};
+use sundog_types::quote::printable;
 
 /// The width of a plot, in characters.
 const COLUMNS: u64 = 60;
@@ -20,14 +21,14 @@ pub(super) struct Row {
     measures: Measures,
 }
 
-pub(super) fn rows(found: &[Found], reports: &[Report], measures: Vec<Measures>) -> Vec<Row> {
-    let row = |((one, report), measures): ((&Found, &Report), Measures)| Row {
+pub(super) fn rows(found: &[Found], reports: &[Report]) -> Vec<Row> {
+    let row = |(one, report): (&Found, &Report)| Row {
         scenario: one.name.clone(),
-        protocol: one.scenario.rules.protocol().unwrap_or(Protocol::Tower),
+        protocol: one.scenario.rules.protocol.unwrap_or(Protocol::Tower),
         broken: report.broken.as_ref().map(ToString::to_string),
-        measures,
+        measures: report.measures.clone(),
     };
-    found.iter().zip(reports).zip(measures).map(row).collect()
+    found.iter().zip(reports).map(row).collect()
 }
 
 /// A table and a plot for each scenario.

@@ -11,7 +11,7 @@ use sundog_terminal::invocation::meant;
 const LIBRARY: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/library.rs"));
 
 /// A scenario that was read.
-pub struct Found {
+pub(crate) struct Found {
     pub name: String,
     pub text: String,
     pub scenario: Scenario,
@@ -22,24 +22,16 @@ fn read(name: &str, text: &str) -> anyhow::Result<Found> {
     Ok(Found { name: name.to_owned(), text: text.to_owned(), scenario })
 }
 
-/// Releases kept the library in the checkout's `scenarios/`, and scripts may still name its files by those paths.
-fn library_name(word: &str) -> &str {
-    match word.trim_start_matches("./").trim_end_matches('/') {
-        "scenarios" => "all",
-        path => path.strip_prefix("scenarios/").map_or(word, |name| name.trim_end_matches(".toml")),
-    }
-}
-
 /// The scenarios that these words name.
-pub fn find(words: &[String]) -> anyhow::Result<Vec<Found>> {
+pub(crate) fn find(words: &[String]) -> anyhow::Result<Vec<Found>> {
     let mut found = Vec::new();
     for word in words {
         let (path, plain) = (meant(Path::new(word)), |name: &str| name.trim().to_lowercase().replace('_', "-"));
-        let wanted = plain(library_name(word));
+        let wanted = plain(word);
         let is_meant = |name: &str| wanted == "all" || name.split('/').chain([name]).any(|part| plain(part) == wanted);
         let known: Vec<_> = LIBRARY.iter().filter(|(name, _)| is_meant(name)).collect();
         // Many projects have a directory `apps`. That one is named as `./apps`.
-        if path.is_file() || path.exists() && (known.is_empty() || library_name(word) != word) {
+        if path.is_file() || path.exists() && known.is_empty() {
             let before = found.len();
             in_files(&path, &mut found)?;
             ensure!(found.len() > before, "{word} contains no .toml file; pass a scenario file");
@@ -67,35 +59,19 @@ fn in_files(path: &Path, found: &mut Vec<Found>) -> anyhow::Result<()> {
         return paths.iter().try_for_each(|path| in_files(path, found));
     }
     let text = files::read_text(path)?;
-    if let Some(unread) = text.unread.first() {
-        bail!("{}: line {} is not UTF-8; save the file as UTF-8", path.display(), text.place(unread.at).line);
+    if let Some(at) = text.undecoded().next() {
+        bail!("{}: line {} is not UTF-8; save the file as UTF-8", path.display(), text.place(at).line);
     }
     found.push(read(&path.to_string_lossy(), &text.text)?);
     Ok(())
 }
 
 /// Checks the settings of single nodes, and gives them the names of their flags.
-pub fn resolve_settings(scenario: &mut Scenario) -> anyhow::Result<()> {
-    let mut by_node = scenario.node_settings();
-    for (node, settings) in &mut by_node {
+pub(crate) fn resolve_settings(scenario: &mut Scenario) -> anyhow::Result<()> {
+    for (node, settings) in &mut scenario.cluster.settings {
         let given = settings.iter().map(|(key, value)| (key.as_str(), value.as_str()));
         let resolved = node_settings::resolve(given, Origin::Scenario);
         *settings = resolved.map_err(|error| error.context(format!("[cluster.settings.node-{node}]")))?;
     }
-    scenario.set_node_settings(by_node);
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn released_paths_of_the_library_still_name_its_scenarios() {
-        let names =
-            |word: &str| find(&[word.to_owned()]).expect(word).into_iter().map(|one| one.name).collect::<Vec<_>>();
-        assert_eq!(names("scenarios/agave/no_voting.toml"), ["agave/no_voting"]);
-        assert_eq!(names("./scenarios/outages/"), names("outages"));
-        assert_eq!(names("scenarios").len(), LIBRARY.len());
-    }
 }

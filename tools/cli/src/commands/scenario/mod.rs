@@ -9,9 +9,11 @@ mod story;
 use clap::Subcommand;
 use library::{Found, find, resolve_settings};
 use serde_json::json;
-use sundog_terminal::{say, say_json, text::counted};
+use sundog_queries::text::counted;
+use sundog_terminal::{say, say_json};
+use sundog_types::quote::printable;
 
-pub const EXAMPLES: &str = "Specify scenarios by file, directory or built-in name.
+pub(crate) const EXAMPLES: &str = "Specify scenarios by file, directory or built-in name.
 `apps`, `outages`, `agave`, `faults`, `halts` and `all` select groups.
 
 Examples:
@@ -28,7 +30,7 @@ const GROUPS: [&str; 5] = ["apps/", "outages/", "faults/", "halts/", "agave/"];
 
 /// The subcommands of `sundog scenario`.
 #[derive(Subcommand)]
-pub enum Command {
+pub(crate) enum Command {
     /// List the built-in scenarios.
     List {
         /// The scenarios to list.
@@ -54,7 +56,7 @@ pub enum Command {
     Run(run::RunArgs),
 }
 
-pub fn run(command: &Command) -> anyhow::Result<()> {
+pub(crate) fn run(command: &Command) -> anyhow::Result<()> {
     match command {
         Command::Run(args) => return run::run(args),
         Command::List { scenarios, json: true } => {
@@ -86,9 +88,4 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
         }
     }
     Ok(())
-}
-
-/// Text from a file, without what a terminal would obey.
-fn printable(text: &str) -> String {
-    text.replace(char::is_control, " ")
 }

@@ -14,9 +14,12 @@ use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
 };
-use sundog_localnet::{Interrupt, Layout, LocalStage, OwnLocalnet, recording::write_replay};
+use sundog_localnet::{
+    Interrupt, Layout, LocalStage, OwnLocalnet,
+    recording::{check_replay_file, write_replay},
+};
 use sundog_scenario::{
-    Broken, Measures, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Protocol, RECOVERS, Report, Scenario, Verdict, junit,
+    Broken, NO_BROKEN_LOCKOUT, NO_TWO_ROOTS, Period, Protocol, RECOVERS, Report, Scenario, Verdict, junit,
 };
 use sundog_sim::{SimStage, votes, votor};
 use sundog_storage::files;
@@ -35,7 +38,7 @@ enum On {
 
 /// Arguments of `sundog scenario run`.
 #[derive(Args)]
-pub struct RunArgs {
+pub(crate) struct RunArgs {
     /// Files, directories, or names from `sundog scenario list`.
     #[arg(required = true)]
     scenarios: Vec<String>,
@@ -91,12 +94,16 @@ struct Player<'a> {
     names_titles: bool,
 }
 
-pub fn run(args: &RunArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &RunArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off");
     let mut found = args.find()?;
     let cluster = args.fit_to_cluster(&mut found)?;
     let dir = args.report.as_deref().map(meant);
-    dir.as_deref().map(files::make_directory).transpose()?;
+    if let Some(dir) = &dir {
+        files::make_directory(dir)?;
+        let reports = ["report.json", "junit.xml", "compare.json"].map(|name| dir.join(name));
+        files::check_replaceable(&reports, r#""on": ""#)?;
+    }
     let interrupt = if args.on() == On::Sim { Interrupt::default() } else { Interrupt::listen(|| {})? };
     let is_one_scenario = found.iter().all(|one| one.name == found[0].name);
     let player =
@@ -117,11 +124,11 @@ pub fn run(args: &RunArgs) -> anyhow::Result<()> {
         .num_threads(args.jobs.unwrap_or((args.on() != On::Sim).into()).into())
         .build()?;
     let played: Vec<_> = pool.install(|| runs.collect::<anyhow::Result<_>>())?;
-    let (reports, measures): (Vec<Report>, Vec<Measures>) = played.into_iter().flatten().unzip();
-    let compared = args.compare.then(|| compare::rows(&found, &reports, measures));
+    let reports: Vec<Report> = played.into_iter().flatten().collect();
+    let compared = args.compare.then(|| compare::rows(&found, &reports));
     if let Some(dir) = dir {
-        files::write_whole(&dir.join("junit.xml"), junit(&reports).as_bytes())?;
         files::write_json(&dir.join("report.json"), &reports)?;
+        files::write_whole(&dir.join("junit.xml"), junit(&reports).as_bytes())?;
         compared.iter().try_for_each(|rows| files::write_json(&dir.join("compare.json"), rows))?;
     }
     match &compared {
@@ -165,7 +172,7 @@ impl RunArgs {
             "its steps run your command; add that after `--`, as in `sundog scenario run FILE -- node app.js`"
         );
         ensure!(
-            scenario.node_settings().is_empty() || self.on() == On::Localnet,
+            scenario.cluster.settings.is_empty() || self.on() == On::Localnet,
             "only a localnet can give settings to single nodes; pass --on localnet"
         );
         Ok(())
@@ -185,7 +192,7 @@ impl RunArgs {
             scenario.sim.seed = self.seed.unwrap_or(scenario.sim.seed);
             scenario.cluster.slot_ms = self.slot_ms.unwrap_or(scenario.cluster.slot_ms);
             if self.instant {
-                scenario.set_instant(true);
+                scenario.cluster.instant = true;
             }
             scenario.check().or_else(|(_, why)| bail!("--slot-ms: {why}"))?;
             if let Some(what) = scenario.simulated().filter(|_| self.on() != On::Sim) {
@@ -242,7 +249,7 @@ impl RunArgs {
         }
         let under = |protocol: &Protocol| {
             let mut scenario = one.scenario.clone();
-            scenario.rules.set_protocol(Some(*protocol));
+            scenario.rules.protocol = Some(*protocol);
             Found { name: one.name.clone(), text: one.text.clone(), scenario }
         };
         wanted.iter().filter(|protocol| only.is_none_or(|only| only == **protocol)).map(under).collect()
@@ -252,28 +259,30 @@ impl RunArgs {
 impl Player<'_> {
     /// Plays the runs of one scenario. Steps wait for the cluster, so the runs differ in length, and all are measured over
     /// the longest.
-    fn play_group(&self, runs: &[(&Found, Option<PathBuf>)]) -> anyhow::Result<Vec<(Report, Measures)>> {
+    fn play_group(&self, runs: &[(&Found, Option<PathBuf>)]) -> anyhow::Result<Vec<Report>> {
         let mut period_ms = 0;
         let mut played = Vec::new();
         for (one, place) in runs {
-            let (report, measures) = self.play(one, place.as_deref(), period_ms)?;
-            period_ms = period_ms.max(measures.period_ms);
-            played.push((report, measures));
+            let report = self.play(one, place.as_deref(), period_ms)?;
+            period_ms = period_ms.max(report.measures.period_ms);
+            played.push(report);
         }
         // A seed repeats its history, so an earlier and shorter run can be extended. A localnet's cannot.
-        for ((one, _), (report, measures)) in runs.iter().zip(&mut played) {
-            if self.args.on() == On::Sim && report.broken.is_none() && (1..period_ms).contains(&measures.period_ms) {
-                let (longer, longer_measures) =
-                    SimStage::new(&one.scenario).play_compared(&one.scenario, &|_, _| {}, period_ms);
+        for ((one, _), report) in runs.iter().zip(&mut played) {
+            if self.args.on() == On::Sim
+                && report.broken.is_none()
+                && (1..period_ms).contains(&report.measures.period_ms)
+            {
+                let longer =
+                    SimStage::new(&one.scenario).play(&one.scenario, &|_, _| {}, Period::Decided { min_ms: period_ms });
                 *report = Report { name: report.name.clone(), ..longer };
-                *measures = longer_measures;
             }
         }
         Ok(played)
     }
 
     /// `place`: where its files go, without an extension. `period_ms`: the least that `--compare` measures.
-    fn play(&self, found: &Found, place: Option<&Path>, period_ms: u64) -> anyhow::Result<(Report, Measures)> {
+    fn play(&self, found: &Found, place: Option<&Path>, period_ms: u64) -> anyhow::Result<Report> {
         let Found { name, scenario, .. } = found;
         let tell = |slot: u64, line: &str| {
             if self.tells {
@@ -283,8 +292,9 @@ impl Player<'_> {
         let (html, why) = (place.map(|place| place.with_extension("html")), |report: &Report| {
             report.broken.as_ref().map(Broken::to_string)
         });
+        html.as_deref().map(check_replay_file).transpose()?;
+        let period = if self.args.compare { Period::Decided { min_ms: period_ms } } else { Period::Scenario };
         let mut report;
-        let mut measures = Measures::default();
         if self.args.on() != On::Sim {
             let mut stage = self.open_stage(scenario, place)?;
             stage.set_command(self.args.command.clone());
@@ -295,45 +305,34 @@ impl Player<'_> {
                     stage.cluster.nodes[0].rpc, stage.cluster.page
                 ),
             );
-            (report, measures) = if self.args.compare {
-                sundog_scenario::play_compared(scenario, &mut stage, &tell, period_ms)
-            } else {
-                sundog_scenario::play_measured(scenario, &mut stage, &tell)
-            };
+            report = sundog_scenario::play(scenario, &mut stage, &tell, period);
             report.on = if self.cluster.is_some() { "cluster" } else { "localnet" };
             ensure!(!self.interrupt.is_asked(), "{name} was interrupted");
             // A localnet that has ended has no page, and the report says why.
-            html.and_then(|html| {
-                Some(write_replay(&html, &stage.recording_with(why(&report), &report.signatures()).ok()?))
-            })
-            .transpose()?;
+            html.and_then(|html| Some(write_replay(&html, &stage.recording(why(&report), &report.signatures()).ok()?)))
+                .transpose()?;
         } else if scenario.consensus.is_some() {
             match scenario.consensus_kind() {
-                ConsensusKind::Alpenglow => report = of_consensus(&votor::play(scenario), scenario.rules.allows_halt()),
+                ConsensusKind::Alpenglow => report = of_consensus(&votor::play(scenario), scenario.rules.allow_halt),
                 ConsensusKind::Tower => {
-                    report = of_consensus(&votes::play(scenario).0, scenario.rules.allows_halt());
+                    report = of_consensus(&votes::play(scenario).0, scenario.rules.allow_halt);
                     report.seconds = scenario.slot().as_secs_f64() * report.slot as f64;
                     html.map(|html| page::write_alone(&html, scenario)).transpose()?;
                 }
             }
         } else {
             let mut stage = SimStage::new(scenario);
-            (report, measures) = if self.args.compare {
-                stage.play_compared(scenario, &tell, period_ms)
-            } else {
-                stage.play_measured(scenario, &tell)
-            };
-            html.map(|html| page::write_with(&html, &mut stage.world, why(&report), &report.signatures()))
-                .transpose()?;
+            report = stage.play(scenario, &tell, period);
+            html.map(|html| page::write(&html, &mut stage.world, why(&report), &report.signatures())).transpose()?;
         }
         report.name.clone_from(name);
-        if let Some(protocol) = scenario.rules.protocol().filter(|_| self.args.compare) {
+        if let Some(protocol) = scenario.rules.protocol.filter(|_| self.args.compare) {
             report.name += &format!(" under {protocol}");
         }
         if !self.args.json {
             self.conclude(scenario, &report);
         }
-        Ok((report, measures))
+        Ok(report)
     }
 
     /// Attaches to the running cluster, or else starts a localnet.

@@ -1,17 +1,15 @@
 //! What `sundog scenario run` prints for people: the background, the timeline, the lesson and the verdict.
 
-use super::printable;
+use sundog_queries::text::counted;
 use sundog_scenario::{Report, Scenario, Verdict};
-use sundog_terminal::{
-    say,
-    text::{self, counted},
-};
+use sundog_terminal::{say, text};
+use sundog_types::quote::printable;
 
 /// The width to which paragraphs are wrapped.
 const COLUMNS: usize = 100;
 
 /// Prints the title and the background, before the run.
-pub fn introduce(scenario: &Scenario) {
+pub(crate) fn introduce(scenario: &Scenario) {
     let (background, _) = scenario.background_and_lesson();
     for paragraph in [scenario.title.as_str()].into_iter().chain(background.split("\n\n")) {
         if !paragraph.is_empty() {
@@ -21,12 +19,12 @@ pub fn introduce(scenario: &Scenario) {
 }
 
 /// Prints one line of the timeline.
-pub fn moment(slot: u64, line: &str) {
+pub(crate) fn moment(slot: u64, line: &str) {
     say(format_args!("slot {slot:>4}  {}", printable(line)));
 }
 
 /// Prints the timeline of a consensus-only run, whose log has only its ending.
-pub fn steps(scenario: &Scenario, report: &Report) {
+pub(crate) fn steps(scenario: &Scenario, report: &Report) {
     for step in &scenario.steps {
         let slot = step.at.map_or(0, |at| at.0.into());
         if let Some(narration) = step.narration()
@@ -41,7 +39,7 @@ pub fn steps(scenario: &Scenario, report: &Report) {
 }
 
 /// Prints the lesson, if the scenario has one.
-pub fn lesson(scenario: &Scenario) {
+pub(crate) fn lesson(scenario: &Scenario) {
     let (_, lesson) = scenario.background_and_lesson();
     if !lesson.is_empty() {
         say(format_args!("\n{}\n", wrapped(lesson)));
@@ -49,7 +47,7 @@ pub fn lesson(scenario: &Scenario) {
 }
 
 /// The verdict, with the title below it unless that is empty.
-pub fn verdict(report: &Report, title: &str) -> String {
+pub(crate) fn verdict(report: &Report, title: &str) -> String {
     let word = match report.broken {
         Some(_) => "FAILED",
         None if report.has_allowed_halt() => "halted",
@@ -59,7 +57,7 @@ pub fn verdict(report: &Report, title: &str) -> String {
 }
 
 /// The result of a run, in one line.
-pub fn summary(report: &Report) -> String {
+pub(crate) fn summary(report: &Report) -> String {
     let on = report.seed.map_or_else(|| format!("on a {}", report.on), |seed| format!("with seed {seed}"));
     let held = format!("{} held in {}", counted(report.count(Verdict::Held), "rule"), counted(report.slot, "slot"));
     let unchecked = report.rules.iter().find(|check| check.verdict == Verdict::Unchecked);
@@ -73,5 +71,5 @@ pub fn summary(report: &Report) -> String {
 }
 
 fn wrapped(paragraph: &str) -> String {
-    text::wrapped(&printable(paragraph), COLUMNS).join("\n")
+    text::wrapped(&printable(paragraph), COLUMNS, "").join("\n")
 }

@@ -5,39 +5,24 @@ use crate::heartbeat::Heartbeat;
 use anyhow::{Context as _, bail, ensure};
 use clap::{Args, ValueEnum};
 use std::{fmt::Display, ops::Range, path::PathBuf};
+use sundog_queries::text::counted;
 use sundog_scenario::Without;
 use sundog_sim::{
     chaos::{self, ChaosConfig, ChaosOutcome},
     search::{Outcome, Trial},
     votes::{self, VotesConfig, VotesOutcome, checker::HaltCause},
 };
-use sundog_terminal::{invocation::quoted, say, say_json, tell, text::counted};
-
-/// The only search: faults generated from the seed.
-#[derive(Clone, Copy)]
-struct Chaos;
-
-fn search_name(name: &str) -> anyhow::Result<Chaos> {
-    ensure!(
-        name == "chaos",
-        "the only search is `chaos`; to run a built-in scenario or a file, use `sundog scenario run {}`",
-        quoted(name)
-    );
-    Ok(Chaos)
-}
+use sundog_terminal::{say, say_json, tell};
 
 /// Arguments of the scenario.
 #[derive(Args)]
-pub struct ChaosArgs {
+pub(crate) struct ChaosArgs {
     /// Search for rule violations under partitions, crashes, delays and Byzantine validators generated from the seed. If
     /// one is found, print its seed and exit with code 1.
-    #[arg(long, group = "search")]
-    chaos: bool,
-    /// The released spelling of --chaos.
-    #[arg(long, group = "search", hide = true, value_name = "chaos", value_parser = search_name)]
-    scenario: Option<Chaos>,
+    #[arg(long)]
+    pub(super) chaos: bool,
     /// Range of seeds to run on all CPUs, as FROM..TO with TO excluded. Default: only --seed.
-    #[arg(long, requires = "search", value_parser = range)]
+    #[arg(long, requires = "chaos", value_parser = range)]
     pub(super) seeds: Option<Range<u64>>,
     /// Run one part of --seeds, such as 2/8.
     #[arg(long, requires = "seeds", value_name = "I/N")]
@@ -47,17 +32,17 @@ pub struct ChaosArgs {
     pub(super) report: Option<PathBuf>,
     /// Run full validators, with banks, shreds and disks, which is much slower. The seed picks 4 or 5 of them;
     /// --validators allows up to 16.
-    #[arg(long, requires = "search", conflicts_with = "without")]
+    #[arg(long, requires = "chaos", conflicts_with = "without")]
     pub(super) whole: bool,
     /// Use instant slots, as `sundog localnet --instant` does. Full validators also get a stream of transfers.
-    #[arg(long, requires = "search")]
+    #[arg(long, requires = "chaos")]
     instant: bool,
     /// Disable a consensus check, to confirm that the search finds the violations it prevents.
-    #[arg(long, requires = "search", value_enum)]
+    #[arg(long, requires = "chaos", value_enum)]
     without: Option<Without>,
     /// The scenario file to write. With --seeds: the smallest scenario that fails in the same way, seed-N.toml by
     /// default. With one seed: its steps, unshrunk.
-    #[arg(long, requires = "search", value_name = "FILE")]
+    #[arg(long, requires = "chaos", value_name = "FILE")]
     pub(super) out: Option<PathBuf>,
     /// Maximum number of runs to spend on shrinking. Default: 5000, or 300 with --whole.
     #[arg(long, requires = "seeds", value_name = "RUNS")]
@@ -68,7 +53,7 @@ pub struct ChaosArgs {
     pub(super) keep_going: bool,
     /// Save the search's progress to this file, and resume from it if it exists. The end of --seeds may be raised
     /// between runs.
-    #[arg(long = "resume", alias = "progress", requires = "seeds", value_name = "FILE")]
+    #[arg(long = "resume", requires = "seeds", value_name = "FILE")]
     pub(super) progress: Option<PathBuf>,
     /// List the consensus branches that the search did not reach, by their names in the code.
     #[arg(long, requires = "seeds", conflicts_with = "alpenglow", hide_short_help = true)]
@@ -76,10 +61,6 @@ pub struct ChaosArgs {
 }
 
 impl ChaosArgs {
-    pub(super) const fn is_asked_for(&self) -> bool {
-        self.chaos || self.scenario.is_some()
-    }
-
     /// The seeds of this shard.
     pub(super) fn own_seeds(&self) -> Option<Range<u64>> {
         let seeds = self.seeds.clone()?;
@@ -87,7 +68,7 @@ impl ChaosArgs {
     }
 
     /// The flags that decide what a seed plays, each followed by a space. Saved searches and shard reports are matched
-    /// by this text, so it keeps the released names.
+    /// by this text, so it must not change.
     pub(super) fn flags(&self, args: &SimArgs) -> String {
         let without = self.without.and_then(|check| check.to_possible_value());
         let flags = [
@@ -113,7 +94,7 @@ pub(super) fn range(text: &str) -> anyhow::Result<Range<u64>> {
 ///
 /// # Errors
 /// If a rule is broken; the program then ends with exit code 1 and names the seed.
-pub fn run(args: &SimArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &SimArgs) -> anyhow::Result<()> {
     // Whole nodes log a lot themselves.
     sundog_shell::log_to_stderr(if args.chaos.whole { "off" } else { "info" });
     let nodes = args.nodes.map(usize::from);
@@ -153,7 +134,7 @@ pub fn run(args: &SimArgs) -> anyhow::Result<()> {
     let Trial { scenario, outcome, broken, halt, .. } = trial;
     let why = broken.map(|(broken, _)| broken.why);
     match &args.page {
-        Some(path) if args.chaos.whole => page::write(path, &mut chaos::play(&scenario).2, why.clone())?,
+        Some(path) if args.chaos.whole => page::write(path, &mut chaos::play(&scenario).2, why.clone(), &[])?,
         Some(path) => page::write_alone(path, &scenario)?,
         None => {}
     }

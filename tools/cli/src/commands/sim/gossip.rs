@@ -19,7 +19,7 @@ Examples:
   sundog sim gossip --nodes 100 --loss 0,30 --churn 20
   sundog sim gossip --nodes 20,100 --loss 0,30 --write docs/essays/gossip.md
   sundog sim gossip  (100 to 10,000 nodes: over an hour and 10 GB)")]
-pub struct GossipArgs {
+pub(crate) struct GossipArgs {
     /// Number of nodes; each value adds a row. Up to 1,000 nodes store every node's values; larger clusters store the
     /// values of 50 nodes.
     #[arg(long, alias = "validators", value_delimiter = ',', default_values_t = [100, 1_000, 5_000, 10_000], value_parser = clap::value_parser!(u16).range(10..=50_000))]
@@ -73,12 +73,13 @@ fn run_one(plan: &Plan) -> Row {
     row
 }
 
-pub fn run(args: &GossipArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &GossipArgs) -> anyhow::Result<()> {
     let measurement =
         Measurement { markers: gossip::MARKERS, at_once: RUNS_MAX, run: run_one, columns: &gossip::COLUMNS };
     let rows = args.output.make(&measurement, &args.plans())?;
     if let Some(path) = &args.output.write {
         let picture = path.with_extension("svg");
+        sundog_storage::files::check_replaceable(std::slice::from_ref(&picture), "<title>Share of nodes")?;
         sundog_storage::files::write_whole(&picture, gossip::plot(&rows).as_bytes())?;
     }
     Ok(())

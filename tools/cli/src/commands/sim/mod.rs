@@ -26,7 +26,7 @@ use sundog_types::{Slot, alpenglow::Scheme};
     args_conflicts_with_subcommands = true,
     after_help = "Examples:\n  sundog sim --seed 7 --validators 3 --slots 40 --loss 10\n  sundog sim --chaos --seed 567 --save-dashboard out.html\n  sundog sim --chaos --validators 5 --seeds 0..2000\n  sundog sim --chaos --whole --seeds 0..100\n  sundog sim stress --seeds 0..50\n  sundog sim turbine --nodes 2000 --fanout 200 --loss 5\n  sundog sim gossip --nodes 1000 --loss 30"
 )]
-pub struct SimArgs {
+pub(crate) struct SimArgs {
     #[command(subcommand)]
     what: Option<Sim>,
     /// Seed for all randomness. Default: 1.
@@ -41,7 +41,7 @@ pub struct SimArgs {
     #[arg(long, value_parser = clap::value_parser!(u64).range(..=100_000_000))]
     slots: Option<u64>,
     /// Save the run to this file, as a standalone dashboard that opens in a browser.
-    #[arg(long = "save-dashboard", alias = "page", value_name = "FILE", conflicts_with = "seeds")]
+    #[arg(long = "save-dashboard", value_name = "FILE", conflicts_with = "seeds")]
     page: Option<PathBuf>,
     /// Run Alpenglow instead of Tower BFT.
     #[arg(long, conflicts_with = "without")]
@@ -95,7 +95,7 @@ fn fits(nodes: usize, memory_bytes: Option<u64>) -> anyhow::Result<()> {
     Ok(())
 }
 
-pub fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
+pub(crate) fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     match &args.what {
         Some(Sim::Stress(args)) => return stress::run(args),
         Some(Sim::Network(args)) => return network::run(args, version),
@@ -103,7 +103,7 @@ pub fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
         Some(Sim::Gossip(args)) => return gossip::run(args),
         None => {}
     }
-    if args.chaos.is_asked_for() {
+    if args.chaos.chaos {
         return search_chaos(args);
     }
     sundog_shell::log_to_stderr("warn");
@@ -123,7 +123,7 @@ pub fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
     let limit = config.slot * u32::try_from((slots + 64) * 4)? + Duration::from_secs(60);
     let setup = if args.alpenglow { Setup::alpenglow(Scheme::StandIn) } else { Setup::default() };
     let heartbeat = Heartbeat::start("simulating: starting the validators".to_owned());
-    let mut world = World::with_setup(config, setup);
+    let mut world = World::new(WorldConfig { setup, ..config });
     if args.page.is_some() {
         world.start_journal();
     }
@@ -148,7 +148,7 @@ pub fn run(args: &SimArgs, version: &str) -> anyhow::Result<()> {
         .then(|| format!("slot {target} was not rooted on every node within {} s of virtual time", limit.as_secs()));
     let broken = conflict.or(outcome.violation).or(late);
     if let Some(path) = &args.page {
-        page::write(path, &mut world, broken.clone())?;
+        page::write(path, &mut world, broken.clone(), &[])?;
     }
     chaos::verdict(args.seed(), broken.as_ref())
 }
@@ -159,7 +159,7 @@ fn run_to_root(world: &mut World, target: Slot, limit: Duration, heartbeat: &Hea
     world.run_until(limit, |world| {
         let root = world.rooted_everywhere();
         // The first root takes 32 votes, so the root alone would show no progress for most of a short run.
-        let slot = world.hosts[0].view.as_ref().map_or(root, |view| view.processed.slot());
+        let slot = world.hosts[0].observed.view.as_ref().map_or(root, |view| view.processed.slot());
         if shown.replace((slot, root)) != Some((slot, root)) {
             heartbeat.set(format!("simulating: slot {slot}, root {root} of {target}"));
         }
@@ -170,7 +170,7 @@ fn run_to_root(world: &mut World, target: Slot, limit: Duration, heartbeat: &Hea
 /// Runs this machine's part of a chaos search.
 fn search_chaos(args: &SimArgs) -> anyhow::Result<()> {
     let (Some(all), Some(own)) = (&args.chaos.seeds, args.chaos.own_seeds()) else { return chaos::run(args) };
-    let command = format!("sundog sim --scenario chaos {}--seeds {}..{}", args.chaos.flags(args), all.start, all.end);
+    let command = format!("sundog sim --chaos {}--seeds {}..{}", args.chaos.flags(args), all.start, all.end);
     shards::search(args.chaos.report.as_deref(), (command, args.chaos.shard), &own, || chaos::run(args))
 }
 

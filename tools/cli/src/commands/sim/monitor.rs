@@ -4,7 +4,8 @@ use crate::heartbeat::Heartbeat;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::{fmt::Display, ops::Range, time::Duration};
 use sundog_localnet::Interrupt;
-use sundog_terminal::{tell, text::counted};
+use sundog_queries::text::counted;
+use sundog_terminal::tell;
 
 /// The progress of a search, on standard error.
 pub(super) struct Monitor {
@@ -17,7 +18,7 @@ pub(super) struct Monitor {
 
 impl Monitor {
     /// Starts at the seed `next`.
-    pub fn start(seeds: &Range<u64>, next: u64) -> anyhow::Result<Self> {
+    pub(crate) fn start(seeds: &Range<u64>, next: u64) -> anyhow::Result<Self> {
         let interrupt = Interrupt::listen(|| {})?;
         let style = ProgressStyle::with_template("{bar:30} {pos}/{len} seeds, {eta} left  {msg}")?;
         let bar = ProgressBar::new(seeds.end - seeds.start).with_style(style).with_position(next - seeds.start);
@@ -28,12 +29,12 @@ impl Monitor {
     }
 
     /// Counts a seed that has been run.
-    pub fn advance(&self) {
+    pub(crate) fn advance(&self) {
         self.bar.inc(1);
     }
 
     /// All seeds before `next` are done, and so many runs have broken a rule.
-    pub fn end_round(&self, next: u64, broken: u64) {
+    pub(crate) fn end_round(&self, next: u64, broken: u64) {
         self.bar.set_position(next - self.first_seed);
         let violations = counted(broken, "violation");
         self.bar.set_message(violations.clone());
@@ -43,12 +44,12 @@ impl Monitor {
     }
 
     /// Prints a line above the bar.
-    pub fn tell(&self, line: impl Display) {
+    pub(crate) fn tell(&self, line: impl Display) {
         self.bar.suspend(|| tell(line));
     }
 
     /// Removes the bar.
-    pub fn finish(&mut self) {
+    pub(crate) fn finish(&mut self) {
         self.heartbeat = None;
         self.bar.finish_and_clear();
     }

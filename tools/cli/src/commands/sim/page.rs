@@ -6,27 +6,25 @@ use sundog_explorer::{Records, mechanisms, numbers};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_localnet::recording::write_replay;
 use sundog_net::page::Lookup;
+use sundog_queries::{Answer, NodeId, Question};
 use sundog_sim::World;
+use sundog_telemetry::Recording;
 use sundog_types::Signature;
-use sundog_watch::{Answer, NodeId, Question, Recording};
 
-/// Writes the notes of a world, with what its nodes know about shreds and transactions.
-pub fn write(path: &Path, world: &mut World, broken: Option<String>) -> anyhow::Result<()> {
-    write_with(path, world, broken, &[])
-}
-
-/// The same, with what they know about these transactions.
-pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named: &[Signature]) -> anyhow::Result<()> {
+/// Writes the notes of a world, with what its nodes know about shreds, and about the `named` transactions and others.
+pub(crate) fn write(path: &Path, world: &mut World, broken: Option<String>, named: &[Signature]) -> anyhow::Result<()> {
     let marks = world.take_marks();
     let batch = world.end_journal(broken);
-    let foremost = world.hosts.iter().filter_map(|host| host.view.as_ref()).max_by_key(|view| view.confirmed.slot());
+    let foremost =
+        world.hosts.iter().filter_map(|host| host.observed.view.as_ref()).max_by_key(|view| view.confirmed.slot());
     let numbering = foremost.map(|view| numbers::numbering(view)).unwrap_or_default();
 
     let ask = |question| {
         let answers = world.hosts.iter().enumerate().filter_map(|(number, host)| {
             let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
             // Only a transaction's report depends on the node's own view. The others outlive a node that is down.
-            let view = if matches!(question, Question::Transaction(_)) { host.view.as_ref()? } else { foremost? };
+            let view =
+                if matches!(question, Question::Transaction(_)) { host.observed.view.as_ref()? } else { foremost? };
             let records = Records {
                 ledger: &ledger,
                 view,
@@ -37,7 +35,7 @@ pub fn write_with(path: &Path, world: &mut World, broken: Option<String>, named:
         });
         answers.collect()
     };
-    let mut recording = Recording::numbered(batch, numbering, named, ask);
+    let mut recording = Recording::new(batch, numbering, named, ask);
     recording.add_mechanisms(|path| explore(world, path));
     write_replay(path, &recording)
 }
@@ -46,13 +44,16 @@ fn explore(world: &World, path: &str) -> Vec<Answer> {
     let Ok(Lookup { subject, .. }) = path.parse() else { return Vec::new() };
     let answers = world.hosts.iter().filter_map(|host| {
         let ledger = Ledger::new(Arc::<MemoryStore>::clone(&host.store));
-        let facts = mechanisms::describe(&subject, &ledger, host.view.as_ref()?).ok()??;
+        let facts = mechanisms::describe(&subject, &ledger, host.observed.view.as_ref()?).ok()??;
         Some(Answer { node: NodeId::of(&host.identity.pubkey()), facts })
     });
     answers.collect()
 }
 
 /// Plays a scenario of consensus alone, and writes its notes.
-pub fn write_alone(path: &Path, scenario: &sundog_scenario::Scenario) -> anyhow::Result<()> {
-    write_replay(path, &Recording::new(sundog_sim::votes::play_with_journal(scenario).1, |_| Vec::new()))
+pub(crate) fn write_alone(path: &Path, scenario: &sundog_scenario::Scenario) -> anyhow::Result<()> {
+    write_replay(
+        path,
+        &Recording::new(sundog_sim::votes::play_with_journal(scenario).1, Default::default(), &[], |_| Vec::new()),
+    )
 }

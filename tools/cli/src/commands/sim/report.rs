@@ -6,11 +6,11 @@ use clap::Args;
 use rayon::prelude::*;
 use serde::Serialize;
 use std::{
-    fs,
     path::{Path, PathBuf},
     sync::atomic::{AtomicUsize, Ordering},
 };
 use sundog_sim::page::{self, Column, TableMarkers};
+use sundog_storage::files;
 use sundog_terminal::{say, say_json};
 
 /// Runs all plans, at most `at_once` in parallel; the rows are in the order of the plans.
@@ -86,11 +86,15 @@ struct Page {
     markers: TableMarkers,
 }
 
+/// The largest document that takes a table.
+const PAGE_BYTES_MAX: u64 = 16 << 20;
+
 impl Page {
     /// Opens the page and checks that it has a place for the table before the runs, which take long.
     fn open(path: &Path, markers: TableMarkers) -> anyhow::Result<Self> {
         let unreadable = || format!("cannot read {}; pass an existing document", path.display());
-        let text = fs::read_to_string(path).with_context(unreadable)?;
+        let text = String::from_utf8(files::read_bytes(path, PAGE_BYTES_MAX).with_context(unreadable)?)
+            .with_context(unreadable)?;
         let no_markers =
             || format!("{} is missing the lines `{}` and `{}`; add them", path.display(), markers.begin, markers.end);
         markers.insert(&text, "").with_context(no_markers)?;
@@ -100,7 +104,7 @@ impl Page {
     /// Writes the page with this table.
     fn write(&self, table: &str) -> anyhow::Result<()> {
         let text = self.markers.insert(&self.text, table).expect("it was opened with its markers");
-        Ok(sundog_storage::files::write_whole(&self.path, text.as_bytes())?)
+        Ok(files::write_whole(&self.path, text.as_bytes())?)
     }
 }
 
@@ -115,13 +119,13 @@ mod tests {
         let markers = TableMarkers { begin: "<!-- begin -->", end: "<!-- end -->" };
         let refused = |path: &Path| Page::open(path, markers).err().expect("refused").to_string();
         assert!(refused(&path).contains("cannot read"), "it is not there");
-        fs::write(&path, "# A page\n").expect("written");
+        std::fs::write(&path, "# A page\n").expect("written");
         assert!(refused(&path).contains("add them"));
-        fs::write(&path, "<!-- end -->\n<!-- begin -->\n").expect("written");
+        std::fs::write(&path, "<!-- end -->\n<!-- begin -->\n").expect("written");
         assert!(refused(&path).contains("add them"), "the markers are in the wrong order");
-        fs::write(&path, "<!-- begin -->\nold\n<!-- end -->\n").expect("written");
+        std::fs::write(&path, "<!-- begin -->\nold\n<!-- end -->\n").expect("written");
         Page::open(&path, markers).expect("good").write("new\n").expect("written");
-        assert_eq!(fs::read_to_string(&path).expect("read"), "<!-- begin -->\nnew\n<!-- end -->\n");
+        assert_eq!(std::fs::read_to_string(&path).expect("read"), "<!-- begin -->\nnew\n<!-- end -->\n");
     }
 
     #[test]

@@ -9,13 +9,13 @@ use std::{
     path::{Path, PathBuf},
 };
 use sundog_localnet::Interrupt;
+use sundog_queries::text::counted;
 use sundog_scenario::{Broken, Scenario, shrink};
 use sundog_sim::search::Trial;
 use sundog_storage::files;
 use sundog_terminal::{
     invocation::{meant, quoted},
     say, say_json, tell,
-    text::counted,
 };
 
 /// Seeds in a round. The first rounds are short, so that a common failure is told soon.
@@ -172,7 +172,7 @@ impl Failure {
         shrunk.title = format!("Seed {seed} breaks `{}`", rule.rule);
         let (rule, slot) = Trial::of(shrunk.clone()).broken.unwrap_or((rule, slot));
         shrunk.about = format!("In slot {slot}: {}.", rule.why);
-        let path = args.chaos.out.clone().unwrap_or_else(|| PathBuf::from(format!("seed-{seed}.toml")));
+        let path = args.chaos.out.clone().unwrap_or_else(|| free_name(seed));
         match write(&path, &shrunk) {
             Ok(()) => tell(format_args!(
                 "shrunk to {}: `sundog scenario run {}` reproduces it",
@@ -183,6 +183,13 @@ impl Failure {
         }
         bail!(line)
     }
+}
+
+/// The default file for a seed's scenario. An earlier one may have been edited since, so it is not replaced.
+fn free_name(seed: u64) -> PathBuf {
+    let numbered = (2_u64..).map(|number| format!("seed-{seed}-{number}.toml"));
+    let mut names = [format!("seed-{seed}.toml")].into_iter().chain(numbered).map(PathBuf::from);
+    names.find(|name| !files::has_content(&meant(name))).expect("a directory has finitely many files")
 }
 
 pub(super) fn write(path: &Path, scenario: &Scenario) -> anyhow::Result<()> {

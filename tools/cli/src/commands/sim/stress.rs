@@ -7,8 +7,9 @@ use rayon::prelude::*;
 use serde::Serialize;
 use std::{collections::BTreeMap, ops::Range, path::PathBuf};
 use sundog_faults::notation::listed;
+use sundog_queries::text::counted;
 use sundog_sim::stress::{self, Disruption, Plan, StressOutcome};
-use sundog_terminal::{say, say_json, tell, text::counted};
+use sundog_terminal::{say, say_json, tell};
 
 /// A search reports its progress, and may stop, after this many seeds for each CPU.
 const ROUND_SEEDS_PER_CPU: u64 = 8;
@@ -17,7 +18,7 @@ const ROUND_SEEDS_PER_CPU: u64 = 8;
 #[derive(Args)]
 #[command(after_help = "Examples:\n  sundog sim stress --seed 7\n  sundog sim stress --alpenglow --seeds 0..200\n  \
     sundog sim stress --all-faults --seeds 0..300")]
-pub struct StressArgs {
+pub(crate) struct StressArgs {
     /// Run this seed, and print its plan.
     #[arg(long, default_value_t = 1, conflicts_with = "seeds")]
     seed: u64,
@@ -145,7 +146,7 @@ fn print_counts<'a>(title: &str, counts: impl Iterator<Item = (&'a str, u64)>) {
     }
 }
 
-pub fn run(args: &StressArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &StressArgs) -> anyhow::Result<()> {
     sundog_shell::log_to_stderr("off");
     match &args.seeds {
         Some(all) => {

@@ -1,11 +1,11 @@
 //! What a chaos search prints at its end.
 
 use std::{cmp::Reverse, collections::BTreeMap};
+use sundog_queries::text::counted;
 use sundog_sim::{
     search::{Outcome, Search, Sums},
     votes::checker::HaltCause,
 };
-use sundog_terminal::text::counted;
 
 /// The results of all seeds.
 #[derive(serde::Serialize)]

@@ -16,12 +16,12 @@ const RUNS_MAX: usize = 4;
 Examples:
   sundog sim turbine --nodes 20,200 --fanout 2 --loss 15
   sundog sim turbine --nodes 20,200 --loss 0,15 --write docs/essays/turbine.md")]
-pub struct TurbineArgs {
+pub(crate) struct TurbineArgs {
     /// Number of nodes; each value adds a row.
     #[arg(long, alias = "validators", value_delimiter = ',', default_values_t = [20, 200, 2_000, 10_000], value_parser = clap::value_parser!(u16).range(2..=50_000))]
     nodes: Vec<u16>,
     /// Turbine fanout; each value adds a row.
-    #[arg(long, alias = "turbine-fanout", value_delimiter = ',', default_values_t = [200, 2], value_parser = clap::value_parser!(u16).range(1..=2_000))]
+    #[arg(long, value_delimiter = ',', default_values_t = [200, 2], value_parser = clap::value_parser!(u16).range(1..=2_000))]
     fanout: Vec<u16>,
     /// Percentage of datagrams lost; each value adds a row.
     #[arg(long, value_delimiter = ',', default_values_t = [0, 5, 15], value_parser = clap::value_parser!(u32).range(0..=90))]
@@ -68,7 +68,7 @@ fn run_one(plan: &Plan) -> Row {
     row
 }
 
-pub fn run(args: &TurbineArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &TurbineArgs) -> anyhow::Result<()> {
     let measurement =
         Measurement { markers: spread::MARKERS, at_once: RUNS_MAX, run: run_one, columns: &spread::COLUMNS };
     args.output.make(&measurement, &args.plans()).map(drop)

@@ -1,16 +1,18 @@
 //! What an upgrade has changed in a cluster: the builds of its nodes, and its feature gates.
 
 use sundog_localnet::{
-    Layout,
+    Cluster,
     directory::{builds::NodeBuild, overview::Overview},
     nodes::Nodes,
 };
 use sundog_queries::{features::FeatureReport, query};
 
 /// The gates of a chain on which cheats can request them. `None` also if no node reports them, which the table explains.
-pub(super) fn features(layout: &Layout) -> Option<FeatureReport> {
-    Overview::read(layout).filter(|chain| chain.has("cheatcodes"))?;
-    let replies = query::features().ask(&Nodes::read(layout).ok()?).ok()?;
+pub(super) fn features(cluster: &Cluster) -> Option<FeatureReport> {
+    if !cluster.chain.has("cheatcodes") {
+        return None;
+    }
+    let replies = query::features().ask(&Nodes::of(cluster).ok()?).ok()?;
     replies.into_iter().map(|reply| reply.facts).max_by_key(|report| report.slot)
 }
 
@@ -20,8 +22,8 @@ pub(super) fn with_slot_time(chain: Overview, features: Option<&FeatureReport>) 
 }
 
 /// The builds and settings that differ between nodes, and the gates that are still to take effect.
-pub(super) fn lines(layout: &Layout, features: Option<&FeatureReport>) -> Vec<String> {
-    let mut lines = NodeBuild::differences(&NodeBuild::read_all(layout).unwrap_or_default());
+pub(super) fn lines(cluster: &Cluster, features: Option<&FeatureReport>) -> Vec<String> {
+    let mut lines = NodeBuild::differences(&cluster.builds);
     let coming = features.into_iter().flat_map(FeatureReport::changes).filter(|gate| !gate.is_in_effect());
     lines.extend(coming.map(|gate| format!("feature gate {}", gate.sentence())));
     lines

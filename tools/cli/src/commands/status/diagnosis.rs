@@ -3,21 +3,17 @@
 use std::time::{Duration, Instant};
 use sundog_faults::{Fault, FaultCommand, NodeFault, Withheld};
 use sundog_localnet::{
-    Cluster, Layout,
-    console::control,
-    directory::{hosts::ConsoleInfo, overview::Overview},
-    genesis::plan::Plan,
-    recording::ASK_EVERY,
+    Cluster, Layout, console::control, directory::hosts::ConsoleInfo, genesis::plan::Plan, recording::ASK_EVERY,
 };
 use sundog_runtime::genesis::leaders_ahead;
+use sundog_telemetry::Diagnosis;
 use sundog_types::ConsensusKind;
-use sundog_watch::Diagnosis;
 
 /// A leader schedule shorter than this can run out during an ordinary rehearsal.
 const SHORT_SCHEDULE: Duration = Duration::from_secs(600);
 
 /// The diagnosis of the localnet in a directory. `None` if it is suspended, or was started by an older version.
-pub fn fetch(layout: &Layout) -> Option<Diagnosis> {
+pub(crate) fn fetch(layout: &Layout) -> Option<Diagnosis> {
     fetch_after(layout, ASK_EVERY)
 }
 
@@ -47,10 +43,11 @@ struct Chain {
 impl Chain {
     /// From a console's `cluster.json`, or a localnet's plan.
     fn read(layout: &Layout) -> Option<Self> {
-        if let Some(ConsoleInfo { consensus, slots_per_epoch, .. }) = ConsoleInfo::read(layout) {
-            return Some(Self { consensus, slot_ms: Overview::read(layout)?.slot_ms, slots_per_epoch });
+        let cluster = Cluster::read(&layout.cluster()).unwrap_or_default();
+        if let Some(ConsoleInfo { consensus, slots_per_epoch, .. }) = cluster.console {
+            return Some(Self { consensus, slot_ms: cluster.chain.slot_ms, slots_per_epoch });
         }
-        let plan: Plan = serde_json::from_slice(&std::fs::read(layout.plan()).ok()?).ok()?;
+        let plan = Plan::read(layout)?;
         Some(Self {
             consensus: plan.features.consensus(),
             slot_ms: plan.slot_ms,
@@ -60,7 +57,7 @@ impl Chain {
 }
 
 /// The warning to print before `verb` is carried out.
-pub fn warning(layout: &Layout, verb: &FaultCommand) -> Option<String> {
+pub(crate) fn warning(layout: &Layout, verb: &FaultCommand) -> Option<String> {
     let cluster = Cluster::read(&layout.cluster()).ok()?;
     let nodes = cluster.nodes.iter().enumerate();
     let stakes: Vec<_> = nodes.map(|(index, node)| (node.stake, cluster.awake(index).is_some())).collect();

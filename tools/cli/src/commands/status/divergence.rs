@@ -6,20 +6,20 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 use sundog_net::client::{Client, RequestError};
-use sundog_rpc::votes::ForksFacts;
+use sundog_types::consensus_report::ForksFacts;
 
 /// Bank hashes of a node's blocks above its root, by slot.
-pub type Hashes = BTreeMap<u64, String>;
+pub(crate) type Hashes = BTreeMap<u64, String>;
 
 /// Asks a node for them. Other validators do not tell.
-pub fn hashes(client: &Client) -> Result<Hashes, RequestError> {
+pub(crate) fn hashes(client: &Client) -> Result<Hashes, RequestError> {
     let forks: ForksFacts = client.request("sundog_getForks", &json!([]))?;
     Ok(forks.blocks.into_iter().map(|block| (block.slot, block.bank_hash)).collect())
 }
 
 /// For each node, given with its stake, the first slot in which it has another bank hash than most of the stake. In a
 /// tie, the hash that more nodes have wins, and then the hash of the first node.
-pub fn parted(nodes: &[(u64, &Hashes)]) -> Vec<Option<u64>> {
+pub(crate) fn parted(nodes: &[(u64, &Hashes)]) -> Vec<Option<u64>> {
     let mut parted = vec![None; nodes.len()];
     let slots: BTreeSet<u64> = nodes.iter().flat_map(|(_, hashes)| hashes.keys().copied()).collect();
     for slot in slots {

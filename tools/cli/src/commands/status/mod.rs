@@ -10,6 +10,7 @@ use self::{divergence::Hashes, health::NodeHealth, usage::Usage};
 use crate::query::nodes::warn_of;
 use clap::Args;
 use serde::Serialize;
+use solana_rpc_client_types::response::RpcContactInfo;
 use std::{collections::BTreeMap, fmt::Display, time::Duration};
 use sundog_faults::{Network, NodeFault};
 use sundog_localnet::{
@@ -17,7 +18,7 @@ use sundog_localnet::{
     directory::{
         builds::NodeBuild,
         gateway::GatewayInfo,
-        hosts::{ConsoleInfo, Host},
+        hosts::Host,
         overview::Overview,
         roster::Roster,
         urls::{self, Urls},
@@ -25,12 +26,10 @@ use sundog_localnet::{
     staking,
     supervisor::{agave, clock_ahead, disk_guard},
 };
-use sundog_net::{
-    catching_up::CatchingUp,
-    client::{Client, Commitment, RpcContactInfo},
-    scrape::value,
-};
-use sundog_queries::Silence;
+use sundog_net::{catching_up::CatchingUp, client::Client, scrape};
+use sundog_queries::{Numbering, Silence};
+use sundog_rpc::Commitment;
+use sundog_telemetry::{Cause, Condition, Diagnosis};
 use sundog_terminal::{
     invocation::Invocation,
     progress::Spinner,
@@ -39,8 +38,6 @@ use sundog_terminal::{
     table::{Column, Table},
 };
 use sundog_types::RpcSlot;
-use sundog_watch::Numbering;
-use sundog_watch::{Cause, Condition, Diagnosis};
 
 /// How long a node may take to answer.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -115,7 +112,7 @@ struct NodeStatus {
 
 /// Arguments of `sundog localnet status`.
 #[derive(Args)]
-pub struct StatusArgs {
+pub(crate) struct StatusArgs {
     /// Print JSON.
     #[arg(long)]
     json: bool,
@@ -131,7 +128,7 @@ fn stake_notices(layout: &Layout, cluster: &Cluster) -> Vec<String> {
 }
 
 /// Prints every node's figures.
-pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::Result<()> {
+pub(crate) fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::Result<()> {
     let cluster = Cluster::read(&layout.cluster())?;
     let spinner = Spinner::start("measuring the nodes");
     let time = Duration::from_secs(args.measure.clamp(1, 600));
@@ -156,10 +153,9 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     });
     compare(&mut nodes);
 
-    let gateway = GatewayInfo::read(layout);
-    let features = changes::features(layout);
-    let chain = Overview::read(layout).map(|chain| changes::with_slot_time(chain, features.as_ref()));
-    let console = ConsoleInfo::read(layout);
+    let Cluster { gateway, console, .. } = &cluster;
+    let features = changes::features(&cluster);
+    let chain = Some(changes::with_slot_time(cluster.chain.clone(), features.as_ref()));
     let low_disk_space_mib = disk_guard::low_space_mib(layout).filter(|_| console.is_none());
     let low_disk = low_disk_space_mib
         .map(|mib| format!("{mib} MiB free; free some, or the localnet stops before the disk is full"));
@@ -168,11 +164,11 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     }
     for (number, node) in nodes.iter_mut().enumerate() {
         node.cluster.clone_from(&diagnosis);
-        node.gateway.clone_from(&gateway);
+        node.gateway.clone_from(gateway);
         node.chain.clone_from(&chain);
         node.host = console.as_ref().and_then(|console| console.hosts.get(number).cloned());
         node.low_disk_space_mib = low_disk_space_mib;
-        node.lags_on_purpose = gateway.as_ref().is_some_and(|gateway| gateway.lags.contains_key(&number));
+        node.lags_on_purpose = cluster.lags_on_purpose(number);
         node.catching_up.take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
     }
     drop(spinner);
@@ -181,7 +177,7 @@ pub fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> anyhow::R
     if args.json {
         say_json(&nodes);
     } else {
-        let notices = [stake_notices(layout, &cluster), changes::lines(layout, features.as_ref())].concat();
+        let notices = [stake_notices(layout, &cluster), changes::lines(&cluster, features.as_ref())].concat();
         print(layout, called, &cluster, &nodes, Remarks { notices, low_disk });
     }
     Ok(())
@@ -206,7 +202,7 @@ fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeS
         ));
     }
     remarks.notices.iter().for_each(|line| say(called.reworded(line)));
-    let (rpc, dashboard) = (Urls::new(cluster, gateway.as_ref()).rpc, urls::dashboard(layout, cluster));
+    let (rpc, dashboard) = (Urls::new(cluster).rpc, urls::dashboard(layout, cluster));
     say(called.reworded(&format!("RPC: {rpc}   dashboard: {dashboard}")));
     if let Some(gateway) = gateway {
         say(gateway.summary());
@@ -218,6 +214,7 @@ fn print(layout: &Layout, called: &Invocation, cluster: &Cluster, nodes: &[NodeS
         chain.iter().flat_map(|chain| chain.lines_from(&cluster.genesis_hash)).for_each(say);
     } else {
         chain.iter().flat_map(Overview::lines).for_each(say);
+        cluster.geography().into_iter().for_each(say);
         clock_ahead(cluster).into_iter().for_each(say);
     }
     if let Some(text) = remarks.low_disk.filter(|_| diagnosis.is_none()) {
@@ -279,7 +276,7 @@ impl NodeStatus {
             stake: node.stake,
             pid: node.pid,
             host: None,
-            build: NodeBuild::read_all(layout).and_then(|builds| builds.into_iter().nth(at)),
+            build: cluster.builds.get(at).cloned(),
             ended: node.ended.clone(),
             rpc: node.rpc.clone(),
             processed: slot(Commitment::Processed),
@@ -397,7 +394,8 @@ impl NodeStatus {
 
 /// The longest time that the disk took within the last minute, by the node's metrics. `None` if it is fast enough.
 fn disk_slowest_ms(metrics: &str) -> Option<u64> {
-    value(metrics, "disk_slowest_ms").filter(|ms| *ms > 0)
+    let seconds: f64 = scrape::number(metrics, "disk_slowest_seconds")?;
+    Some((seconds * 1_000.0).round() as u64).filter(|ms| *ms > 0)
 }
 
 /// How many other nodes take part in the chain. A node that only listens, as `sundog gossip` does, accepts no shreds.
@@ -510,7 +508,7 @@ mod tests {
 
     fn four() -> Vec<NodeStatus> {
         let catching_up =
-            Some(CatchingUp::Fetches { slots_to_go: 1_200, slots_per_second: 52.5, seconds_left: Some(22) });
+            Some(CatchingUp::Fetches { slots_to_go: 1_200, slots_per_second: Some(52.5), seconds_left: Some(22) });
         let stranded = Some(CatchingUp::Stranded { oldest_slot: 900 });
         let mut behind = node("node-3", "Node is behind by 42 slots");
         behind.processed = None;
@@ -559,9 +557,9 @@ node-0  ok               54321      54320      54289      2
 
     #[test]
     fn a_disk_that_answers_in_time_is_no_news() {
-        let page = "sundog_disk_slowest_ms 0\n";
+        let page = "sundog_disk_slowest_seconds 0.0\n";
         assert_eq!(disk_slowest_ms(page), None);
-        assert_eq!(disk_slowest_ms(&page.replace("disk_slowest_ms 0", "disk_slowest_ms 10200")), Some(10_200));
+        assert_eq!(disk_slowest_ms(&page.replace("0.0", "10.2")), Some(10_200));
         assert_eq!(disk_slowest_ms("other 1\n"), None);
     }
 

@@ -2,17 +2,13 @@
 
 use clap::Args;
 
-/// Surfpool's flags that a user may miss: the long and short name, and what to do instead.
-const ADVICE: [(&str, &str, &str); 4] = [
-    ("--db", "", "`sundog localnet` resumes a chain"),
-    ("--geyser-plugin-config", "-g", "each node serves Yellowstone gRPC"),
-    ("--log-path", "", "see `sundog localnet logs 0`"),
-    ("--skip-blockhash-check", "", "blockhashes expire"),
-];
+/// Surfpool's flags that a user may miss: the name, and what to do instead.
+const ADVICE: [(&str, &str); 2] =
+    [("--log-path", "see `sundog localnet logs 0`"), ("--skip-blockhash-check", "blockhashes expire")];
 
 /// Flags that Anchor and scripts pass for parts of Surfpool that a localnet does not have.
 #[derive(Args)]
-pub struct Ignored {
+pub(crate) struct Ignored {
     /// These three ask for what a localnet does anyway.
     #[arg(long = "no-studio", hide = true)]
     _no_studio: bool,
@@ -33,7 +29,7 @@ pub struct Ignored {
 
 impl Ignored {
     /// Each given flag that has no effect, with advice if there is any.
-    pub fn without_effect(&self, disables_profiling: bool) -> Vec<String> {
+    pub(crate) fn without_effect(&self, disables_profiling: bool) -> Vec<String> {
         let known = [
             ("--runbook (the workspace's programs are loaded at genesis)", !self.runbook.is_empty()),
             ("--manifest-file-path", self.manifest_file_path.is_some()),
@@ -43,8 +39,8 @@ impl Ignored {
         let mut flags =
             Vec::from_iter(known.iter().filter(|(_, is_given)| *is_given).map(|(flag, _)| flag.to_string()));
         for name in &self.unknown_flag {
-            let flag = match ADVICE.iter().find(|(long, short, _)| name == long || name == short) {
-                Some((_, _, advice)) => format!("{name} ({advice})"),
+            let flag = match ADVICE.iter().find(|(flag, _)| name == flag) {
+                Some((_, advice)) => format!("{name} ({advice})"),
                 None => name.clone(),
             };
             if !flags.contains(&flag) {

@@ -1,12 +1,13 @@
 //! `sundog surfpool`: stands in for Surfpool, which `anchor test` starts by default.
 
+mod database;
 mod ignored;
 mod start;
 #[cfg(test)]
 mod tests;
 mod unknown_flags;
 
-pub use unknown_flags::set_aside_unknown_flags;
+pub(crate) use unknown_flags::set_aside_unknown_flags;
 
 use super::localnet::{self, LocalnetArgs};
 use anyhow::anyhow;
@@ -22,7 +23,7 @@ use sundog_terminal::{
 };
 
 /// The name under which Anchor looks for it.
-pub const NAME: &str = stand_in::SURFPOOL;
+pub(crate) const NAME: &str = stand_in::SURFPOOL;
 
 /// Arguments of `sundog surfpool`.
 #[derive(Args)]
@@ -31,7 +32,7 @@ pub const NAME: &str = stand_in::SURFPOOL;
     after_help = "Example:
   sundog surfpool start --offline"
 )]
-pub struct SurfpoolArgs {
+pub(crate) struct SurfpoolArgs {
     #[command(subcommand)]
     verb: Verb,
 }
@@ -68,7 +69,7 @@ fn localnet_args(flags: &[String]) -> anyhow::Result<LocalnetArgs> {
 }
 
 /// Runs `sundog surfpool`.
-pub fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
+pub(crate) fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
     let root = workspace::root();
     let flags = match &args.verb {
         Verb::Start(start) if stand_in::is_active() => {
@@ -82,6 +83,7 @@ pub fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
         Verb::Start(start) => {
             let directory = directory(&root, start.port);
             let line = start.translate(&root, &directory)?;
+            database::select(&directory, start.database.directory()?.as_deref())?;
             if !start.is_waiting() {
                 let called = Invocation::of_this_process().in_directory(Some(&directory));
                 line.notices.iter().for_each(|notice| tell(called.reworded(notice)));
@@ -89,7 +91,7 @@ pub fn run(args: &SurfpoolArgs, ledgers: &dyn Ledgers) -> anyhow::Result<()> {
             line.flags
         }
         Verb::Stop { port } => {
-            vec![format!("--dir={}", directory(&root, port.unwrap_or(0)).display()), "down".to_owned()]
+            vec![format!("--dir={}", directory(&root, port.unwrap_or(0)).display()), "stop".to_owned()]
         }
     };
     localnet::run(&localnet_args(&flags)?, ledgers)

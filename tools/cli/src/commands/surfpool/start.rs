@@ -1,6 +1,6 @@
 //! The flags of `surfpool start`, and the flags of `sundog localnet` that do the same.
 
-use super::ignored;
+use super::{database::Database, ignored};
 use clap::Args;
 use solana_address::Address;
 use std::{
@@ -27,7 +27,7 @@ const DEFAULT_KEYPAIR: &str = "~/.config/solana/id.json";
 
 #[derive(Args)]
 #[command(after_help = "Surfpool's other flags are accepted, with a notice.")]
-pub struct Start {
+pub(crate) struct Start {
     /// JSON-RPC port of node 0.
     #[arg(long, short, default_value_t = sundog_localnet::ports::RPC_PORT)]
     pub port: u16,
@@ -37,6 +37,9 @@ pub struct Start {
     /// The UDP port on which node 0 takes transactions over QUIC, or 0 for a free one.
     #[arg(long, value_name = "PORT")]
     tpu_quic_port: Option<u16>,
+    /// Serve gRPC at the address in this configuration file of the Yellowstone plugin.
+    #[arg(long, short, value_name = "FILE")]
+    geyser_plugin_config: Vec<String>,
     /// The address to listen on.
     #[arg(long, short = 'o', env = "SURFPOOL_NETWORK_HOST")]
     host: Option<String>,
@@ -130,26 +133,35 @@ pub struct Start {
     #[arg(long, hide = true)]
     awaited: bool,
     #[command(flatten)]
+    pub(super) database: Database,
+    #[command(flatten)]
     ignored: ignored::Ignored,
 }
 
 /// A command line of `sundog localnet`, and what to tell the user about it.
 #[derive(Default)]
-pub struct Translation {
+pub(crate) struct Translation {
     pub flags: Vec<String>,
     pub notices: Vec<String>,
 }
 
 impl Start {
     /// Whether this process only waits for another, which reports the notices.
-    pub const fn is_waiting(&self) -> bool {
+    pub(crate) const fn is_waiting(&self) -> bool {
         self.daemon && !self.awaited
     }
 
     /// Translates the flags for a localnet in `directory`, started in the workspace at `root`.
-    pub fn translate(&self, root: &Path, directory: &Path) -> anyhow::Result<Translation> {
+    pub(crate) fn translate(&self, root: &Path, directory: &Path) -> anyhow::Result<Translation> {
         let mut line = Translation::default();
-        line.flags.extend(["--reset", "--cheatcodes", "--instant", "--confirm-sends", "--faults"].map(str::to_owned));
+        let kept = self.database.directory()?;
+        match &kept {
+            Some(kept) => {
+                line.notices.push(format!("the chain is kept in {}; delete that to start over", kept.display()))
+            }
+            None => line.flags.push("--reset".to_owned()),
+        }
+        line.flags.extend(["--cheatcodes", "--instant", "--confirm-sends", "--faults"].map(str::to_owned));
         line.flags.push(format!("--dir={}", directory.display()));
         self.add_runtime(&mut line.flags);
         line.flags.push(match self.source() {
@@ -162,7 +174,9 @@ impl Start {
         let mut without_effect = self.without_effect();
         without_effect.extend(self.add_features(&mut line.flags));
         let workspace = Workspace::read(root)?;
-        if self.watch && !self.no_deploy {
+        // A chain that resumes has its old programs in its genesis, so only watching brings it the current builds.
+        let may_resume = kept.is_some() && workspace.is_some();
+        if (self.watch || may_resume) && !self.no_deploy {
             let directory = self.artifacts_path.as_ref().map(|path| format!("={}", path.display()));
             line.flags.push(format!("--watch{}", directory.unwrap_or_default()));
         } else if self.artifacts_path.is_some() && workspace.is_none() {
@@ -191,6 +205,7 @@ impl Start {
         flags.extend(self.ws_port.map(|port| format!("--websocket-port={port}")));
         flags.extend(self.host.iter().filter(|host| !host.is_empty()).map(|host| format!("--bind-address={host}")));
         flags.extend(self.tpu_quic_port.map(|port| format!("--tpu-quic-port={port}")));
+        flags.extend(self.geyser_plugin_config.iter().map(|file| format!("--geyser-plugin-config={file}")));
         flags.push(format!("--slot-ms={}", self.slot_time.unwrap_or(SLOT_MS).max(SLOT_MS_MIN)));
         flags.extend(self.genesis_hash.iter().map(|hash| format!("--genesis-hash={hash}")));
         flags.extend(self.lamports_per_byte.map(|lamports| format!("--lamports-per-byte={lamports}")));

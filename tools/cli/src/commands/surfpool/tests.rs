@@ -155,9 +155,9 @@ fn watch_follows_the_programs_that_are_deployed() {
 #[test]
 fn other_flags_get_one_notice_without_their_values() {
     let root = workspace_with(&[]);
-    let line = "--db SECRET --offline --brand-new=SECRET -s 1 -iSECRET --list a b --list c --no-tui -f nothing";
-    let notice = "these options have no effect here: --db (`sundog localnet` resumes a \
-        chain), --brand-new, -s, -i, --list, --feature nothing (see `sundog features`)";
+    let line = "--log-path SECRET --offline --brand-new=SECRET -s 1 -iSECRET --list a b --list c --no-tui -f nothing";
+    let notice = "these options have no effect here: --log-path (see `sundog localnet logs \
+        0`), --brand-new, -s, -i, --list, --feature nothing (see `sundog features`)";
     assert_eq!(translated(root.path(), line), Ok(("--no-tui".to_owned(), notice.to_owned())));
     let (flags, notices) = translated(root.path(), "--offline -k missing.json").expect("accepted");
     assert!(flags.is_empty() && notices.starts_with("skipping an airdrop"), "{notices}");

@@ -2,7 +2,7 @@
 
 use crate::{
     commands::explain,
-    printer::{OVERDUE, Printer, printable},
+    printer::{OVERDUE, Printer},
     query::{member, nodes::Target},
 };
 use anyhow::ensure;
@@ -11,9 +11,9 @@ use serde_json::json;
 use std::time::{Duration, Instant};
 use sundog_localnet::{Cluster, nodes::Nodes, transfer};
 use sundog_queries::{Unanswered, query};
+use sundog_telemetry::trace::{ForkOutcome, Journey, Mechanism, Status, Step, Tone};
 use sundog_terminal::{progress::Spinner, say, say_json, style};
-use sundog_types::Signature;
-use sundog_watch::trace::{ForkOutcome, Journey, Mechanism, Status, Step, Tone};
+use sundog_types::{Signature, quote::printable};
 
 const POLL_EVERY: Duration = Duration::from_millis(200);
 /// How long a dropped transaction is followed: enough for a retry to reach the next leader.
@@ -26,7 +26,7 @@ const RETRY_WAIT: Duration = Duration::from_secs(4);
   sundog trace --node 2 --until confirmed
   sundog trace SIGNATURE --json")]
 #[command(mut_arg("url", |url| url.requires("signature")))]
-pub struct TraceArgs {
+pub(crate) struct TraceArgs {
     /// The transaction. Without one, the faucet sends a small transfer, which must reach --until for exit status 0.
     #[arg(value_parser = explain::signature)]
     signature: Option<Signature>,
@@ -61,7 +61,7 @@ impl TraceArgs {
 }
 
 /// Runs `sundog trace`.
-pub fn run(args: &TraceArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: &TraceArgs) -> anyhow::Result<()> {
     args.target.show(|nodes| show(args, nodes))
 }
 

@@ -2,12 +2,9 @@
 
 use solana_signer::Signer as _;
 use std::path::{Path, PathBuf};
-use sundog_config::{ExtraSettings, Settings};
+use sundog_config::Settings;
 use sundog_shell::logging;
-use sundog_storage::{
-    files,
-    log_file::{DEFAULT_MIB, LogFile},
-};
+use sundog_storage::{files, log_file::LogFile};
 use sundog_terminal::say;
 
 /// The destination that the flags ask for.
@@ -15,17 +12,20 @@ use sundog_terminal::say;
 pub(super) enum Destination {
     Stderr,
     File(PathBuf),
-    /// Agave's default file, named after the identity. Standard error gets the log too, because scripts that were
-    /// written for Sundog's releases capture it there.
+    /// Agave's default file, named after the identity. Standard error gets the log too, for service managers
+    /// and containers that capture it there.
     AgaveDefault,
 }
 
 impl Destination {
-    /// Sends the log there, and returns a warning if there is one.
-    pub(super) fn open(&self, settings: &Settings, extra: &ExtraSettings) -> anyhow::Result<Option<String>> {
-        let log_file = |path: &Path| LogFile::new(path).rotating_at(extra.log_mib.unwrap_or(DEFAULT_MIB));
+    /// Sends the log there, and returns a warning if there is one. A file is rotated at `default_mib` unless a setting
+    /// says otherwise.
+    pub(super) fn open(&self, settings: &Settings, default_mib: u32) -> anyhow::Result<Option<String>> {
+        let log_file = |path: &Path| LogFile::new(path).rotating_at(settings.log_mib.unwrap_or(default_mib));
         match self {
-            Self::Stderr if extra.log_mib.is_some() => return Ok(Some("--log-mib has no effect without --log".into())),
+            Self::Stderr if settings.log_mib.is_some() => {
+                return Ok(Some("--log-mib has no effect without --log".into()));
+            }
             Self::Stderr => {}
             Self::File(path) => log_file(path).take_stderr()?,
             Self::AgaveDefault => {

@@ -2,44 +2,41 @@
 
 pub(crate) mod agave;
 mod exit;
+mod flags;
 mod log;
 mod ready;
 mod restart_window;
 
 use super::{monitor, set_identity::SetIdentityArgs};
-use crate::entrypoints::UnresolvedSettings;
 use agave::Translation;
 use anyhow::{Context as _, ensure};
 use clap::{Args, Subcommand};
 use exit::ExitArgs;
+use flags::SettingFlags;
 use log::Destination;
 use restart_window::RestartWindowArgs;
 use std::{
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
-    time::Duration,
 };
 use sundog_bootstrap::entrypoints::Entrypoints;
-use sundog_config::{AllSettings, ExtraSettings, LogFormat, Settings};
+use sundog_config::Settings;
 use sundog_localnet::Layout;
-use sundog_net::sockets::PortTaken;
 use sundog_net::{
     admin::{AdminClient, RpcService},
-    bound::Bound,
+    sockets::PortTaken,
 };
 use sundog_platform::{kernel::process, signals::ReopenSignal};
 use sundog_shell::{
     logging,
-    run::validator::{self, Ending, Supervision, WhenStranded},
+    recording::Build,
+    run::validator::{self, Ending, Options, Supervision, WhenStranded},
 };
 use sundog_terminal::say;
 
 /// How a validator tells its next run to rejoin. Unlike a flag, it replaces the value from an earlier restart.
 const REJOIN_VARIABLE: &str = "_SUNDOG_REJOIN_VIA";
-
-/// Assumed for a validator that does not report its slot time.
-const DEFAULT_SLOT_TIME: Duration = Duration::from_millis(400);
 
 /// Arguments of `sundog validator`.
 #[derive(Args)]
@@ -49,7 +46,7 @@ const DEFAULT_SLOT_TIME: Duration = Duration::from_millis(400);
   sundog validator --config validator.toml
   sundog validator --identity id.json --vote-account vote.json --genesis genesis.bin --ledger ledger")]
 #[command(mut_args = |arg| if arg.get_id() == "ledger" { arg.short('l') } else { arg })]
-pub struct ValidatorArgs {
+pub(crate) struct ValidatorArgs {
     /// A TOML file with settings; flags and environment variables take precedence.
     #[arg(long, value_name = "FILE", env = "SUNDOG_CONFIG")]
     config: Option<PathBuf>,
@@ -76,6 +73,12 @@ pub struct ValidatorArgs {
     /// The file that tells a pause from a stall.
     #[arg(long, hide = true, value_name = "FILE")]
     pause_file: Option<PathBuf>,
+    /// Answer no app while this file exists.
+    #[arg(long, hide = true, env = sundog_localnet::STARTING_VARIABLE, value_name = "FILE")]
+    starting_file: Option<PathBuf>,
+    /// Serve gRPC on this address instead of JSON-RPC's.
+    #[arg(long, hide = true, value_name = "IP")]
+    grpc_bind_address: Option<IpAddr>,
     /// Serve confirmed state at `processed`.
     #[arg(long, hide = true)]
     hide_forks: bool,
@@ -92,9 +95,7 @@ pub struct ValidatorArgs {
     #[arg(long, hide = true, value_name = "NAME[=VALUE]")]
     agave_flag: Vec<String>,
     #[command(flatten)]
-    settings: UnresolvedSettings,
-    #[command(flatten)]
-    extra: ExtraSettings,
+    flags: SettingFlags,
     #[command(subcommand)]
     command: Option<Control>,
 }
@@ -198,80 +199,77 @@ fn node_ledger(given: &Path) -> PathBuf {
 }
 
 fn rpc_service(ledger: &Path) -> anyhow::Result<RpcService> {
-    let ledger = &node_ledger(ledger);
-    if let Some(service) = AdminClient::connect(ledger)?.service {
-        return Ok(service);
-    }
-
-    // During an upgrade, the running validator is an earlier release, which lists its ports only beside its ledger.
-    let addresses = std::fs::read(ledger.with_file_name("addresses.json"));
-    let addresses =
-        addresses.context("addresses.json is not beside the ledger; pass the path that the validator was given")?;
-    Ok(RpcService::new(serde_json::from_slice::<Bound>(&addresses)?.rpc, DEFAULT_SLOT_TIME))
+    Ok(AdminClient::connect(&node_ledger(ledger))?.service)
 }
 
 /// Runs the validator until it is told to stop.
 ///
 /// # Errors
 /// If the settings, the ledger, the genesis or a port cannot be used.
-pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
+pub(crate) fn run(args: ValidatorArgs, version: &str) -> anyhow::Result<()> {
     ensure!(
-        args.command.is_none() || args.settings.given.iter().all(|id| id == "ledger" || id == "config"),
+        args.command.is_none() || args.flags.given.iter().all(|id| id == "ledger" || id == "config"),
         "only --ledger and --config can come before a command such as set-identity; its own options follow it"
     );
-    let file = args.config.as_deref().map(AllSettings::read).transpose()?.unwrap_or_default();
-    let given = args.settings.with(args.extra).over(file);
+    let file = args.config.as_deref().map(Settings::read).transpose()?.unwrap_or_default();
+    let given = args.flags.settings.over(file);
     if let Some(command) = args.command {
         if !args.agave_flag.is_empty() {
             agave::warn("Agave's flags before a command have no effect; they only apply when the validator starts");
         }
-        return command.run(given.base.ledger.or_else(agave::default_ledger));
+        return command.run(given.ledger.or_else(agave::default_ledger));
     }
 
-    logging::set_format(given.extra.log_format.unwrap_or(LogFormat::Text));
+    logging::set_format(given.log_format());
     let is_agave = agave::is_standing_in() || !args.agave_flag.is_empty();
-    let Translation { settings, mut options, notices, log } =
-        if is_agave { Translation::new(&args.agave_flag, &given)? } else { Translation::unchanged(&given) };
+    let Translation { settings, notices, log, log_mib } =
+        if is_agave { Translation::new(&args.agave_flag, given)? } else { Translation::unchanged(given) };
     for notice in &notices {
         agave::warn(notice);
     }
 
     let settings = with_sole_shred_limit(settings).with_fixed_defaults();
     if args.print_config {
-        return print_config(settings, given);
+        let text = settings.with_preferred_ports().documented();
+        say(text.context("a setting is too large for TOML; use a smaller number")?.trim_end());
+        return Ok(());
     }
 
     // logrotate may signal every validator on a host, whether it has a log file or not.
     ReopenSignal::listen().context("cannot listen for signals")?;
     logging::log_to_stderr(logging::VALIDATOR_FILTER);
 
-    let has_names = !given.entrypoint_names.is_empty();
-    let mut settings = settings.validate_with_names(has_names)?;
-    options.entrypoints = Entrypoints::new(&settings, given.entrypoint_names);
-    options.entrypoints.resolve_for_start(&mut settings)?;
+    let mut settings = settings.validate()?;
+    let mut entrypoints = Entrypoints::new(&settings);
+    entrypoints.resolve_for_start(&mut settings)?;
     // Only now can the names' addresses be checked.
-    let mut settings = settings.validate_with_names(has_names)?;
+    let mut settings = settings.validate()?;
     agave::accept_genesis(&mut settings)?;
 
     sundog_platform::kernel::memory::share_arenas();
     sundog_platform::kernel::memory::keep_freed_blocks();
     // The log is redirected only here, so that errors in the settings are printed where the command was given.
-    if let Some(warning) = args.log.map_or(log, Destination::File).open(&settings, &given.extra)? {
+    if let Some(warning) = args.log.map_or(log, Destination::File).open(&settings, log_mib)? {
         agave::warn(&warning);
     }
 
     let supervision = Supervision { stop_with_stdin: args.stop_with_stdin, fault_rules: args.fault_rules };
-    options.when_stranded = args.stranded_file.map_or(WhenStranded::End, WhenStranded::Report);
-    options.rejoin_via = args.rejoin_via;
-    options.pause_file = args.pause_file;
-    options.hides_forks = args.hide_forks;
-    options.signs_any_airdrop = args.sign_any_airdrop;
-    options.has_supervisor_rpc = args.supervisor_rpc;
-    options.extra = given.extra;
+    let options = Options {
+        when_stranded: args.stranded_file.map_or(WhenStranded::End, WhenStranded::Report),
+        rejoin_via: args.rejoin_via,
+        pause_file: args.pause_file,
+        starting_file: args.starting_file,
+        hides_forks: args.hide_forks,
+        has_supervisor_rpc: args.supervisor_rpc,
+        entrypoints,
+        build: Build(version.to_owned()),
+        signs_any_airdrop: args.sign_any_airdrop,
+    };
+    settings.grpc_bind_address = args.grpc_bind_address.or(settings.grpc_bind_address);
 
     // Once another build has replaced the file, the system reports a path that does not exist.
     let program = std::env::current_exe();
-    let ending = validator::run_with(&settings, &supervision, &options);
+    let ending = validator::run(&settings, &supervision, &options);
     if let Some(file) = args.port_taken_file.filter(|_| ending.as_ref().is_err_and(anyhow::Error::is::<PortTaken>)) {
         // Without the file, the supervisor reports the error instead of trying other ports.
         let _ = std::fs::File::create(file);
@@ -281,13 +279,6 @@ pub fn run(args: ValidatorArgs) -> anyhow::Result<()> {
         return Err(error)
             .context("cannot restart to fetch a recent state; run `sundog ledger renew`, and start again");
     }
-    Ok(())
-}
-
-/// Prints the resolved `settings`, with the rest of those that were `given`.
-fn print_config(settings: Settings, mut given: AllSettings) -> anyhow::Result<()> {
-    given.base = settings.with_preferred_ports();
-    say(given.documented().context("a setting is too large for TOML; use a smaller number")?.trim_end());
     Ok(())
 }
 
@@ -305,7 +296,6 @@ fn restart_to_rejoin(program: PathBuf, peers: &[SocketAddr]) -> std::io::Error {
 /// As in Agave, a limit on shreds is the only one, unless the operator has set others too.
 fn with_sole_shred_limit(mut settings: Settings) -> Settings {
     if settings.limit_ledger_size.is_some() {
-        settings.ledger_slots.get_or_insert(u32::MAX.into());
         settings.ledger_mib.get_or_insert(u32::MAX);
     }
     settings
@@ -316,13 +306,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_on_shreds_replaces_only_the_default_limits() {
+    fn a_limit_on_shreds_replaces_only_the_default_size() {
         let limits = |limit_ledger_size, ledger_slots| {
             let settings = with_sole_shred_limit(Settings { limit_ledger_size, ledger_slots, ..Settings::default() });
-            (settings.ledger_slots(), settings.ledger_mib())
+            (settings.ledger_slots, settings.ledger_mib())
         };
-        assert_eq!(limits(None, None), (20_000, 32_768));
-        assert_eq!(limits(Some(500_000_000), None), (u32::MAX.into(), u32::MAX));
-        assert_eq!(limits(Some(500_000_000), Some(900)), (900, u32::MAX));
+        assert_eq!(limits(None, None), (None, 32_768));
+        assert_eq!(limits(Some(500_000_000), None), (None, u32::MAX));
+        assert_eq!(limits(Some(500_000_000), Some(900)), (Some(900), u32::MAX));
     }
 }

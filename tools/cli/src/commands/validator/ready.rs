@@ -4,8 +4,7 @@ use anyhow::bail;
 use sundog_net::{admin::RpcService, client::Client};
 use sundog_rpc::rest::READY_PATH;
 use sundog_terminal::say;
-
-use crate::printer::printable;
+use sundog_types::quote::printable;
 
 pub(super) fn run(service: RpcService) -> anyhow::Result<()> {
     let url = format!("http://{}{READY_PATH}", service.address);
@@ -14,7 +13,7 @@ pub(super) fn run(service: RpcService) -> anyhow::Result<()> {
     match status {
         200 => say(state),
         503 => bail!("the validator is not ready ({state})"),
-        _ => bail!("{url} responded with status {status}; restart the validator if it runs an earlier release"),
+        _ => bail!("{url} responded with status {status}; check that it is a Sundog validator"),
     }
     Ok(())
 }

@@ -7,8 +7,9 @@ use solana_signer::Signer as _;
 use std::{collections::BTreeMap, path::Path, time::Duration};
 use sundog_net::{
     admin::RpcService,
-    client::{Client, Commitment, Health, NO_SNAPSHOT, VoteAccount, VoteAccounts},
+    client::{Client, Health, VoteAccount, VoteAccounts},
 };
+use sundog_rpc::{Commitment, error::NO_SNAPSHOT};
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, progress::Spinner};
 use sundog_types::Pubkey;

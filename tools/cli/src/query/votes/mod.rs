@@ -2,9 +2,8 @@
 //!
 //! A running node keeps its ledger directory locked and is asked by JSON-RPC; that of a stopped node is read directly.
 
-mod compat;
-pub mod running;
-pub mod stopped;
+pub(crate) mod running;
+pub(crate) mod stopped;
 
 use crate::query::member::Member;
 use anyhow::anyhow;
@@ -28,7 +27,7 @@ const DRAW_EVERY: Duration = Duration::from_millis(400);
 
 /// Options shared by both commands.
 #[derive(Args)]
-pub struct View {
+pub(crate) struct View {
     #[command(flatten)]
     pub member: Member,
     /// Print JSON.
@@ -41,7 +40,7 @@ pub struct View {
 
 impl View {
     /// Asks the running node, or reads the ledger directory of a stopped one.
-    pub fn facts<T>(
+    pub(crate) fn facts<T>(
         &self,
         running: fn(&Client) -> Result<T, RequestError>,
         stopped: fn(&Path) -> anyhow::Result<T>,
@@ -65,7 +64,7 @@ impl View {
     }
 
     /// Prints the facts once, or whenever they change.
-    pub fn show<T: Serialize>(
+    pub(crate) fn show<T: Serialize>(
         &self,
         facts: impl Fn() -> anyhow::Result<T>,
         page: impl Fn(&T, Room) -> String,
@@ -84,17 +83,17 @@ impl View {
 }
 
 /// Names of identities and vote accounts, if a localnet knows them; other addresses are shortened.
-pub struct Names<'a>(pub Option<&'a Cluster>);
+pub(crate) struct Names<'a>(pub Option<&'a Cluster>);
 
 impl Names<'_> {
-    pub fn of(&self, address: &str) -> String {
+    pub(crate) fn of(&self, address: &str) -> String {
         let mut nodes = self.0.into_iter().flat_map(|cluster| &cluster.nodes);
         let known = nodes.find(|node| node.identity == address || node.vote_account.as_deref() == Some(address));
         known.map_or_else(|| address.chars().take(8).collect(), |node| node.name.clone())
     }
 
     /// The name, if there is one, followed by the whole address.
-    pub fn full(&self, address: &str) -> String {
+    pub(crate) fn full(&self, address: &str) -> String {
         let mut nodes = self.0.into_iter().flat_map(|cluster| &cluster.nodes);
         let known = nodes.find(|node| node.identity == address);
         known.map_or_else(|| address.to_owned(), |node| format!("{} {address}", node.name))

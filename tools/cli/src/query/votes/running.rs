@@ -1,17 +1,14 @@
 //! Asks a running node for its tower and its forks, with the slot numbers of RPC.
 
 use serde_json::json;
-use sundog_net::client::{Client, INVALID_PARAMS, RequestError};
-use sundog_rpc::votes::{ForksFacts, TowerFacts};
+use sundog_net::client::{Client, RequestError};
+use sundog_types::consensus_report::{ForksFacts, TowerFacts};
 
-pub fn tower(client: &Client) -> Result<TowerFacts, RequestError> {
-    match client.request("sundog_getTower", &json!([{"rpcSlots": true}])) {
-        Err(error) if error.code() == Some(INVALID_PARAMS) => super::compat::tower(client),
-        result => result,
-    }
+pub(crate) fn tower(client: &Client) -> Result<TowerFacts, RequestError> {
+    client.request("sundog_getTower", &json!([{"rpcSlots": true}]))
 }
 
-pub fn forks(client: &Client) -> Result<ForksFacts, RequestError> {
+pub(crate) fn forks(client: &Client) -> Result<ForksFacts, RequestError> {
     let mut forks: ForksFacts = client.request("sundog_getForks", &json!([]))?;
     let mut slots = vec![&mut forks.root, &mut forks.confirmed, &mut forks.finalized, &mut forks.heaviest];
     slots.extend(&mut forks.own_vote);

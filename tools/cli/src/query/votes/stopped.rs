@@ -1,16 +1,16 @@
 //! What a stopped node has left: its tower file, and the blocks above its root with the votes in them.
 
 use anyhow::{Context as _, bail};
-use std::{collections::BTreeMap, fs, path::Path, sync::Arc};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 use sundog_ledger::Ledger;
-use sundog_node::{History, fork_blocks, votes_of};
-use sundog_rpc::votes::{ForksFacts, TowerFacts};
+use sundog_node::{fork_blocks, votes_of};
 use sundog_runtime::{Bank, RootedAccounts};
 use sundog_storage::{
     store::{FjallStore, OpenError},
     tower_file::TowerFile,
 };
 use sundog_tower::{ForkChoice, SavedTower, Tower};
+use sundog_types::consensus_report::{ForksFacts, TowerFacts};
 use sundog_types::{
     ConsensusKind, Hash, Pubkey, Slot,
     schedule::{LeaderSchedule, Leaders},
@@ -18,12 +18,13 @@ use sundog_types::{
     store::Store,
     vote,
 };
+use sundog_votor::History;
 
 /// Maximum number of blocks read above the root.
 const BLOCKS_MAX: usize = 8_192;
 
 /// The tower in a ledger directory.
-pub fn tower(path: &Path) -> anyhow::Result<TowerFacts> {
+pub(crate) fn tower(path: &Path) -> anyhow::Result<TowerFacts> {
     // A directory with nothing but the tower file is accepted too: it may be a backup.
     let bank = if FjallStore::is_at(path) { opened(path)?.1 } else { None };
     let Some((identity, tower)) = tower_of(path)? else {
@@ -49,7 +50,7 @@ fn tower_of(path: &Path) -> anyhow::Result<Option<(Pubkey, Tower)>> {
     match found.as_slice() {
         [] => Ok(None),
         [(identity, file)] => {
-            let bytes = fs::read(file).with_context(|| format!("{} cannot be read", file.display()))?;
+            let bytes = sundog_storage::files::read_bytes(file, sundog_storage::tower_file::BYTES_MAX)?;
             if let Ok(history) = History::decode(&bytes, identity) {
                 bail!(
                     "this chain runs Alpenglow, which has no towers; the node last voted in slot {}",
@@ -82,7 +83,7 @@ fn opened(path: &Path) -> anyhow::Result<(Ledger, Option<Arc<Bank>>)> {
 }
 
 /// The forks in a ledger directory.
-pub fn forks(path: &Path) -> anyhow::Result<ForksFacts> {
+pub(crate) fn forks(path: &Path) -> anyhow::Result<ForksFacts> {
     // Opening would create a missing directory.
     if !FjallStore::is_at(path) {
         bail!("{} is not a ledger directory; pass a node's ledger, such as localnet/node-0/ledger", path.display());

@@ -155,7 +155,7 @@ fn rules_of(network: &Network, members: &[Member]) -> Vec<Rules> {
         let is_replaced =
             !member.is_up() && members.iter().any(|other| other.is_up() && gossip_of(other) == gossip_of(member));
         let addresses = member.bound().filter(|_| !is_replaced).map(|bound| bound.between_nodes().to_vec());
-        endpoints.push(Endpoint { identity, addresses: addresses.unwrap_or_default() });
+        endpoints.push(Endpoint { identity, addresses: addresses.unwrap_or_default(), region: None });
     }
 
     let mut all = Vec::new();

@@ -4,7 +4,7 @@ use super::probe::Observation;
 use crate::{ClusterNode, Layout, directory::hosts::Host, supervisor::agave};
 use std::net::SocketAddr;
 use sundog_net::{bound::Bound, node_report::NodeReport};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, quote::printable};
 
 /// A node of the cluster.
 #[derive(Clone, Debug)]
@@ -76,7 +76,7 @@ impl Member {
     /// The node chose this text, and terminals show it.
     pub(super) fn host_name(&self) -> String {
         let name = self.report().map(|report| report.host.as_str()).unwrap_or_default();
-        name.chars().filter(|letter| !letter.is_control()).take(64).collect()
+        printable(name).trim().chars().take(64).collect()
     }
 
     /// Validators come first. Within each kind, `validator-2` comes before `validator-10`, and unknown hosts last.
@@ -125,7 +125,7 @@ pub(super) mod tests {
     use serde_json::json;
 
     /// A node on the host 10.0.0.`number` that accepts the console's faults.
-    pub fn member(number: u8, host: &str, is_validator: bool) -> Member {
+    pub(crate) fn member(number: u8, host: &str, is_validator: bool) -> Member {
         let identity = Pubkey::new_from_array([number; 32]);
         let at = |port: u16| SocketAddr::from(([10, 0, 0, number], port));
         let names = "gossip tvu repair tpu_quic serve_repair tvu_quic tpu_vote tpu rpc websocket metrics".split(' ');

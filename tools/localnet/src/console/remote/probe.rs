@@ -7,12 +7,14 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_net::{
-    client::{CallError, Client, METHOD_NOT_FOUND, RequestError},
+    client::{CallError, Client, RequestError},
     node_report::{self, NodeReport},
     operator::{Operator, Request},
 };
 use sundog_platform::clock::unix_ms;
+use sundog_rpc::error::METHOD_NOT_FOUND;
 use sundog_types::Pubkey;
+use sundog_types::quote::quote;
 
 /// How long a node may take to answer, with a new connection between continents.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
@@ -87,7 +89,7 @@ impl Probe {
                 // A restarted node may have other ports.
                 self.metrics = None;
                 if self.observation.is_none() || self.answered.elapsed() >= DOWN_AFTER {
-                    let why = why.replace(char::is_control, " ");
+                    let why = quote(&why);
                     self.silence
                         .get_or_insert(format!("it does not respond at {} ({why:.200})", self.contact.gossip.ip()));
                 }
@@ -182,6 +184,7 @@ impl Probe {
 /// Why a call failed, without its URL and advice.
 fn cause(error: &CallError) -> String {
     match error {
-        CallError::Unreachable { message, .. } | CallError::Refused { message, .. } => message.clone(),
+        CallError::Unreachable { message, .. } => message.clone(),
+        CallError::NoDashboard { .. } => "it does not serve a dashboard".to_owned(),
     }
 }

@@ -12,7 +12,7 @@ use crate::{
         hub::Hub,
         orders::{self, OrderTimers},
     },
-    directory::{cluster::ClusterFile, hosts::ConsoleInfo, overview::Overview},
+    directory::{hosts::ConsoleInfo, overview::Overview},
     events::{Code, Problem},
 };
 use anyhow::{Context as _, bail};
@@ -44,7 +44,7 @@ pub(super) struct Session<'a> {
     timers: OrderTimers,
     dispatch: Dispatch,
     /// What `cluster.json` holds.
-    written: Option<(Cluster, ConsoleInfo)>,
+    written: Option<Cluster>,
     /// The warnings of the last survey, so that each is printed once.
     warnings: BTreeSet<String>,
 }
@@ -84,7 +84,7 @@ impl<'a> Session<'a> {
                 Ok(asked) => {
                     let done = self.serve(&asked.request);
                     let published = self.publish();
-                    asked.answer(done.and_then(|message| published.map(|()| message)).as_deref());
+                    asked.answer(done.and_then(|message| published.map(|()| message)).as_deref(), None);
                 }
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => bail!("the control connection closed"),
@@ -168,17 +168,14 @@ impl<'a> Session<'a> {
     /// Updates the dashboard and `cluster.json`, which is absent until the cluster has been found.
     fn publish(&mut self) -> anyhow::Result<()> {
         let Some((chain, console)) = self.chain.as_ref().zip(self.console()) else { return Ok(()) };
-        self.hub.show_remote(&self.cluster, &console)?;
+        let has_faults = self.members.0.iter().any(|member| member.operator().is_ok());
+        self.cluster.chain = Overview::reported(chain, has_faults);
+        self.cluster.console = Some(console);
+        self.hub.show(&self.cluster)?;
 
-        let current = (self.cluster.clone(), console);
-        if self.written.as_ref() != Some(&current) {
-            let has_faults = self.members.0.iter().any(|member| member.operator().is_ok());
-            let (cluster, console) = &current;
-            let chain = &Overview::reported(chain, has_faults);
-            let failed = &BTreeSet::new();
-            let file = ClusterFile { cluster, chain, gateway: None, console: Some(console), failed, builds: None };
-            unflushed::write_json(&self.layout.cluster(), &file)?;
-            self.written = Some(current);
+        if self.written.as_ref() != Some(&self.cluster) {
+            unflushed::write_json(&self.layout.cluster(), &self.cluster)?;
+            self.written = Some(self.cluster.clone());
         }
         Ok(())
     }
@@ -191,7 +188,8 @@ impl<'a> Session<'a> {
             (None, Request::Down) => "stop".to_owned(),
             (None, Request::Save { .. }) => "save".to_owned(),
             (None, Request::Restore { .. }) => "restore".to_owned(),
-            (None, Request::AddStaked { .. }) => "add".to_owned(),
+            (None, Request::AddWith { .. }) => "add".to_owned(),
+            (None, Request::RestartWith { node, .. }) => format!("restart {node}"),
             (None, Request::SetIdentity { .. }) => "set-identity".to_owned(),
             (None, _) => bail!("only a localnet can do that"),
         };

@@ -4,7 +4,6 @@ use super::{
     members::Member,
     probe::{Contact, Probe, TIMEOUT},
 };
-use crate::genesis::LAMPORTS_PER_SOL;
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
@@ -16,12 +15,9 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
-use sundog_net::{
-    client::{Client, Commitment},
-    operator::Operator,
-};
-use sundog_platform::lock;
-use sundog_types::Pubkey;
+use sundog_net::{client::Client, operator::Operator};
+use sundog_rpc::Commitment;
+use sundog_types::{LAMPORTS_PER_SOL, Pubkey, lock};
 
 /// The most nodes that are followed, each by a thread. Those that are known or staked come first.
 pub(super) const NODES_MAX: usize = 256;

@@ -10,7 +10,7 @@ use sundog_storage::disk;
 use xxhash_rust::xxh3::Xxh3;
 
 /// Blocks of zeros of this size are not written, because the database preallocates its journals.
-pub const BLOCK_BYTES: usize = 64 << 10;
+pub(crate) const BLOCK_BYTES: usize = 64 << 10;
 
 /// One change to the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub struct Disk<'a> {
 }
 
 impl Disk<'_> {
-    pub const REAL: Disk<'static> = Disk { fault_point: &|_| Ok(()) };
+    pub(crate) const REAL: Disk<'static> = Disk { fault_point: &|_| Ok(()) };
 
     pub fn create_dir(self, path: &Path) -> io::Result<()> {
         (self.fault_point)(Step::Write)?;

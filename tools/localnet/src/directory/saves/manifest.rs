@@ -8,9 +8,9 @@ use std::{
     fs, io,
     path::{Component, Path, PathBuf},
 };
-use sundog_storage::files;
+use sundog_storage::{files, ledger_files::ownership::is_state};
 
-pub const FILE: &str = "save.json";
+pub(crate) const FILE: &str = "save.json";
 /// Enough for about half a million files.
 const BYTES_MAX: u64 = 64 << 20;
 
@@ -41,8 +41,8 @@ impl Manifest {
 pub struct Contents(BTreeMap<PathBuf, Option<Checksum>>);
 
 impl Contents {
-    /// Copies a directory, and returns what it contained.
-    pub fn copy_all(disk: Disk<'_>, from: &Path, to: &Path) -> io::Result<Self> {
+    /// Copies a node's state from a ledger directory, and returns what it contained.
+    pub(crate) fn copy_all(disk: Disk<'_>, from: &Path, to: &Path) -> io::Result<Self> {
         let mut contents = BTreeMap::new();
         let mut directories = vec![PathBuf::new()];
         while let Some(directory) = directories.pop() {
@@ -55,6 +55,10 @@ impl Contents {
                 if files::is_mac_metadata(&path) || path == Path::new(sundog_net::admin::FILE) {
                     continue;
                 }
+                if directory.as_os_str().is_empty() && !entry.file_name().to_str().is_some_and(is_state) {
+                    continue;
+                }
+
                 if entry.path().is_dir() {
                     directories.push(path.clone());
                     contents.insert(path, None);
@@ -69,7 +73,7 @@ impl Contents {
 
     /// Copies exactly these contents into an existing directory, so files that were added since are left behind.
     /// Returns the damage if a file is missing or has changed.
-    pub fn copy_verified(&self, disk: Disk<'_>, from: &Path, to: &Path) -> io::Result<Result<(), String>> {
+    pub(crate) fn copy_verified(&self, disk: Disk<'_>, from: &Path, to: &Path) -> io::Result<Result<(), String>> {
         for (path, expected) in self.0.iter().filter(|(path, _)| !files::is_mac_metadata(path)) {
             let source = from.join(path);
             if !path.components().all(|part| matches!(part, Component::Normal(_))) {

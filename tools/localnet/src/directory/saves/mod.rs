@@ -1,11 +1,11 @@
 //! The named copies of all nodes' ledgers that a localnet keeps in its directory.
 
-mod compat;
 pub(crate) mod disk;
 pub(crate) mod manifest;
 mod store;
 #[cfg(test)]
 mod tests;
+mod without_checksums;
 
 pub use store::Store;
 

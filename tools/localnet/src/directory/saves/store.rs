@@ -2,31 +2,33 @@
 //!
 //! ```text
 //!             drafts                          commit                    after the commit
-//!   save      saved-states/NAME.new/          NAME.new/save.json        NAME -> NAME.old, NAME.new -> NAME
+//!   save      saved-states/.NAME.new/         .NAME.new/save.json       NAME -> .NAME.old, .NAME.new -> NAME
 //!   restore   node-*/ledger.restored/         plan.restored             ledger -> ledger.replaced,
 //!                                                                       ledger.restored -> ledger,
 //!                                                                       plan.restored -> plan.json
 //! ```
 //!
 //! Nothing after a commit needs free space. [`Store::recover`] finishes what was committed and removes all other drafts,
-//! and it can itself be interrupted.
+//! and it can itself be interrupted. Only a node's state is saved and replaced; other files in its ledger directory stay.
 
 use super::{
-    compat,
     disk::Disk,
     manifest::{self, Contents, Manifest},
+    without_checksums,
 };
 use crate::{
     Layout,
+    directory::node_files,
     events::{Code, Problem},
     genesis::plan::Plan,
 };
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
+use sundog_storage::ledger_files::ownership::is_state;
 
 const LEDGER: &str = "ledger";
 const RESTORED: &str = "ledger.restored";
@@ -51,7 +53,7 @@ impl<'a> Store<'a> {
     }
 
     fn nodes(self) -> impl Iterator<Item = usize> {
-        (0..).take_while(move |node| self.layout.node(*node).is_dir())
+        (0..).take_while(move |node| node_files::owns_node(self.layout, *node))
     }
 
     /// The plan of a committed restore.
@@ -63,17 +65,42 @@ impl<'a> Store<'a> {
         self.layout.plan().with_extension("restoring")
     }
 
+    /// Where a save is written, or where its predecessor waits to be removed. The names are hidden, so that a user's
+    /// copy such as `NAME.old` is never taken for one.
+    fn draft(self, name: &str, extension: &str) -> PathBuf {
+        self.layout.saves().join(format!(".{name}.{extension}"))
+    }
+
     /// The names of all saves and drafts.
     fn names(self) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         for entry in fs::read_dir(self.layout.saves()).into_iter().flatten().flatten() {
-            let path = entry.path();
-            let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
-            if path.is_dir() {
-                names.extend(super::name(stem));
+            let Ok(name) = entry.file_name().into_string() else { continue };
+            let draft = name.strip_prefix('.').and_then(|name| name.strip_suffix(".new").or(name.strip_suffix(".old")));
+            if let Some(name) = draft.or(is_save(&entry.path()).then_some(&name)) {
+                names.extend(super::name(name));
             }
         }
         names
+    }
+
+    /// Removes all saves, and their directory unless it has other files.
+    pub(crate) fn erase(self) -> anyhow::Result<()> {
+        for name in self.names() {
+            let (save, old) = (self.layout.saves().join(&name), self.draft(&name, "old"));
+            let erase = || {
+                self.disk.remove(&self.draft(&name, "new"))?;
+                self.disk.remove(&old)?;
+                // Half of a save could not be told from the user's files.
+                if is_save(&save) {
+                    self.disk.rename(&save, &old)?;
+                }
+                self.disk.remove(&old)
+            };
+            erase().with_context(|| format!("{} cannot be removed", save.display()))?;
+        }
+        let _ = fs::remove_dir(self.layout.saves());
+        Ok(())
     }
 
     /// Finishes or discards whatever an interrupted `save` or `restore` left behind. No node may be running on a ledger
@@ -84,7 +111,7 @@ impl<'a> Store<'a> {
     }
 
     /// Moves committed saves into place, and removes drafts and replaced ledgers.
-    pub fn clean_up(self) -> anyhow::Result<()> {
+    pub(crate) fn clean_up(self) -> anyhow::Result<()> {
         let cleaned = self.finish_saves().and_then(|()| self.remove_restore_drafts());
         cleaned.with_context(|| {
             format!("cannot clean up after `save` or `restore` in {}; check its permissions", self.layout.dir.display())
@@ -93,8 +120,8 @@ impl<'a> Store<'a> {
 
     fn finish_saves(self) -> io::Result<()> {
         for name in self.names() {
-            let save = self.layout.saves().join(name);
-            let (draft, old) = (save.with_extension("new"), save.with_extension("old"));
+            let save = self.layout.saves().join(&name);
+            let (draft, old) = (self.draft(&name, "new"), self.draft(&name, "old"));
             if draft.join(manifest::FILE).exists() {
                 if save.exists() {
                     self.disk.remove(&old)?;
@@ -114,16 +141,37 @@ impl<'a> Store<'a> {
         }
         for node in self.nodes() {
             self.disk.remove(&self.layout.of_node(node, RESTORED))?;
+            self.keep_other_files(node)?;
             self.disk.remove(&self.layout.of_node(node, REPLACED))?;
         }
         self.disk.remove(&self.draft_plan())
     }
 
+    /// Moves backups and the user's files from a replaced ledger directory into the restored one.
+    fn keep_other_files(self, node: usize) -> io::Result<()> {
+        for entry in fs::read_dir(self.layout.of_node(node, REPLACED)).into_iter().flatten() {
+            let entry = entry?;
+            if !entry.file_name().to_str().is_some_and(is_state) {
+                // An older release's save has its own copy.
+                let kept = self.layout.of_node(node, LEDGER).join(entry.file_name());
+                self.disk.remove(&kept)?;
+                self.disk.rename(&entry.path(), &kept)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Copies the ledgers, which must not change meanwhile, and commits them as the save `name`. [`Self::clean_up`] then
     /// moves it into place. After a failure, the space is free again and an older save of that name is intact.
-    pub fn commit_save(self, name: &str, manifest: Manifest) -> anyhow::Result<()> {
-        let draft = self.directory(name)?.with_extension("new");
+    pub(crate) fn commit_save(self, name: &str, manifest: Manifest) -> anyhow::Result<()> {
+        let (save, draft) = (self.directory(name)?, self.draft(name, "new"));
         self.clean_up()?;
+        ensure!(
+            !save.exists() || is_save(&save),
+            "{} is not a save; move it away, or use another name",
+            save.display()
+        );
+
         let write = || {
             self.disk.create_dir(&draft)?;
             sundog_storage::disk::flush_name(&self.layout.saves())?;
@@ -166,7 +214,7 @@ impl<'a> Store<'a> {
 
     /// Copies and verifies a save, and commits the localnet to it and to `plan`. [`Self::finish_restore`] then swaps the
     /// ledgers. After a failure, the space is free again and the ledgers are untouched.
-    pub fn commit_restore(self, name: &str, manifest: &Manifest, plan: &Plan) -> anyhow::Result<()> {
+    pub(crate) fn commit_restore(self, name: &str, manifest: &Manifest, plan: &Plan) -> anyhow::Result<()> {
         let save = self.directory(name)?;
         self.recover()?;
         let write = || {
@@ -178,7 +226,7 @@ impl<'a> Store<'a> {
                 let verdict = match manifest.ledgers.as_ref().map(|ledgers| ledgers.get(&name)) {
                     Some(Some(contents)) => contents.copy_verified(self.disk, &saved, &draft)?,
                     Some(None) => Ok(()),
-                    None => compat::copy_checked(self.disk, &saved, &draft, node < plan.stakes.len())?,
+                    None => without_checksums::copy_checked(self.disk, &saved, &draft, node < plan.stakes.len())?,
                 };
                 if verdict.is_err() {
                     return Ok(verdict);
@@ -196,7 +244,7 @@ impl<'a> Store<'a> {
     }
 
     /// Swaps in the ledgers and the plan of a committed restore, if there is one. No node may be running.
-    pub fn finish_restore(self) -> anyhow::Result<()> {
+    pub(crate) fn finish_restore(self) -> anyhow::Result<()> {
         if !self.restored_plan().exists() {
             return Ok(());
         }
@@ -227,6 +275,17 @@ impl<'a> Store<'a> {
         }
         result
     }
+}
+
+/// Whether a directory is a save, even a damaged one: it has a manifest, or nothing but what a save would have.
+fn is_save(directory: &Path) -> bool {
+    let is_part = |entry: fs::DirEntry| {
+        let is_node = entry.file_name().to_str().is_some_and(|name| name.starts_with("node-"));
+        entry.file_name() == manifest::FILE || (is_node && entry.path().join("lock").is_file())
+    };
+    let Ok(entries) = fs::read_dir(directory) else { return false };
+    let parts = Vec::from_iter(entries.flatten().map(is_part));
+    Manifest::read(directory).is_ok() || (parts.len() > 1 && !parts.contains(&false))
 }
 
 fn damaged(name: &str, damage: &str) -> anyhow::Error {

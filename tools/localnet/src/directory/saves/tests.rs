@@ -52,6 +52,7 @@ impl Fixture {
 
     fn write_chain(&self, nodes: usize, text: &str, hard_forks: &[u64]) {
         for node in 0..nodes {
+            crate::directory::node_files::claim_node(&self.layout, node).unwrap();
             let ledger = self.layout.of_node(node, "ledger");
             fs::create_dir_all(ledger.join("keyspaces/empty")).unwrap();
             for file in ["0.jnl", "keyspaces/table"] {
@@ -228,7 +229,7 @@ fn a_mistyped_name_lists_the_saves_with_the_closest_first() {
     store.commit_save("empty", Manifest::default()).unwrap();
     assert_eq!(error(), "there is no save named fundde; choose one of: funded, empty");
     for number in 0..20 {
-        fs::create_dir(fixture.layout.saves().join(format!("save-{number}"))).unwrap();
+        store.commit_save(&format!("save-{number}"), Manifest::default()).unwrap();
     }
     assert!(error().contains("one of: funded, ") && error().ends_with(" and 2 more"), "{}", error());
     fs::remove_dir_all(fixture.layout.saves()).unwrap();

@@ -20,7 +20,7 @@ use sundog_runtime::{
 
 /// What to clone, and from which cluster.
 #[derive(Args, Clone, Debug, Default)]
-pub struct CloneArgs {
+pub(crate) struct CloneArgs {
     /// The cluster to clone from: a URL, or `mainnet-beta`, `testnet`, `devnet`, `localhost`, or the first letter of
     /// one. `env:NAME` reads the URL from that environment variable, which keeps an API key out of `ps`.
     #[arg(long, short, visible_alias = "clone-from", value_name = "URL")]
@@ -59,7 +59,7 @@ type Cloned = (BTreeMap<Address, Account>, Option<BTreeSet<Address>>);
 
 impl CloneArgs {
     /// The copies, and with --clone-feature-set the gates that are active there.
-    pub fn fetch(&self, rules: Rules, progress: &dyn Progress) -> anyhow::Result<Cloned> {
+    pub(crate) fn fetch(&self, rules: Rules, progress: &dyn Progress) -> anyhow::Result<Cloned> {
         let Some(url) = &self.url else { return Ok(Default::default()) };
         let accounts = addresses(&self.accounts)?;
         let programs = addresses(&self.clone_upgradeable_program)?;
@@ -111,7 +111,7 @@ impl CloneArgs {
 
     /// The slot at which the chain is to begin, if it was given or a cluster is `forked` there. Without a number the
     /// cluster is asked.
-    pub fn first_slot(&self, forked: Option<u64>, progress: &dyn Progress) -> anyhow::Result<Option<u64>> {
+    pub(crate) fn first_slot(&self, forked: Option<u64>, progress: &dyn Progress) -> anyhow::Result<Option<u64>> {
         match (self.warp_slot, &self.url) {
             (None, _) | (Some(None), None) if forked.is_some() => Ok(forked),
             (Some(None), Some(url)) => {
@@ -130,7 +130,7 @@ impl CloneArgs {
     }
 
     /// The flags that ask for an account or a first slot that an existing genesis does not have.
-    pub fn unmet(&self, genesis: &GenesisConfig) -> anyhow::Result<Vec<String>> {
+    pub(crate) fn unmet(&self, genesis: &GenesisConfig) -> anyhow::Result<Vec<String>> {
         let parts = [
             ("--clone", &self.accounts),
             ("--clone-upgradeable-program", &self.clone_upgradeable_program),

@@ -12,10 +12,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use sundog_runtime::genesis::MAX_FIRST_SLOT;
 
 /// The most accounts that public clusters return in one response.
-pub const BATCH_MAX: usize = 100;
+pub(crate) const BATCH_MAX: usize = 100;
 
 /// The accounts downloaded so far.
-pub struct Download<'a> {
+pub(crate) struct Download<'a> {
     remote: Remote<'a>,
     requested: BTreeSet<Address>,
     /// The requested accounts that exist.
@@ -32,7 +32,7 @@ pub struct Download<'a> {
 
 impl<'a> Download<'a> {
     /// A download that fails once it holds more than `bytes_max` of account data.
-    pub fn new(remote: Remote<'a>, bytes_max: usize) -> Self {
+    pub(crate) fn new(remote: Remote<'a>, bytes_max: usize) -> Self {
         Self {
             remote,
             requested: BTreeSet::new(),
@@ -46,7 +46,7 @@ impl<'a> Download<'a> {
     }
 
     /// Downloads the accounts that were not requested before.
-    pub fn fetch(&mut self, addresses: &[Address]) -> anyhow::Result<()> {
+    pub(crate) fn fetch(&mut self, addresses: &[Address]) -> anyhow::Result<()> {
         let new: Vec<Address> = addresses.iter().copied().filter(|address| self.requested.insert(*address)).collect();
         let total = self.requested.len();
         let mut pending = new.as_slice();
@@ -73,7 +73,7 @@ impl<'a> Download<'a> {
     }
 
     /// A downloaded account that `flag` needs.
-    pub fn required(&self, flag: &str, address: &Address) -> anyhow::Result<&Account> {
+    pub(crate) fn required(&self, flag: &str, address: &Address) -> anyhow::Result<&Account> {
         let absent = || anyhow!("{flag} {address}: that cluster has no such account; check the address and --url");
         self.accounts.get(address).ok_or_else(absent)
     }
@@ -108,12 +108,12 @@ impl<'a> Download<'a> {
 }
 
 /// The slot in a result's context, or 0 if it has none that a chain can reach.
-pub fn context_slot(result: &Value) -> u64 {
+pub(crate) fn context_slot(result: &Value) -> u64 {
     result["context"]["slot"].as_u64().filter(|slot| *slot <= MAX_FIRST_SLOT).unwrap_or_default()
 }
 
 /// An account in another cluster's response.
-pub fn decode_remote(value: Value) -> Result<Account, String> {
+pub(crate) fn decode_remote(value: Value) -> Result<Account, String> {
     // Decoding base58 takes quadratic time, and no call asks for it.
     if !matches!(value["data"][1].as_str(), Some("base64" | "base64+zstd")) {
         return Err("its data is not in base64; use another --url".to_owned());

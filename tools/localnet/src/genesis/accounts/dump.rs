@@ -16,19 +16,19 @@ const FILE_BYTES_MAX: u64 = 32 << 20;
 const WRITE: &str = "write the file with `solana account ADDRESS --output json --output-file FILE`";
 
 /// An account from a file, and its address if the file has it.
-pub fn read(path: &Path) -> anyhow::Result<(Option<Address>, Account)> {
+pub(crate) fn read(path: &Path) -> anyhow::Result<(Option<Address>, Account)> {
     let bytes = read_bytes(path, FILE_BYTES_MAX)?;
     parse(&bytes).map_err(|why| anyhow!("{} is not a valid account file: {why}", path.display()))
 }
 
 /// Parses a JSON file in any usual encoding. `remedy` says how to get a valid one.
-pub fn parse_json(bytes: &[u8], remedy: &str) -> Result<Value, String> {
+pub(crate) fn parse_json(bytes: &[u8], remedy: &str) -> Result<Value, String> {
     // Most files are plain UTF-8, and converting megabytes of text takes longer than parsing them.
     if let Ok(value) = serde_json::from_slice(bytes) {
         return Ok(value);
     }
-    let Text { text, unread } = Text::decode(bytes);
-    if !unread.is_empty() {
+    let Text { text, is_lossy } = Text::decode(bytes);
+    if is_lossy {
         return Err(format!("it is not text; {remedy}"));
     }
     if text.trim().is_empty() {
@@ -89,7 +89,7 @@ fn decompress(text: &str) -> Option<Vec<u8>> {
     Some(data)
 }
 
-pub fn too_large() -> String {
+pub(crate) fn too_large() -> String {
     format!("its data exceeds the maximum account size of {ACCOUNT_BYTES_MAX} bytes")
 }
 
@@ -118,7 +118,7 @@ mod tests {
         }
         let text = serde_json::to_string_pretty(&dump(UiAccountEncoding::Base64)).expect("JSON").replace('\n', "\r\n");
         assert_eq!(parse(format!("\u{FEFF}{text}\r\n ").as_bytes()), expected);
-        let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let wide: Vec<u8> = format!("\u{FEFF}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(parse(&wide), expected);
     }
 

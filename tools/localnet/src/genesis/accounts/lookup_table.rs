@@ -10,13 +10,13 @@ fn parse(account: &Account) -> Option<AddressLookupTable<'_>> {
 }
 
 /// The addresses in a lookup table, if the account is one.
-pub fn entries(table: &Account) -> Option<Vec<Address>> {
+pub(crate) fn entries(table: &Account) -> Option<Vec<Address>> {
     parse(table).map(|table| table.addresses.into_owned())
 }
 
 /// Backdates an active table that was extended after the chain's first slot, because its newest entries would be
 /// unusable until then. Every other account keeps its bytes.
-pub fn backdate(account: &mut Account, first_slot: u64) {
+pub(crate) fn backdate(account: &mut Account, first_slot: u64) {
     let Some(AddressLookupTable { meta, addresses }) = parse(account) else { return };
     if meta.deactivation_slot == u64::MAX && meta.last_extended_slot > first_slot {
         // Preflight at `finalized` runs in slot 0 until the first root, and sees only the entries below this index.
@@ -27,14 +27,14 @@ pub fn backdate(account: &mut Account, first_slot: u64) {
 }
 
 #[cfg(test)]
-pub mod tests {
+pub(crate) mod tests {
     use super::*;
 
     const HEADER_BYTES: usize = 56;
     /// The start of an initialized table that was never deactivated.
     const ACTIVE: [u8; 12] = [1, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 255];
 
-    pub fn table(addresses: &[Address], extended: u64, start_index: u8) -> Account {
+    pub(crate) fn table(addresses: &[Address], extended: u64, start_index: u8) -> Account {
         let mut data = [&ACTIVE[..], &extended.to_le_bytes(), &[start_index]].concat();
         data.resize(HEADER_BYTES, 0);
         data.extend(addresses.iter().flat_map(Address::to_bytes));

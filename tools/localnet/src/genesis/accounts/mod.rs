@@ -13,18 +13,17 @@ mod remote;
 mod snapshot;
 
 pub use address::{address, wallet};
-pub use brought::Brought;
+pub(crate) use brought::Brought;
 pub use dump::decode;
+pub(crate) use fork::CACHE_ONLY;
+pub use fork::Fork;
 pub(crate) use fork::GateDoubt;
-pub use fork::{Fork, ForkArgs, SourceFacts};
+pub(crate) use fork::{ForkArgs, SourceFacts};
 pub use remote::{Console, Progress};
 #[cfg(test)]
-pub use {download::Download, fork::Source, lookup_table::tests::table, remote::Remote};
+pub(crate) use {download::Download, fork::Source, lookup_table::tests::table, remote::Remote};
 
-use super::{
-    lamports,
-    workspace::{Build, Builds},
-};
+use super::workspace::{Build, Builds};
 use crate::{
     events::{self, Code, Problem},
     flags::feature_choice::FeatureChoice,
@@ -43,6 +42,7 @@ use sundog_runtime::{
     genesis::{GenesisConfig, deployed_in_slot_zero, program_accounts},
 };
 use sundog_terminal::{invocation::meant, tell};
+use sundog_types::Sol;
 
 /// What the mint has at the start: 500,000,000 SOL, as with `solana-test-validator`.
 const MINT_LAMPORTS: u64 = 500_000_000_000_000_000;
@@ -89,7 +89,7 @@ pub struct AccountArgs {
     #[arg(long, value_name = "ADDRESS")]
     mint: Option<String>,
     /// The faucet's initial balance. Default: 500,000,000 SOL, or 1,000,000 as `solana-test-validator`.
-    #[arg(long, value_name = "SOL", value_parser = lamports)]
+    #[arg(long, value_name = "SOL", value_parser = |text: &str| text.parse().map(Sol::lamports))]
     faucet_sol: Option<u64>,
     #[command(flatten)]
     cloned: clone::CloneArgs,
@@ -137,12 +137,8 @@ impl AccountArgs {
     }
 
     /// The same with what is copied from another cluster.
-    pub fn read_and_clone(&self, features: &FeatureChoice, progress: &dyn Progress) -> anyhow::Result<Brought> {
-        self.read_like_source(features, None, None, progress)
-    }
-
-    /// The same for a chain that starts at a forked cluster's slot and with its gates, unless the flags name others.
-    pub(crate) fn read_like_source(
+    /// The chain starts at a forked cluster's slot and with its gates, unless the flags name others.
+    pub fn read_and_clone(
         &self,
         features: &FeatureChoice,
         forked_slot: Option<u64>,
@@ -188,7 +184,7 @@ impl AccountArgs {
     }
 
     /// Whether the address that starts with SOL was given.
-    pub const fn has_mint(&self) -> bool {
+    pub(crate) const fn has_mint(&self) -> bool {
         self.mint.is_some()
     }
 
@@ -344,7 +340,7 @@ mod tests {
             hashes_per_tick: None,
             brought,
         };
-        plan.build().expect("a genesis")
+        plan.build(Default::default()).expect("a genesis")
     }
 
     #[test]

@@ -5,7 +5,7 @@ use anyhow::{anyhow, bail};
 use solana_account::Account;
 use solana_address::Address;
 use std::path::Path;
-use sundog_runtime::genesis::{check_program_for, program_accounts};
+use sundog_runtime::genesis::{check_program, program_accounts};
 use sundog_storage::files::read_bytes;
 
 /// What a program's data account holds about its deployment, before the code.
@@ -45,7 +45,7 @@ pub(crate) fn read_finished(path: &Path, is_active: &dyn Fn(&Address) -> bool) -
     if section_table_end(&elf).is_none_or(|end| end > elf.len() as u64) {
         bail!("{} is incomplete; rebuild it", path.display());
     }
-    check_program_for(&elf, is_active).map_err(|why| anyhow!("{} cannot be loaded: {why}", path.display()))?;
+    check_program(&elf, is_active).map_err(|why| anyhow!("{} cannot be loaded: {why}", path.display()))?;
     Ok(elf)
 }
 
@@ -57,10 +57,10 @@ fn section_table_end(elf: &[u8]) -> Option<u64> {
 }
 
 /// Fails if the SVM cannot load the program in a file, so that every call to it would fail.
-pub fn check_loads(file: &str, is_active: &dyn Fn(&Address) -> bool) -> anyhow::Result<()> {
+pub(crate) fn check_loads(file: &str, is_active: &dyn Fn(&Address) -> bool) -> anyhow::Result<()> {
     let path = named(file);
     let elf = read_bytes(&path, PROGRAM_BYTES_MAX)?;
-    check_program_for(&elf, is_active).map_err(|why| anyhow!("{} cannot be loaded: {why}", path.display()))
+    check_program(&elf, is_active).map_err(|why| anyhow!("{} cannot be loaded: {why}", path.display()))
 }
 
 /// Whether a file is a program for Solana's machine.

@@ -22,8 +22,6 @@ const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 /// The most JSON values in a response: twice those of the largest scan. A value of two bytes can take hundreds once it
 /// is parsed.
 const RESPONSE_VALUES_MAX: usize = 250_000;
-/// How much of a server's error message is printed.
-const MESSAGE_CHARS_MAX: usize = 300;
 /// Retries of one call, as in Agave's client.
 const RETRIES_MAX: u32 = 5;
 /// The first delay if the server names none. It doubles with each retry.
@@ -87,7 +85,7 @@ impl Progress for Console {
 
 /// A failed call. Its message contains no secret.
 #[derive(Debug)]
-pub struct Failure {
+pub(crate) struct Failure {
     message: String,
     pub recovery: Recovery,
     /// The HTTP status, unless there was no response.
@@ -103,7 +101,7 @@ pub(super) fn is_unreachable(error: &anyhow::Error) -> bool {
 }
 
 impl Failure {
-    pub fn is_unreachable(&self) -> bool {
+    pub(crate) fn is_unreachable(&self) -> bool {
         self.status.is_none() && self.recovery == Recovery::Nothing
     }
 
@@ -112,12 +110,12 @@ impl Failure {
     }
 
     /// Whether a token scan named a mint or program that the cluster does not have.
-    pub fn lacks_token(&self) -> bool {
+    pub(crate) fn lacks_token(&self) -> bool {
         self.rejects_parameters() && mentions(&self.reason, &UNKNOWN_TOKEN_PHRASES)
     }
 
     /// Whether the provider does not offer the scan that failed. A wrong API key is not such a refusal.
-    pub fn refuses_scan(&self) -> bool {
+    pub(crate) fn refuses_scan(&self) -> bool {
         let Some(status) = self.status.filter(|status| *status != 401) else { return false };
         matches!(status, 402 | 403 | 405 | 410)
             || self.code.is_some_and(|code| status == 400 || METHOD_CODES.contains(&code))
@@ -126,7 +124,7 @@ impl Failure {
     }
 
     /// The server's message, or else its HTTP status.
-    pub fn reason(&self) -> String {
+    pub(crate) fn reason(&self) -> String {
         match self.status {
             Some(status) if self.reason.is_empty() => format!("HTTP {status}"),
             _ => self.reason.clone(),
@@ -135,7 +133,7 @@ impl Failure {
 
     /// The batch limit to try next, if the provider may have refused `sent` addresses as too many. It is the number
     /// in the provider's message, or else half.
-    pub fn batch_limit(&self, sent: usize) -> Option<usize> {
+    pub(crate) fn batch_limit(&self, sent: usize) -> Option<usize> {
         let mut numbers = self.reason.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok());
         let named = numbers.find(|limit| (1..sent).contains(limit));
         (sent > 1 && (self.status == Some(413) || self.rejects_parameters())).then(|| named.unwrap_or(sent / 2))
@@ -144,7 +142,7 @@ impl Failure {
 
 /// What may make a failed call succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Recovery {
+pub(crate) enum Recovery {
     /// Repeating it, after the server's delay if it named one.
     Retry(Option<Duration>),
     SmallerBatch,
@@ -160,14 +158,14 @@ impl fmt::Display for Failure {
 impl std::error::Error for Failure {}
 
 /// The pooled connections to a cluster.
-pub struct Connection {
+pub(crate) struct Connection {
     endpoint: Endpoint,
     agent: ureq::Agent,
 }
 
 impl Connection {
     /// Connects on first use. `timeout` limits the time of one response.
-    pub fn new(url: &str, timeout: Duration) -> anyhow::Result<Self> {
+    pub(crate) fn new(url: &str, timeout: Duration) -> anyhow::Result<Self> {
         let endpoint = Endpoint::parse(url)?;
         let roots = if endpoint.is_https() { trusted_roots()? } else { RootCerts::WebPki };
         let config = sundog_net::proxy::agent_config(&endpoint.target())
@@ -180,7 +178,7 @@ impl Connection {
 }
 
 /// A cluster to clone from.
-pub struct Remote<'a> {
+pub(crate) struct Remote<'a> {
     pub endpoint: Endpoint,
     pub progress: &'a dyn Progress,
     agent: ureq::Agent,
@@ -189,12 +187,12 @@ pub struct Remote<'a> {
 }
 
 impl<'a> Remote<'a> {
-    pub fn new(url: &str, progress: &'a dyn Progress) -> anyhow::Result<Self> {
+    pub(crate) fn new(url: &str, progress: &'a dyn Progress) -> anyhow::Result<Self> {
         Ok(Self::over(&Connection::new(url, TIMEOUT)?, progress))
     }
 
     /// The same over connections that outlive it.
-    pub fn over(connection: &Connection, progress: &'a dyn Progress) -> Self {
+    pub(crate) fn over(connection: &Connection, progress: &'a dyn Progress) -> Self {
         Self { endpoint: connection.endpoint.clone(), progress, agent: connection.agent.clone(), timeout: None }
     }
 
@@ -204,7 +202,7 @@ impl<'a> Remote<'a> {
     }
 
     /// Calls a method. An error that was not retried is a [`Failure`].
-    pub fn call(&self, method: &str, params: &Value) -> anyhow::Result<Value> {
+    pub(crate) fn call(&self, method: &str, params: &Value) -> anyhow::Result<Value> {
         let request = request(method, params);
         let mut retries = 0;
         loop {
@@ -228,7 +226,7 @@ impl<'a> Remote<'a> {
     }
 
     /// The same for a first call. A server that hangs up twice counts as unreachable, like a tunnel to a dead host.
-    pub fn first_call(&self, method: &str, params: &Value) -> anyhow::Result<Value> {
+    pub(crate) fn first_call(&self, method: &str, params: &Value) -> anyhow::Result<Value> {
         let request = request(method, params);
         let hung_up = |failure: &Failure| failure.status.is_none() && failure.recovery == Recovery::Retry(None);
         let mut result = self.attempt(&request);
@@ -243,7 +241,7 @@ impl<'a> Remote<'a> {
     }
 
     /// Calls a method whose result is not worth a retry.
-    pub fn call_once(&self, method: &str, params: &Value) -> Result<Value, Failure> {
+    pub(crate) fn call_once(&self, method: &str, params: &Value) -> Result<Value, Failure> {
         self.attempt(&request(method, params))
     }
 
@@ -313,8 +311,8 @@ impl<'a> Remote<'a> {
     }
 
     /// Makes foreign text safe to print.
-    pub fn quote(&self, text: &str) -> String {
-        self.endpoint.redact(text).chars().filter(|c| !c.is_control()).take(MESSAGE_CHARS_MAX).collect()
+    pub(crate) fn quote(&self, text: &str) -> String {
+        self.endpoint.quote(text)
     }
 }
 

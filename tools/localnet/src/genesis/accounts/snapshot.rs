@@ -13,7 +13,7 @@ use sundog_storage::files::read_bytes;
 const WRITE: &str = "write it with `sundog localnet export-snapshot FILE`";
 
 /// The accounts in a file, without those that every chain maintains itself.
-pub fn read(path: &Path) -> anyhow::Result<Vec<(Address, Account)>> {
+pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<(Address, Account)>> {
     // Base64 is a third longer than the data.
     let bytes = read_bytes(path, MAX_GENESIS_BYTES as u64 / 3 * 4)?;
     parse(&bytes).map_err(|why| anyhow!("{} is not a valid snapshot: {why}", path.display()))

@@ -33,14 +33,14 @@ pub(crate) struct Builds {
 }
 
 impl Builds {
-    pub fn new(root: PathBuf, deploy_dir: Option<PathBuf>, named: BTreeMap<Address, Build>) -> Self {
+    pub(crate) fn new(root: PathBuf, deploy_dir: Option<PathBuf>, named: BTreeMap<Address, Build>) -> Self {
         let target = cargo_target_dir(&root, moved_target().as_deref());
         let deploy_dir = deploy_dir.unwrap_or_else(|| target.join("deploy"));
         Self { root, deploy_dir, idl_dir: target.join("idl"), named }
     }
 
     /// Every file whose change can matter.
-    pub fn files(&self) -> Vec<PathBuf> {
+    pub(crate) fn files(&self) -> Vec<PathBuf> {
         let mut files = vec![self.root.join(MANIFEST)];
         files.extend(entries_of(&self.deploy_dir));
         files.extend(entries_of(&self.deploy_dir.join(DEBUG_DIR)));
@@ -50,12 +50,12 @@ impl Builds {
     }
 
     /// Where Anchor writes a program's IDL.
-    pub fn idl_of(&self, build: &Build) -> PathBuf {
+    pub(crate) fn idl_of(&self, build: &Build) -> PathBuf {
         self.idl_dir.join(build.file.with_extension("json").file_name().unwrap_or_default())
     }
 
     /// The programs as they are now, and a notice for each file that is left out.
-    pub fn programs(&self) -> (BTreeMap<Address, Build>, Vec<String>) {
+    pub(crate) fn programs(&self) -> (BTreeMap<Address, Build>, Vec<String>) {
         let (mut programs, mut notices) = (self.named.clone(), Vec::new());
         for Build { file, .. } in self.named.values() {
             let debug = debug_build_of(file);

@@ -7,7 +7,8 @@ use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
 use sundog_idl::Idl;
 use sundog_storage::{files, text::Text};
-use sundog_watch::explanation::Idls;
+use sundog_telemetry::explanation::Idls;
+use sundog_types::quote::printable;
 
 /// The most IDLs that are read, by file name, and the largest.
 const IDLS_MAX: usize = 256;
@@ -60,7 +61,7 @@ pub fn idl_warning(path: &Path) -> Option<String> {
         Err(error) => error.root_cause().to_string(),
     };
     let warning = format!("warning: {} is not a valid IDL ({why}); rebuild it with `anchor build`", path.display());
-    Some(warning.replace(char::is_control, "\u{fffd}"))
+    Some(printable(&warning))
 }
 
 fn target_of(root: &Path, workspace: Option<&Workspace>) -> PathBuf {
@@ -118,7 +119,6 @@ fn snake_case(name: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use sundog_watch::{Answer, NodeId};
 
     const VAULT: &str = "9hgprgZiRWmy8KkfvUuaVkDGrqo9GzeXMohwq6BazgUY";
     /// The discriminator of Whirlpool's `swap_v2`.
@@ -150,11 +150,11 @@ mod tests {
         let call = json!({"path": "1", "depth": 0, "program": VAULT, "failed": true, "head": SWAP_V2});
         let error = json!({"text": "0x1771", "code": 6001});
         let explanation = json!({"error": error, "instructions": [call], "logs": [], "fee": 0, "balances": []});
-        let mut answer = Answer { node: NodeId::ALL, facts: json!({"rejection": {"explanation": explanation}}) };
+        let mut explanation = serde_json::from_value(explanation).expect("an explanation");
         let mut idls = Idls::default();
         add_idls(&mut idls, root, Some(&workspace));
-        idls.annotate_answer(&mut answer);
-        let named = &answer.facts["rejection"]["explanation"];
+        idls.annotate(&mut explanation);
+        let named = json!(explanation);
         assert_eq!([&named["instructions"][0]["name"], &named["error"]["name"]], ["swapV2", "Locked"]);
     }
 

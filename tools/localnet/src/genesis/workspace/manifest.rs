@@ -20,12 +20,8 @@ pub struct Manifest {
 
 impl Manifest {
     pub fn read(path: &Path) -> anyhow::Result<Self> {
-        let text = files::read_text(path)?.text;
-        // The parser's own message quotes the line, and a URL there can hold an API key.
-        let table: toml::Table = toml::from_str(&text).map_err(|error: toml::de::Error| {
-            let line = error.span().map_or(0, |span| text[..span.start].matches('\n').count()) + 1;
-            anyhow!("{} is not valid TOML; check line {line}", path.display())
-        })?;
+        let table = files::read_text(path)?.toml::<toml::Table>();
+        let table = table.map_err(|why| anyhow!("{} is not valid TOML; check {why}", path.display()))?;
         Ok(Self { path: path.to_owned(), table: table.into() })
     }
 

@@ -8,6 +8,7 @@ use crate::{
         conceal::is_users_variable,
         line::{absolute, fingerprint},
     },
+    genesis::accounts::CACHE_ONLY,
 };
 use serde::{Deserialize, Serialize};
 use url::{Position, Url};
@@ -15,7 +16,7 @@ use url::{Position, Url};
 const PUBLIC_CLUSTERS: [&str; 3] = ["mainnet-beta", "testnet", "devnet"];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RememberedFork {
+pub(crate) struct RememberedFork {
     /// A value for `--fork`: a cluster's name, a URL without a key, or `env:NAME`. `None` for any other URL.
     source: Option<String>,
     /// Recognizes the URL when it is given again.
@@ -26,7 +27,7 @@ pub struct RememberedFork {
 
 impl RememberedFork {
     /// Applies the command line to what an earlier start has `kept`.
-    pub fn of(args: &StartArgs, kept: Option<Self>) -> Option<Self> {
+    pub(crate) fn of(args: &StartArgs, kept: Option<Self>) -> Option<Self> {
         let mut kept = kept.filter(|_| args.keeps(Flag::Fork));
         if let Some(kept) = kept.as_mut().filter(|_| !args.keeps(Flag::ForkCache)) {
             kept.cache = None;
@@ -40,7 +41,7 @@ impl RememberedFork {
     }
 
     /// The value for `--fork`, or why there is none.
-    pub fn source(&self) -> Result<&str, String> {
+    pub(crate) fn source(&self) -> Result<&str, String> {
         let Some(source) = &self.source else {
             return Err("its URL may contain a key, so it was not stored (`--fork env:NAME` is remembered)".to_owned());
         };
@@ -54,6 +55,10 @@ impl RememberedFork {
 
 /// A form of the flag's value that anyone may read, if there is one.
 fn shareable(given: &str) -> Option<String> {
+    if given.trim() == CACHE_ONLY {
+        return Some(CACHE_ONLY.to_owned());
+    }
+
     let url = resolved(given).ok()?;
     for name in PUBLIC_CLUSTERS {
         if resolved(name).is_ok_and(|public| public == url) {

@@ -1,10 +1,10 @@
 //! The start flags that are not part of the genesis. A resume keeps each of them, or names it as left out.
 
-mod compat;
 mod fork;
 pub(super) mod run_settings;
 #[cfg(test)]
 mod tests;
+mod unrecorded;
 
 use crate::{
     StartArgs,

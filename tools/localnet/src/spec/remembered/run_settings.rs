@@ -1,6 +1,6 @@
 //! Completes the flags of a start with the remembered ones.
 
-use super::{Remembered, compat, fork::RememberedFork};
+use super::{Remembered, fork::RememberedFork, unrecorded};
 use crate::{
     Layout, StartArgs, directory,
     events::{self, Code, Problem},
@@ -11,7 +11,7 @@ use std::path::Path;
 use sundog_terminal::invocation::quoted;
 
 /// What a start runs with: its own flags, completed by the remembered ones.
-pub struct RunSettings {
+pub(crate) struct RunSettings {
     pub fork: ForkArgs,
     pub conditions: Option<String>,
     pub faults: bool,
@@ -22,8 +22,8 @@ pub struct RunSettings {
 }
 
 impl RunSettings {
-    /// Reads the directory, and changes nothing.
-    pub fn read(args: &StartArgs, layout: &Layout) -> Self {
+    /// Reads the directory, and changes nothing. Fails if a fork would resume without its source.
+    pub(crate) fn read(args: &StartArgs, layout: &Layout) -> Result<Self, Problem> {
         let mut run = Self {
             fork: args.fork.clone(),
             conditions: args.conditions.clone(),
@@ -31,23 +31,23 @@ impl RunSettings {
             kept: Vec::new(),
             warnings: Vec::new(),
         };
-        let Some(plan) = directory::kept_plan(layout).filter(|_| !args.reset) else { return run };
+        let Some(plan) = directory::kept_plan(layout).filter(|_| !args.reset) else { return Ok(run) };
 
         match &plan.remembered {
-            Some(before) => run.resume(args, before),
-            None if args.fork.fork.is_none() && args.keeps(Flag::Fork) && compat::has_fork_cache(layout) => {
-                run.leave_out("--fork", "this directory has a fork's cache, but no source; pass it again for a fork");
+            Some(before) => run.resume(args, before)?,
+            None if args.fork.fork.is_none() && args.keeps(Flag::Fork) && unrecorded::has_fork_cache(layout) => {
+                return Err(needs_source("the release that created it stored only its cache"));
             }
             None => {}
         }
         for flag in Flag::all().filter(|flag| args.keeps(*flag) && !args.given.sets(*flag)) {
             run.kept.extend(plan.node_setting(flag).map(|value| format!("{flag} {value}")));
         }
-        run
+        Ok(run)
     }
 
     /// Emits the warnings, and returns what to tell the user. A quiet start prints only what it left out.
-    pub fn notices(&self, quiet: bool) -> Vec<String> {
+    pub(crate) fn notices(&self, quiet: bool) -> Vec<String> {
         let mut lines = Vec::from_iter(self.warnings.iter().map(events::warning));
         if !quiet && !self.kept.is_empty() {
             lines.push(format!("resuming with {}; `--forget NAME` turns a flag off", self.kept.join(" ")));
@@ -55,10 +55,10 @@ impl RunSettings {
         lines
     }
 
-    fn resume(&mut self, args: &StartArgs, before: &Remembered) {
+    fn resume(&mut self, args: &StartArgs, before: &Remembered) -> Result<(), Problem> {
         let now = Remembered::of(args, Some(before));
         if let Some(fork) = &now.fork {
-            self.resume_fork(fork);
+            self.resume_fork(fork)?;
             let was_pinned = before.fork.as_ref().is_some_and(|fork| fork.cache.is_some());
             if was_pinned && fork.cache.is_none() && args.keeps(Flag::ForkCache) {
                 self.leave_out("--fork-cache", "the source has changed; pass it again to keep the pinned accounts");
@@ -88,34 +88,35 @@ impl RunSettings {
                 );
             }
         }
+        Ok(())
     }
 
-    fn resume_fork(&mut self, fork: &RememberedFork) {
+    fn resume_fork(&mut self, fork: &RememberedFork) -> Result<(), Problem> {
         if self.fork.fork.is_none() {
-            match fork.source() {
-                Ok(source) => {
-                    self.kept.push(format!("--fork {}", quoted(source)));
-                    self.fork.fork = Some(source.to_owned());
-                }
-                Err(why) => {
-                    let effect = "accounts that were not imported yet read as empty";
-                    return self.leave_out("--fork", &format!("{why}; {effect}; pass it again, or `--forget fork`"));
-                }
-            }
+            let source = fork.source().map_err(|why| needs_source(&why))?;
+            self.kept.push(format!("--fork {}", quoted(source)));
+            self.fork.fork = Some(source.to_owned());
         }
 
-        let Some(cache) = fork.cache.as_ref().filter(|_| self.fork.fork_cache.is_none()) else { return };
+        let Some(cache) = fork.cache.as_ref().filter(|_| self.fork.fork_cache.is_none()) else { return Ok(()) };
         if Path::new(cache).is_file() {
             self.kept.push(format!("--fork-cache {}", quoted(cache)));
             self.fork.fork_cache = Some(cache.into());
         } else {
             self.leave_out("--fork-cache", &format!("{cache} is missing; pass it again, or `--forget fork-cache`"));
         }
+        Ok(())
     }
 
-    /// Released npm and Python packages look for "resuming without".
     fn leave_out(&mut self, flag: &str, why: &str) {
         let problem = Problem::new(Code::FlagNotResumed).text("warning: resuming without ").flag(flag).fixes_it();
         self.warnings.push(problem.text(format!(": {why}")));
     }
+}
+
+/// Without its source, a fork would take every account that it has not imported for an empty one.
+fn needs_source(why: &str) -> Problem {
+    let cause = format!("this localnet is a fork, and its source is unknown: {why}; pass ");
+    let remedy = " again, or `--forget fork` to keep only the accounts that it has imported";
+    Problem::new(Code::CannotResume).text(cause).flag("--fork").fixes_it().text(remedy)
 }

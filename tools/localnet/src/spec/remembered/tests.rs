@@ -21,10 +21,14 @@ impl Directory {
     }
 
     fn start(&self, line: &str) -> RunSettings {
-        let run = RunSettings::read(&args(line), &self.layout());
+        let run = RunSettings::read(&args(line), &self.layout()).expect(line);
         let kept = directory::kept_plan(&self.layout()).filter(|_| !args(line).reset);
         self.store(&Plan { untried: false, ..Plan::of(&args(line), kept.as_ref()).expect(line) });
         run
+    }
+
+    fn refusal(&self, line: &str) -> String {
+        RunSettings::read(&args(line), &self.layout()).err().expect("the start is refused").to_string()
     }
 
     fn store(&self, plan: &Plan) {
@@ -83,23 +87,24 @@ fn a_flag_for_one_run_is_named_by_the_next_start() {
 }
 
 #[test]
-fn a_url_that_may_hold_a_key_is_not_stored_and_every_resume_says_so() {
+fn a_url_that_may_hold_a_key_is_not_stored_and_a_resume_needs_it_again() {
     let urls = "http://127.0.0.1:9/?api-key=secret http://127.0.0.1:9/v2/secret http://secret@127.0.0.1:9 \
         http://:secret@127.0.0.1:9 http://127.0.0.1:9#secret https://secret.rpc.invalid secret";
     for url in urls.split(' ') {
         let directory = Directory::started_with(&format!("--fork {url}"));
         assert!(!fs::read_to_string(directory.layout().plan()).expect("a plan").contains("secret"), "{url}");
-        for _ in 0..2 {
-            let run = directory.start("");
-            assert!(run.fork.fork.is_none() && run.notices(true)[0].contains("without --fork:"), "{url}");
+        assert!(directory.refusal("").contains("pass --fork again"), "{url}");
+        for line in [&format!("--fork {url}"), "--forget fork", ""] {
+            assert_eq!(directory.notices(line), "");
         }
-        assert_eq!(directory.notices("--forget fork"), "");
     }
 }
 
 #[test]
 fn a_source_without_a_key_is_stored() {
-    for (given, stored) in [("d", "devnet"), ("[::1]:9", "http://[::1]:9"), ("source:8899", "http://source:8899")] {
+    for (given, stored) in
+        [("d", "devnet"), ("cache", "cache"), ("[::1]:9", "http://[::1]:9"), ("source:8899", "http://source:8899")]
+    {
         assert_eq!(Directory::started_with(&format!("--fork {given}")).start("").fork.fork.as_deref(), Some(stored));
     }
 }
@@ -129,5 +134,5 @@ fn a_fork_of_an_earlier_release_is_recognized_by_its_cache() {
     fs::write(directory.0.path().join("fork-0a1b2c3d.jsonl"), "").expect("written");
     assert_eq!(directory.notices(""), "", "a cache outlives --reset");
     directory.store(&Plan { remembered: None, ..directory::kept_plan(&directory.layout()).expect("a plan") });
-    assert!(directory.notices("").contains("without --fork:"));
+    assert!(directory.refusal("").contains("pass --fork again"));
 }

@@ -15,7 +15,7 @@ use sundog_types::{Signature, Slot, vote::is_simple_vote};
 const LISTED_MAX: usize = 10;
 
 #[derive(Default)]
-pub struct Losses {
+pub(crate) struct Losses {
     /// As RPC numbered them.
     slots: Vec<u64>,
     /// Votes are not counted.
@@ -25,7 +25,11 @@ pub struct Losses {
 
 impl Losses {
     /// Reads the blocks of these slots, each from the ledger of a stopped node that holds it.
-    pub fn read(layout: &Layout, lost: &BTreeMap<u64, Option<usize>>, numbering: &Numbering) -> anyhow::Result<Self> {
+    pub(crate) fn read(
+        layout: &Layout,
+        lost: &BTreeMap<u64, Option<usize>>,
+        numbering: &Numbering,
+    ) -> anyhow::Result<Self> {
         let mut losses = Self { slots: lost.keys().map(|slot| numbering.number(*slot)).collect(), ..Self::default() };
         let mut ledgers = BTreeMap::new();
         for (slot, holder) in lost {

@@ -2,16 +2,15 @@
 
 mod losses;
 
-pub use crate::console::control::compat::WAITING;
-
 use super::{launcher::Boot, ledgers::Ledgers, localnet::Localnet, registry::Registry};
 use crate::console::control::Restart;
 use anyhow::Context as _;
 use losses::Losses;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_faults::hard_fork::{HardFork, start_command};
-use sundog_net::client::{Client, Commitment};
+use sundog_net::client::Client;
 use sundog_queries::Numbering;
+use sundog_rpc::Commitment;
 use sundog_storage::files;
 use sundog_types::{HardForks, Hash, Slot};
 
@@ -29,12 +28,14 @@ fn report(rpc: &str) -> Option<(Slot, Numbering)> {
 /// # Errors
 /// If no slot is suitable, or a node does not start; then the nodes can be started again as they were.
 pub(super) fn restart(localnet: &mut Localnet, ledgers: &dyn Ledgers, slot: Option<u64>) -> anyhow::Result<Restart> {
-    let registry = &mut localnet.registry;
+    let registry = &localnet.registry;
     registry.needs_own_nodes("it cannot roll back to the restart slot")?;
     let mut running = BTreeMap::new();
     for node in registry.nodes().filter(|node| registry.is_running(*node)) {
         running.insert(node, registry.cluster.awake(node).and_then(|awake| report(&awake.rpc)));
     }
+    localnet.check_startable(running.keys().copied())?;
+    let registry = &mut localnet.registry;
     localnet.processes.stop_all(registry);
 
     let prepared = prepare(registry, ledgers, &running, slot);

@@ -18,15 +18,16 @@ use std::{
     time::Duration,
 };
 use sundog_idl::Idl;
-use sundog_net::client::{Client, Commitment, INVALID_PARAMS, RequestError, WithContext};
+use sundog_net::client::{Client, RequestError, WithContext};
+use sundog_rpc::{Commitment, error::INVALID_PARAMS};
 use sundog_storage::files;
 
 /// The largest program takes many blocks. A node gives up much sooner if the cluster has halted.
-pub const TIMEOUT: Duration = Duration::from_secs(300);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(300);
 const CHECK_INTERVAL: Duration = Duration::from_millis(400);
 const PROBE_BYTES: usize = 256;
 
-pub enum Failure {
+pub(crate) enum Failure {
     /// Only another file can help.
     Invalid(anyhow::Error),
     /// The same file may succeed later, or on another node.
@@ -49,7 +50,7 @@ impl From<RequestError> for Failure {
 
 /// The first bytes in which a program's genesis code differs from a build. They show a network reset without downloading
 /// the program, and tell it from an upgrade by the user.
-pub struct ResetProbe {
+pub(crate) struct ResetProbe {
     offset: usize,
     /// Empty if the genesis has no code there.
     at_genesis: Vec<u8>,
@@ -57,7 +58,7 @@ pub struct ResetProbe {
 
 impl ResetProbe {
     /// Whether the program is back at its state in the genesis.
-    pub fn finds_reset(&self, client: &Client, address: &Address) -> Result<bool, Failure> {
+    pub(crate) fn finds_reset(&self, client: &Client, address: &Address) -> Result<bool, Failure> {
         let Some(data) = sundog_cheats::program::data_address(&account(client, address)?) else { return Ok(true) };
         let start = program::HEADER_BYTES + self.offset;
         let data =
@@ -68,7 +69,7 @@ impl ResetProbe {
     }
 }
 
-pub struct Deployer {
+pub(crate) struct Deployer {
     /// The upgradeable loader's accounts in the genesis.
     genesis_programs: BTreeMap<Address, Account>,
     /// The chain's feature gates, which decide what its SVM loads.
@@ -76,7 +77,7 @@ pub struct Deployer {
 }
 
 impl Deployer {
-    pub fn new(layout: &Layout) -> anyhow::Result<Self> {
+    pub(crate) fn new(layout: &Layout) -> anyhow::Result<Self> {
         let mut deployer = Self { genesis_programs: BTreeMap::new(), gates: BTreeSet::new() };
         for (address, account) in files::read_genesis(&layout.genesis())?.accounts {
             if account.owner == solana_sdk_ids::feature::ID {
@@ -89,7 +90,7 @@ impl Deployer {
     }
 
     /// A probe for a build that was deployed, unless the genesis has the same code.
-    pub fn reset_probe(&self, address: &Address, build: &Build) -> Option<ResetProbe> {
+    pub(crate) fn reset_probe(&self, address: &Address, build: &Build) -> Option<ResetProbe> {
         let mut current = program::read_finished(&build.file, &|gate| self.gates.contains(gate)).ok()?;
         let original = self.genesis_code(address).unwrap_or_default();
         current.resize(current.len().max(original.len()), 0);
@@ -108,7 +109,7 @@ impl Deployer {
     }
 
     /// Gives the program this build's code, and returns whether that changed it. It keeps its upgrade authority.
-    pub fn program(&self, client: &Client, address: &Address, build: &Build) -> Result<bool, Failure> {
+    pub(crate) fn program(&self, client: &Client, address: &Address, build: &Build) -> Result<bool, Failure> {
         let mut elf = program::read_finished(&build.file, &|gate| self.gates.contains(gate))?;
         let deployed = deployed_code(client, address)?;
 
@@ -126,7 +127,7 @@ impl Deployer {
 }
 
 /// Registers the IDL in this file for a program, and returns whether it is new.
-pub fn idl(client: &Client, address: &Address, file: &Path) -> Result<bool, Failure> {
+pub(crate) fn idl(client: &Client, address: &Address, file: &Path) -> Result<bool, Failure> {
     let mut json = read_json(file).map_err(|why| invalid_idl(file, why.root_cause()))?;
     if let Some(fields) = json.as_object_mut() {
         fields.insert("address".to_owned(), address.to_string().into());

@@ -19,6 +19,7 @@ use std::{
     time::Duration,
 };
 use sundog_net::client::Client;
+use sundog_types::quote::scrub;
 
 /// A file is read once it has stayed the same for this long.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -28,17 +29,27 @@ const LINES_MAX: usize = 64;
 enum Line {
     News(String),
     Warning(String),
+    /// Every build has been tried once.
+    Synced(FirstLoad),
+}
+
+/// What became of the builds that existed when watching began.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FirstLoad {
+    Complete,
+    Refused,
 }
 
 /// The supervisor's end of the thread that reloads. The thread ends when this is dropped.
 pub(super) struct Reloads {
     lines: Receiver<Line>,
+    first_load: Option<FirstLoad>,
     _alive: SyncSender<()>,
 }
 
 impl Reloads {
     /// Starts watching on behalf of a localnet that is ready.
-    pub fn start(builds: &Builds, layout: &Layout) -> anyhow::Result<Self> {
+    pub(crate) fn start(builds: &Builds, layout: &Layout) -> anyhow::Result<Self> {
         let (sender, lines) = sync_channel(LINES_MAX);
         let (_alive, dropped) = sync_channel(0);
         let reloader = Reloader {
@@ -51,18 +62,20 @@ impl Reloads {
             lines: sender,
         };
         std::thread::Builder::new().name("reload".into()).spawn(move || reloader.run(&dropped))?;
-        Ok(Self { lines, _alive })
+        Ok(Self { lines, first_load: None, _alive })
     }
 
-    /// Prints what has happened since the last call.
-    pub fn report(&self, terminal: &Terminal) {
+    /// Prints what has happened since the last call, and returns the result of the first load once there is one.
+    pub(crate) fn report(&mut self, terminal: &Terminal) -> Option<FirstLoad> {
         for line in self.lines.try_iter() {
             match line {
                 Line::News(text) => terminal.say(text),
                 // A loader's error can quote the file.
-                Line::Warning(text) => terminal.warn(&format!("warning: {}", text.replace(char::is_control, " "))),
+                Line::Warning(text) => terminal.warn(&format!("warning: {}", scrub(&text.replace('\n', " ")))),
+                Line::Synced(result) => self.first_load = self.first_load.or(Some(result)),
             }
         }
+        self.first_load
     }
 }
 
@@ -107,21 +120,25 @@ struct Reloader {
 
 impl Reloader {
     fn run(mut self, dropped: &Receiver<()>) {
-        let (mut previous, mut synced) = (self.stamps(), Stamps::new());
+        let (mut previous, mut synced) = (self.stamps(), None);
         while dropped.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
             let current = self.stamps();
             let mut settled = std::mem::replace(&mut previous, current);
             settled.retain(|path, stamp| previous.get(path) == Some(stamp));
             if self.was_reset() {
                 self.forget_builds();
-                synced.clear();
+                synced = None;
             }
-            if settled == synced && self.failed_attempts == 0 {
+            if synced.as_ref() == Some(&settled) && self.failed_attempts == 0 {
                 continue;
             }
 
             match self.sync(&settled) {
-                Ok(()) => (synced, self.failed_attempts) = (settled, 0),
+                Ok(()) => {
+                    (synced, self.failed_attempts) = (Some(settled), 0);
+                    let is_refused = self.handled.values().any(|handled| handled.is_refused);
+                    self.print(Line::Synced(if is_refused { FirstLoad::Refused } else { FirstLoad::Complete }));
+                }
                 Err(why) => {
                     if self.failed_attempts == 0 {
                         self.print(Line::Warning(format!("a new build is waiting for the cluster ({why})")));

@@ -32,7 +32,7 @@ pub(super) struct Hit<'a, 'b> {
 
 impl<'a, 'b> Hit<'a, 'b> {
     /// `None` if no fault has reached the call. `absent` stands for a call that the calm run did not make.
-    pub fn of(case: &'b Case<'a>, index: usize, absent: &'b Call<'a>) -> Option<Self> {
+    pub(crate) fn of(case: &'b Case<'a>, index: usize, absent: &'b Call<'a>) -> Option<Self> {
         let Case { now, calm, .. } = case;
         let faults_of = |call: usize| now.calls[call].faulted.iter().copied();
         let mut faulted = Vec::from_iter(faults_of(index));
@@ -55,7 +55,7 @@ impl<'a, 'b> Hit<'a, 'b> {
     }
 
     /// `None` if the call did nothing wrong, and the test has passed.
-    pub fn judge(&self) -> Option<Judgment<'a>> {
+    pub(crate) fn judge(&self) -> Option<Judgment<'a>> {
         let mut is_quoted = false;
         let (verdict, detail) = if self.is_stuck() {
             let verdict = if self.kind() == Some(Kind::Hang) { Verdict::NoTimeout } else { Verdict::Hung };

@@ -32,7 +32,7 @@ pub(in crate::search) struct Payment {
 }
 
 impl Payment {
-    pub fn returning(fields: &str) -> Self {
+    pub(crate) fn returning(fields: &str) -> Self {
         Self { sends: vec![true], polls: true, fields: fields.to_owned(), ..Self::default() }
     }
 

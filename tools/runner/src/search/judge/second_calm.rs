@@ -24,7 +24,7 @@ pub(crate) fn mark_random_fields(calm: &mut Trial, trials: &mut Trials<'_>) -> a
         let setup = Setup { plan: Plan::CALM, selection: Selection::of_tests(tests), watched, speed, deadline: None };
 
         show_progress("calm");
-        let again = match trials.run(&setup) {
+        let again = match trials.run(&setup, &[]) {
             // The rehearsal reports why the user's flags allow no instant chain.
             Err(_) if speed == Speed::Instant && !trials.is_interrupted() => continue,
             again => again?,

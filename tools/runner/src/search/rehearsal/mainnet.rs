@@ -11,7 +11,8 @@ use crate::{
 };
 use std::collections::BTreeSet;
 use sundog_localnet::FlagLine;
-use sundog_terminal::{tell, text::counted};
+use sundog_queries::text::counted;
+use sundog_terminal::tell;
 
 /// A test that fails in real time with one of mainnet's differences, and passes without it.
 pub(in crate::search) struct Breakage {
@@ -38,7 +39,7 @@ pub(super) fn diagnose<'b>(
 
     let (broken, unexplained) = isolate(suspects, &mut |differences| {
         show_progress("mainnet");
-        let trial = suite.has_time_for(time).then(|| job.run_with(&setup, differences)).transpose()?;
+        let trial = suite.has_time_for(time).then(|| job.run(&setup, differences)).transpose()?;
         Ok(trial.filter(|trial| !trial.is_cut_short))
     })?;
     if let Some(first) = unexplained.first() {

@@ -12,11 +12,9 @@ use crate::{
     logbook::show_progress,
     trial::{Setup, Trial, Trials},
 };
-use std::{collections::BTreeSet, num::NonZero, time::Duration};
-use sundog_terminal::{tell, text::counted};
-
-/// By default there is one job more than there are cores, because runs often wait. Each needs memory for a cluster.
-const DEFAULT_JOBS_MAX: usize = 6;
+use std::{collections::BTreeSet, time::Duration};
+use sundog_queries::text::counted;
+use sundog_terminal::tell;
 
 pub(super) struct Rehearsal<'a, 'b> {
     /// The jobs apart from the first.
@@ -32,19 +30,16 @@ pub(super) struct Rehearsal<'a, 'b> {
 }
 
 impl<'a, 'b> Rehearsal<'a, 'b> {
-    pub fn new(suite: &Suite<'b>, first: &Trials<'a>) -> anyhow::Result<Self> {
-        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let jobs = suite.args.jobs.map_or(DEFAULT_JOBS_MAX.min(cores + 1), usize::from);
+    pub(crate) fn new(suite: &Suite<'b>, first: &Trials<'a>) -> anyhow::Result<Self> {
+        // Copies of a suite can reach each other's files and databases anywhere, so only the user can allow several.
+        let jobs = suite.args.jobs.unwrap_or(1);
         let mut others = Vec::new();
         if jobs > 1 && !first.can_have_siblings() {
             tell("the suite starts its own validator, so it gets one job");
         } else if jobs > 1 && suite.calm.results.uses_uvloop {
             tell("the suite uses uvloop, whose connections Sundog cannot redirect, so it gets one job");
         } else if jobs > 1 {
-            tell(format_args!(
-                "up to {jobs} copies of the suite will run at once, and share the project's files and database; \
-                 --jobs 1 avoids that"
-            ));
+            tell(format_args!("up to {jobs} copies of the suite will run at once, and share its files and databases"));
             for _ in 1..jobs {
                 others.push(first.sibling()?);
             }
@@ -53,12 +48,17 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
     }
 
     /// Makes a run on the first job, and a calm one beside it if there is a second job.
-    pub fn accompany(&mut self, suite: &Suite<'b>, first: &mut Trials<'a>, setup: &Setup) -> anyhow::Result<Trial> {
+    pub(crate) fn accompany(
+        &mut self,
+        suite: &Suite<'b>,
+        first: &mut Trials<'a>,
+        setup: &Setup,
+    ) -> anyhow::Result<Trial> {
         let calm = suite.calm_setup(&suite.quick_tests, Speed::Instant);
         let differences: &[Difference] = if self.mainnet_suspects.is_none() { &Difference::ALL } else { &[] };
         let (own, beside) = std::thread::scope(|scope| {
-            let beside = self.others.first_mut().map(|second| scope.spawn(|| second.run_with(&calm, differences)));
-            (first.run(setup), beside.map(|thread| thread.join().expect("a job does not panic")))
+            let beside = self.others.first_mut().map(|second| scope.spawn(|| second.run(&calm, differences)));
+            (first.run(setup, &[]), beside.map(|thread| thread.join().expect("a job does not panic")))
         });
         let own = self.settle(first, own)?;
         let Some(beside) = beside else { return Ok(own) };
@@ -80,10 +80,10 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
     }
 
     /// The tests that mainnet's rent, consensus or blockhash lifetime breaks. Only the first shard looks for the cause.
-    pub fn try_mainnet(&mut self, suite: &Suite<'b>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Breakage>> {
+    pub(crate) fn try_mainnet(&mut self, suite: &Suite<'b>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Breakage>> {
         if self.mainnet_suspects.is_none() && suite.has_time_for(Duration::ZERO) {
             show_progress("mainnet");
-            let trial = first.run_with(&suite.calm_setup(&suite.quick_tests, Speed::Instant), &Difference::ALL);
+            let trial = first.run(&suite.calm_setup(&suite.quick_tests, Speed::Instant), &Difference::ALL);
             let trial = self.settle(first, trial)?;
             self.passed = self.note_mainnet(suite, &trial).filter(|_| self.others.is_empty());
         }
@@ -107,7 +107,7 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
     }
 
     /// Narrows the suite's quick tests, and returns the further jobs that can run beside `first`.
-    pub fn finish(mut self, suite: &mut Suite<'b>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Trials<'a>>> {
+    pub(crate) fn finish(mut self, suite: &mut Suite<'b>, first: &mut Trials<'a>) -> anyhow::Result<Vec<Trials<'a>>> {
         show_progress("quick");
         let all = suite.quick_tests.clone();
         let calm = suite.calm_setup(&all, Speed::Instant);
@@ -126,7 +126,7 @@ impl<'a, 'b> Rehearsal<'a, 'b> {
         if passed != all && !self.others.is_empty() {
             let why =
                 if self.error.take().is_some() { "two runs could not take place" } else { "the tests do not pass" };
-            let alone = first.run(&calm);
+            let alone = first.run(&calm, &[]);
             let alone = suite.unchanged_in(&self.settle(first, alone)?);
             if alone.len() > passed.len() || alone.is_empty() {
                 tell(format_args!("{why} side by side, so the search gets one job"));

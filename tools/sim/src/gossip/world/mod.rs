@@ -23,7 +23,7 @@ use std::{
     sync::{Arc, OnceLock},
     time::Duration,
 };
-use sundog_gossip::{Checked, Contact, DropReason, Effect, Gossip, GossipConfig, Input, Roster, check_with};
+use sundog_gossip::{Checked, Contact, DropReason, Effect, Gossip, GossipConfig, Input, Roster, check};
 use sundog_types::{
     Machine as _, Pubkey,
     compact::{CompactCollect, CompactSort},
@@ -149,7 +149,7 @@ impl GossipWorld {
 
     /// Makes `count` evenly drawn nodes leave, at times spread over `within` from now, and come back `away` later with
     /// new machines.
-    pub fn churn(&mut self, count: usize, within: Duration, away: Duration) {
+    pub(crate) fn churn(&mut self, count: usize, within: Duration, away: Duration) {
         for node in index::sample(&mut self.rng, self.config.nodes, count) {
             let after = self.rng.gen_range(Duration::ZERO..=within);
             self.engine.push(after, node, Event::Stop);
@@ -166,7 +166,7 @@ impl GossipWorld {
         if gossip.accept(now, from, bytes.len()).is_err() {
             return;
         }
-        let packet = datagram.packet.get_or_init(|| check_with(bytes, &self.verifier)).clone();
+        let packet = datagram.packet.get_or_init(|| check(bytes, &self.verifier)).clone();
         let packet = match packet {
             Ok(packet) => packet,
             Err(why) => return gossip.metrics_mut().dropped[why] += 1,

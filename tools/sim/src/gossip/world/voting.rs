@@ -1,7 +1,7 @@
 //! What nodes publish, and who has received it.
 
 use super::GossipWorld;
-use crate::gossip::tally::Probe;
+use crate::{Play as _, gossip::tally::Probe};
 use solana_transaction::versioned::VersionedTransaction;
 use std::time::Duration;
 use sundog_gossip::{

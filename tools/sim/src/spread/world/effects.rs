@@ -76,7 +76,7 @@ impl SpreadWorld {
             Effect::Store { shreds } => host.stored.store(&shreds),
             Effect::Send { to, shred, kind, layer, .. } => {
                 let to = self.numbers[&to];
-                if kind != SendKind::Broadcast && self.config.note_copies {
+                if !matches!(kind, SendKind::Broadcast | SendKind::NextLeader) && self.config.note_copies {
                     self.note_copy(node, to, &shred);
                 }
                 if self.post(node, Sending { to, port: Port::TvuQuic, bytes: shred }) {

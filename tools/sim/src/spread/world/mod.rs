@@ -9,7 +9,7 @@ use super::{
     shreds::{SharedShreds, StoredShreds},
 };
 use crate::{
-    Port,
+    Play as _, Port,
     engine::Engine,
     fake_signatures::FakeSigner,
     participants::{SHRED_VERSION, START, keypairs, peer},

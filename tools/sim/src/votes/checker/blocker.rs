@@ -10,7 +10,6 @@ const IN_FLIGHT_SLOTS: u64 = 16;
 
 /// What keeps an honest validator off the fork with the most honest stake, from the most specific to the least.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Blocker {
     /// It has stopped voting over a bank hash mismatch.
     BankHashMismatch,

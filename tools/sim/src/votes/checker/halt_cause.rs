@@ -11,13 +11,10 @@ use std::fmt;
 use sundog_tower::Consensus;
 use sundog_types::Slot;
 
-// Released signatures fix the name of the definition.
-pub use self::Standstill as HaltCause;
-
 /// Why the rules let no voter continue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Standstill {
+pub enum HaltCause {
     /// No fork has two thirds of the stake, and no voter sees the 38 % on other forks that it needs to leave its own.
     Divided,
     /// The votes are divided among versions of a block, none of which has 52 %, or a voter cannot replace the one that lost.
@@ -60,7 +57,8 @@ impl Checker {
     /// Why the protocol halts the cluster, if it does: no fork would reach two thirds of the stake even if every honest
     /// validator led, and voted on the fresh blocks whenever it may. Assumes that all votes have landed.
     #[must_use]
-    pub fn halt_cause(&self) -> Option<HaltCause> {
+    #[cfg(test)]
+    pub(crate) fn halt_cause(&self) -> Option<HaltCause> {
         self.halt(|_| None, |_, _| None)
     }
 

@@ -18,22 +18,16 @@ mod violation;
 mod vote_rules;
 mod voters;
 
-pub use blocker::Blocker;
+pub(crate) use blocker::Blocker;
 pub(crate) use blocker::find_blocker;
 pub use halt_cause::HaltCause;
 pub use violation::Violation;
 
-use crate::tree::{BlockId, Tree};
+use crate::tree::{BlockId, BlockKey, Tree};
 use stack::Stack;
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_types::{Hash, Pubkey, Slot, compact::CompactCollect, vote::VoteOnWire};
-use voters::Voters;
-
-#[doc(hidden)]
-pub use {
-    crate::{compat::names::Standstill, tree::BlockKey},
-    voters::MAX_VOTERS,
-};
+use voters::{MAX_VOTERS, Voters};
 
 /// A voter.
 #[derive(Clone, Copy, Debug)]
@@ -240,7 +234,7 @@ impl Checker {
 
     /// A node died, and may restart from an older root. What it roots then must be on one fork with all other roots,
     /// including those from before the restart.
-    pub fn died(&mut self, node: usize) {
+    pub(crate) fn died(&mut self, node: usize) {
         self.roots[node] = 0;
     }
 

@@ -1,18 +1,18 @@
 //! Towers as votes show them. This shares no code with the towers of nodes.
 
 /// Slots and confirmation counts, oldest first.
-pub type Stack = Vec<(u64, u32)>;
+pub(crate) type Stack = Vec<(u64, u32)>;
 
 /// The most votes in a tower.
 const DEPTH: usize = 31;
 
 /// The last slot for which a vote with this confirmation count locks its voter out.
-pub fn last_locked_out(slot: u64, count: u32) -> u64 {
+pub(crate) fn last_locked_out(slot: u64, count: u32) -> u64 {
     slot.saturating_add(1 << count.min(31))
 }
 
 /// Adds a vote. Returns the oldest one if there is no more room for it: it becomes the root.
-pub fn push(stack: &mut Stack, slot: u64) -> Option<u64> {
+pub(crate) fn push(stack: &mut Stack, slot: u64) -> Option<u64> {
     while stack.last().is_some_and(|&(old, count)| last_locked_out(old, count) < slot) {
         stack.pop();
     }
@@ -27,7 +27,7 @@ pub fn push(stack: &mut Stack, slot: u64) -> Option<u64> {
 
 /// Whether this is a valid tower: slots rise, counts fall, no vote has expired by the next one, and there are not
 /// too many.
-pub fn is_tower(slots: &[(u64, u32)]) -> bool {
+pub(crate) fn is_tower(slots: &[(u64, u32)]) -> bool {
     let in_order = |pair: &[(u64, u32)]| {
         let ((old, count), (new, newer)) = (pair[0], pair[1]);
         old < new && count > newer && last_locked_out(old, count) >= new

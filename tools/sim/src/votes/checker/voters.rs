@@ -1,7 +1,7 @@
 //! A set of voters, by their numbers.
 
 /// The most voters that the checker can count.
-pub const MAX_VOTERS: usize = 256;
+pub(crate) const MAX_VOTERS: usize = 256;
 
 /// One bit for each voter.
 #[derive(Clone, Copy, Debug, Default)]

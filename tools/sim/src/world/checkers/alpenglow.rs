@@ -38,7 +38,7 @@ pub(super) fn check_saved_votes(checker: &mut Checker, index: usize, node: &Node
     if policy.vote_without {
         checker.distrust(index);
     }
-    node.alpenglow().history().votes().try_for_each(|vote| checker.vote(index, vote))
+    node.votor().expect("the chain uses Alpenglow").history().votes().try_for_each(|vote| checker.vote(index, vote))
 }
 
 /// The block that a host has replayed in this slot, as votes identify it.

@@ -123,13 +123,15 @@ impl Checkers {
         if host.restart != RestartOrder::default() {
             let root = node.slots().root();
             let hash = node.slots().get(root).expect("the root is in the tree").bank.hash();
-            host.blocks.insert(root, hash);
+            host.observed.blocks.insert(root, hash);
 
             self.tower.restarted();
             if let Some(votor) = &mut self.votor {
                 votor.restarted(root);
             }
-            if let Some(parent) = host.parents.get(&root).and_then(|slot| tower::block_at(&self.tower, host, *slot)) {
+            if let Some(parent) =
+                host.observed.parents.get(&root).and_then(|slot| tower::block_at(&self.tower, host, *slot))
+            {
                 self.tower.hear(|checker| checker.block(root, hash, parent));
             }
         }
@@ -143,14 +145,14 @@ impl Checkers {
         // Only Tower BFT permits a halt, and only after a Byzantine leader or voter.
         let has_lied = !self.distrusted.is_empty() || hosts.iter().any(|host| !host.byzantine_slots().is_empty());
         if self.votor.is_none() && has_lied {
-            let consensus = |voter: usize| Some(hosts[voter].node.as_ref()?.tower_bft());
+            let consensus = |voter: usize| hosts[voter].node.as_ref()?.tower_bft();
             watch.update(elapsed, || self.tower.halt(consensus, |voter, slot| hosts[voter].stored_parent(slot)));
         }
     }
 
     /// What holds the cluster up, if it is stuck.
     pub(crate) fn blocker(&self, hosts: &[Host]) -> Blocker {
-        let consensus = |voter: usize| Some(hosts[voter].node.as_ref().filter(|_| self.votor.is_none())?.tower_bft());
+        let consensus = |voter: usize| hosts[voter].node.as_ref()?.tower_bft();
         find_blocker(&self.tower, consensus, |voter, slot| hosts[voter].stored_parent(slot))
     }
 

@@ -57,14 +57,15 @@ pub(super) fn check_event(checker: &mut Checker, index: usize, host: &Host, even
 /// The block that a host has in this slot. Every host has the genesis block, although none reports it.
 pub(super) fn block_at(checker: &Checker, host: &Host, slot: Slot) -> Option<BlockKey> {
     let genesis = checker.tree.key(0);
-    if slot == genesis.0 { Some(genesis) } else { host.blocks.get(&slot).map(|hash| (slot, *hash)) }
+    if slot == genesis.0 { Some(genesis) } else { host.observed.blocks.get(&slot).map(|hash| (slot, *hash)) }
 }
 
 /// A Byzantine leader's own block in this slot, once any node has marked the slot dead or duplicate.
 pub(super) fn disputed_block(hosts: &[Host], slot: Slot) -> Option<BlockKey> {
     let leader = hosts.iter().find(|host| host.byzantine_slots().contains(&slot))?;
-    let is_detected = hosts.iter().any(|host| host.dead.contains_key(&slot) || host.duplicates.contains_key(&slot));
-    is_detected.then_some((slot, *leader.blocks.get(&slot)?))
+    let is_detected =
+        hosts.iter().any(|host| host.observed.dead.contains_key(&slot) || host.observed.duplicates.contains_key(&slot));
+    is_detected.then_some((slot, *leader.observed.blocks.get(&slot)?))
 }
 
 /// Whether a vote was on the fork of an invalid block that this host produced and has since marked dead.
@@ -72,7 +73,7 @@ pub(super) fn disputed_block(hosts: &[Host], slot: Slot) -> Option<BlockKey> {
 /// That happens after a crash, when the leader replays its block like any other node. It then has nothing left of the
 /// fork, and Agave lets it switch on any evidence (protocol/votes.md#switching).
 fn is_on_own_dead_fork(checker: &Checker, host: &Host, vote: Option<BlockId>) -> bool {
-    let is_own_dead = |slot: Slot| host.byzantine_slots().contains(&slot) && host.dead.contains_key(&slot);
+    let is_own_dead = |slot: Slot| host.byzantine_slots().contains(&slot) && host.observed.dead.contains_key(&slot);
     vote.is_some_and(|block| checker.tree.line(block).any(|ancestor| is_own_dead(checker.tree[ancestor].slot)))
 }
 
@@ -87,7 +88,7 @@ fn check_bank_hash(checker: &mut Checker, index: usize, host: &Host, (slot, hash
 mod tests {
     use super::*;
     use crate::{OnViolation, World, WorldConfig};
-    use sundog_node::Divergence;
+    use sundog_tower::Divergence;
     use sundog_types::Hash;
 
     #[test]

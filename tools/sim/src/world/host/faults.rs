@@ -1,17 +1,18 @@
 //! What has been broken on purpose on one host: its node's behavior, its clocks, or its process.
 
-use super::clock::Clock;
+use super::{clock::Clock, sync_fault::SyncFault};
 use crate::world::event::Event;
 use std::collections::BTreeSet;
 use sundog_faults::{Fault, Flaw};
-use sundog_node::{BlockTampering, Input, Saboteur};
+use sundog_node::{Input, Saboteur};
 use sundog_types::Slot;
 
 /// The datagrams that the kernel buffers for a paused process: a socket's usual 208 KB. Further ones are dropped.
 const DATAGRAMS_MAX: usize = 160;
 
+/// The faults of one host.
 #[derive(Default)]
-pub(crate) struct HostFaults {
+pub struct HostFaults {
     /// Makes the node misbehave, with the same code as on a localnet.
     pub(crate) saboteur: Saboteur,
     pub(crate) clock: Clock,
@@ -19,8 +20,8 @@ pub(crate) struct HostFaults {
     pub(crate) pause: Option<Pause>,
     /// The leader slots in which the node spoiled its block or equivocated, across restarts.
     pub(crate) byzantine_slots: BTreeSet<Slot>,
-    /// The block that the released `Host::fault` has tampered with.
-    pub(crate) compat_tampering: Option<BlockTampering>,
+    /// How the node misbehaves as a bulk sync server.
+    pub sync_fault: Option<SyncFault>,
 }
 
 impl HostFaults {

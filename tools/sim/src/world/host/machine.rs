@@ -60,7 +60,7 @@ impl Host {
             entrypoints: Vec::new(),
             allow_private: true,
             fanout: None,
-            gossip: self.disk.prepare_gossip_start(self.view.as_deref(), self.faults.clock.read(now)),
+            gossip: self.disk.prepare_gossip_start(self.observed.view.as_deref(), self.faults.clock.read(now)),
             sync: SyncBounds::default(),
             retention: Retention { slots: self.process.setup.ledger_slots.unwrap_or(usual.slots), ..usual },
             health_distance_slots: 32,
@@ -73,11 +73,12 @@ impl Host {
         let recorder = Recorder::new(boot.recorder());
         self.process.hashing.set_pace(boot.recorder());
         let signer = Arc::new(FakeRepairSigner::new(&self.identity, scheme));
-        let (mut node, mut effects) = boot.start_with(signer, self.faults.clock.read(now))?;
+        let (mut node, mut effects) = boot.start(signer, self.faults.clock.read(now))?;
 
-        let mut timing = Timing::default();
-        timing.shares_machine = !self.process.setup.separate_hosts;
-        timing.hashes_per_second = self.cpu.hashes_per_second();
+        let timing = Timing {
+            shares_machine: !self.process.setup.separate_hosts,
+            hashes_per_second: self.cpu.hashes_per_second(),
+        };
         if timing != Timing::default() {
             node.set_timing(timing, &mut effects);
         }

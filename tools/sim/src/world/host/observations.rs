@@ -3,15 +3,51 @@
 use super::Host;
 use solana_signer::Signer as _;
 use solana_transaction::versioned::VersionedTransaction;
-use std::collections::BTreeSet;
-use sundog_node::Event;
-use sundog_types::{Now, Slot, shred, vote::VoteOnWire, vote::parse_vote};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+use sundog_node::{Event, View};
+use sundog_types::{Hash, Now, Pubkey, Slot, shred, vote::VoteOnWire, vote::parse_vote};
+
+/// What a node has reported, across restarts.
+#[derive(Default)]
+pub struct Observations {
+    /// The last view that it published.
+    pub view: Option<Arc<View>>,
+    /// The leader of each slot that it saw start.
+    pub started: BTreeMap<Slot, Pubkey>,
+    /// The bank hash of every block that it froze.
+    pub blocks: BTreeMap<Slot, Hash>,
+    /// The parent of every block that it froze.
+    pub parents: BTreeMap<Slot, Slot>,
+    /// The slots in which it froze a second block without dumping the first. There should be none.
+    pub refrozen: BTreeSet<Slot>,
+    /// The bank hashes of the blocks that it dumped because the cluster chose another version.
+    pub lost: BTreeMap<Slot, Hash>,
+    /// The parents of the blocks that it dumped.
+    pub lost_parents: BTreeMap<Slot, Slot>,
+    /// The slots that it marked dead, and why.
+    pub dead: BTreeMap<Slot, String>,
+    /// The slots that it marked duplicate, and why.
+    pub duplicates: BTreeMap<Slot, String>,
+    /// The slots that it voted for, in order.
+    pub voted: Vec<Slot>,
+    /// Its votes, as it sent them to the upcoming leaders.
+    pub votes: Vec<VoteOnWire>,
+    /// The slots that it rooted, in order.
+    pub rooted: Vec<Slot>,
+    /// The highest slot that it knows to be finalized.
+    pub finalized: Slot,
+    /// Its gossip connectivity warnings.
+    pub troubles: Vec<String>,
+}
 
 impl Host {
     /// The last slot that the node rooted.
     #[must_use]
     pub fn root(&self) -> Slot {
-        self.rooted.last().copied().unwrap_or_default()
+        self.observed.rooted.last().copied().unwrap_or_default()
     }
 
     /// The blocks after genesis up to `root`, oldest first. Empty if the node has not replayed all of them.
@@ -21,7 +57,7 @@ impl Host {
         let mut slot = root;
         while slot > Slot::ZERO {
             chain.push(slot);
-            let Some(parent) = self.parents.get(&slot) else { return Vec::new() };
+            let Some(parent) = self.observed.parents.get(&slot) else { return Vec::new() };
             slot = *parent;
         }
 
@@ -54,31 +90,31 @@ impl Host {
     pub(crate) fn observe(&mut self, event: &Event) {
         match event {
             Event::SlotStarted { slot, leader, .. } => {
-                self.started.insert(*slot, *leader);
+                self.observed.started.insert(*slot, *leader);
             }
             Event::BlockComplete { slot, parent, bank_hash, .. } => {
-                if self.blocks.insert(*slot, *bank_hash).is_some_and(|previous| previous != *bank_hash) {
-                    self.refrozen.insert(*slot);
+                if self.observed.blocks.insert(*slot, *bank_hash).is_some_and(|previous| previous != *bank_hash) {
+                    self.observed.refrozen.insert(*slot);
                 }
-                self.parents.insert(*slot, *parent);
+                self.observed.parents.insert(*slot, *parent);
             }
             // The node dumped its block, because the cluster chose another version.
             Event::Lost { slot, hash } => {
-                self.blocks.remove(slot);
-                self.lost.insert(*slot, *hash);
-                self.lost_parents.extend(self.parents.remove_entry(slot));
+                self.observed.blocks.remove(slot);
+                self.observed.lost.insert(*slot, *hash);
+                self.observed.lost_parents.extend(self.observed.parents.remove_entry(slot));
             }
             Event::Dead { slot, why } => {
-                self.dead.insert(*slot, why.clone());
+                self.observed.dead.insert(*slot, why.clone());
             }
             Event::Duplicate { slot, why } => {
-                self.duplicates.insert(*slot, why.clone());
+                self.observed.duplicates.insert(*slot, why.clone());
             }
-            Event::Voted { slot, .. } => self.voted.push(*slot),
-            Event::Ballot { vote, mine: true, .. } => self.voted.push(vote.slot()),
-            Event::Rooted { slot } => self.rooted.push(*slot),
-            Event::Finalized { slot } => self.finalized = self.finalized.max(*slot),
-            Event::Gossip(warning) => self.troubles.push(warning.to_string()),
+            Event::Voted { slot, .. } => self.observed.voted.push(*slot),
+            Event::Ballot { vote, mine: true, .. } => self.observed.voted.push(vote.slot()),
+            Event::Rooted { slot } => self.observed.rooted.push(*slot),
+            Event::Finalized { slot } => self.observed.finalized = self.observed.finalized.max(*slot),
+            Event::Gossip(warning) => self.observed.troubles.push(warning.to_string()),
             _ => {}
         }
     }
@@ -87,7 +123,7 @@ impl Host {
     pub(crate) fn observe_vote(&mut self, bytes: &[u8]) -> Option<&VoteOnWire> {
         let transaction: VersionedTransaction = bincode::deserialize(bytes).ok()?;
         let vote = parse_vote(&transaction).filter(|vote| vote.vote_account == self.vote.pubkey())?;
-        self.votes.push(vote.voted);
-        self.votes.last()
+        self.observed.votes.push(vote.voted);
+        self.observed.votes.last()
     }
 }

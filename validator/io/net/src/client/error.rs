@@ -1,12 +1,17 @@
 //! Why a request to a node failed. No message has more of a URL than its scheme, host and port.
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use percent_encoding::percent_decode_str;
 use serde::Deserialize;
 use serde_json::Value;
 use sundog_rpc::error::INTERNAL_ERROR;
+use sundog_types::quote::quote_without;
+
+/// Shorter parts of a path or query, such as `v2`, are not keys. Masking them would garble messages.
+const KEY_CHARS_MIN: usize = 4;
 
 /// A JSON-RPC call that failed.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum RequestError {
     /// No response arrived in time.
     #[error(transparent)]
@@ -33,7 +38,6 @@ impl RequestError {
 /// The `error` of a JSON-RPC response.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct ErrorObject {
     pub code: i64,
     pub message: String,
@@ -45,6 +49,15 @@ impl ErrorObject {
     #[must_use]
     pub fn reason(&self) -> &str {
         self.data.as_str().filter(|_| self.code == INTERNAL_ERROR).unwrap_or(&self.message)
+    }
+
+    /// Makes the texts that the server at `url` has sent safe to print.
+    pub(super) fn quoted(mut self, url: &str) -> Self {
+        self.message = quote_from(url, &self.message);
+        if let Value::String(text) = &mut self.data {
+            *text = quote_from(url, text);
+        }
+        self
     }
 }
 
@@ -59,13 +72,11 @@ pub enum CallError {
         /// Why.
         message: String,
     },
-    /// The node refuses the call.
-    #[error("{method}: {message}")]
-    Refused {
-        /// The method that was called.
-        method: String,
-        /// Its answer.
-        message: String,
+    /// The server responds with something else.
+    #[error("{url}: it does not serve a dashboard")]
+    NoDashboard {
+        /// The address.
+        url: String,
     },
 }
 
@@ -74,7 +85,7 @@ impl CallError {
         let message = match error {
             // Its text repeats the URL.
             ureq::Error::BadUri(_) => "it is not an http:// or https:// URL".to_owned(),
-            error => error.to_string(),
+            error => quote_from(url, &error.to_string()),
         };
         Self::Unreachable { url: origin_of(url), message }
     }
@@ -86,6 +97,25 @@ pub fn host_of(url: &str) -> &str {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
     authority.rsplit('@').next().unwrap_or_default()
+}
+
+/// Quotes text from the server at `url`, which may repeat the credentials of the request in any encoding.
+#[must_use]
+pub fn quote_from(url: &str, text: &str) -> String {
+    let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
+    let (authority, target) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
+    let user_info = authority.rsplit_once('@').map(|(user_info, _)| user_info);
+    let (user, password) = user_info.map(|info| info.split_once(':').unwrap_or((info, ""))).unwrap_or_default();
+
+    let decoded = |part: &str| percent_decode_str(part).decode_utf8_lossy().into_owned();
+    let mut secrets = Vec::from_iter(user_info.map(|_| BASE64_STANDARD.encode(decoded(&format!("{user}:{password}")))));
+    let values = query.split('&').map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
+    let parts = path.split('/').chain(values).chain([user]).filter(|part| part.len() >= KEY_CHARS_MIN);
+    for part in parts.chain([password]) {
+        secrets.extend([part.to_owned(), decoded(part)]);
+    }
+    quote_without(text, &secrets)
 }
 
 pub(super) fn origin_of(url: &str) -> String {

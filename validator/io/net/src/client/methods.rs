@@ -22,8 +22,8 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_cheats::TIMELINE;
+use sundog_queries::Numbering;
 use sundog_rpc::{Commitment, error::NODE_UNHEALTHY};
-use sundog_telemetry::Numbering;
 use sundog_types::{Pubkey, RpcSlot, Slot};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
@@ -32,7 +32,6 @@ type Result<T> = std::result::Result<T, RequestError>;
 
 /// Whether the node simulates a transaction before it sends it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Preflight {
     /// It does, on its confirmed bank.
     Confirmed,

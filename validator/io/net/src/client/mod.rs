@@ -1,20 +1,15 @@
 //! The JSON-RPC client with which the tools ask nodes. The common calls have typed methods.
 
-mod compat;
 mod error;
 mod methods;
 mod results;
 #[cfg(test)]
 mod tests;
 
-pub use error::{CallError, ErrorObject, RequestError, host_of};
+pub(crate) use error::ErrorObject;
+pub use error::{CallError, RequestError, host_of, quote_from};
 pub use methods::Preflight;
-pub use results::{EpochInfo, Health, LatestBlockhash, SignatureStatus, VoteAccount, VoteAccounts, WithContext};
-pub use solana_rpc_client_types::response::RpcContactInfo;
-pub use sundog_rpc::{
-    Commitment,
-    error::{INVALID_PARAMS, METHOD_NOT_FOUND, NO_SNAPSHOT, PREFLIGHT_FAILURE, SLOT_SKIPPED},
-};
+pub use results::{Health, LatestBlockhash, SignatureStatus, VoteAccount, VoteAccounts, WithContext};
 
 use crate::{proxy, resolver::DirectResolver};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -92,17 +87,27 @@ impl Client {
     pub fn request<T: DeserializeOwned>(&self, method: &str, params: &Value) -> Result<T, RequestError> {
         match self.post(method, &Request { jsonrpc: "2.0", id: 1, method, params })? {
             Answer { result: Some(result), .. } => Ok(result),
-            Answer { error: Some(error), .. } => Err(RequestError::Refused { method: method.to_owned(), error }),
+            Answer { error: Some(error), .. } => {
+                Err(RequestError::Refused { method: method.to_owned(), error: error.quoted(&self.url) })
+            }
             Answer { id: Some(_), .. } if let Ok(null) = T::deserialize(Value::Null) => Ok(null),
             _ => Err(RequestError::Empty { url: error::origin_of(&self.url), method: method.to_owned() }),
         }
+    }
+
+    /// Calls a method, and returns its result as untyped JSON.
+    ///
+    /// # Errors
+    /// If the node does not respond, or refuses the call.
+    pub fn call(&self, method: &str, params: &Value) -> Result<Value, RequestError> {
+        self.request(method, params)
     }
 
     /// Calls a method several times in one request, and tells which of the calls have a result.
     ///
     /// # Errors
     /// If the node does not answer.
-    pub fn call_each<P: Serialize>(&self, method: &str, params: &[P]) -> Result<Vec<bool>, CallError> {
+    pub fn call_each<P: Serialize>(&self, method: &str, params: &[P]) -> Result<Vec<bool>, RequestError> {
         let requests = params.iter().enumerate().map(|(id, params)| Request { jsonrpc: "2.0", id, method, params });
         let mut answers: Vec<Answer<serde::de::IgnoredAny>> = self.post(method, &requests.collect::<Vec<_>>())?;
         answers.compact_sort_by_key(|answer| answer.id);
@@ -124,8 +129,8 @@ impl Client {
     }
 
     fn invalid(&self, method: &str, cause: &dyn Display) -> RequestError {
-        // A parser's message can quote a value of any length.
-        let cause = format!("{:.200}", cause.to_string());
+        // A parser's message quotes the response.
+        let cause = quote_from(&self.url, &cause.to_string());
         RequestError::Invalid { url: error::origin_of(&self.url), method: method.to_owned(), cause }
     }
 

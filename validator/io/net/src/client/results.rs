@@ -28,7 +28,6 @@ impl<T> WithContext<T> {
 
 /// What a node says about itself. A complaint is in the node's own words.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Health {
     Ok,
     Behind(String),
@@ -38,7 +37,6 @@ pub enum Health {
 /// The result of `getLatestBlockhash`.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct LatestBlockhash {
     #[serde(deserialize_with = "from_text")]
     pub blockhash: Hash,
@@ -48,7 +46,6 @@ pub struct LatestBlockhash {
 /// The result of `getEpochInfo`, in the numbering of the client that asked.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct EpochInfo {
     pub epoch: u64,
     pub absolute_slot: u64,
@@ -83,7 +80,6 @@ impl SignatureStatus {
 
 /// The result of `getVoteAccounts`.
 #[derive(Debug, Default, Deserialize)]
-#[non_exhaustive]
 pub struct VoteAccounts {
     pub current: Vec<VoteAccount>,
     pub delinquent: Vec<VoteAccount>,
@@ -99,7 +95,6 @@ impl VoteAccounts {
 /// A vote account. Its stake is in lamports.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct VoteAccount {
     pub vote_pubkey: String,
     pub node_pubkey: String,

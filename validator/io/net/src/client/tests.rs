@@ -2,6 +2,7 @@
 
 use super::*;
 use serde_json::json;
+use sundog_rpc::{Commitment, error::METHOD_NOT_FOUND};
 
 /// Runs `check` with a client whose server responds with what `respond` makes of each request's headers.
 fn with_server(

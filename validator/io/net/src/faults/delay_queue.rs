@@ -11,10 +11,10 @@ use std::{
 use tokio::sync::mpsc;
 
 /// Packets that may wait, and as many again on their way here: 40 MB at most. Further packets are lost.
-pub const WAITING_MAX: usize = 16_384;
+pub(crate) const WAITING_MAX: usize = 16_384;
 
 /// A packet that is sent later.
-pub struct DelayedPacket {
+pub(crate) struct DelayedPacket {
     pub due: Instant,
     pub to: SocketAddr,
     pub bytes: Bytes,
@@ -22,7 +22,7 @@ pub struct DelayedPacket {
 }
 
 /// Where a packet leaves.
-pub enum Egress {
+pub(crate) enum Egress {
     Udp(Arc<UdpSocket>),
     Quic { socket: Arc<dyn AsyncUdpSocket>, ecn: Option<udp::EcnCodepoint>, source: Option<IpAddr> },
 }
@@ -77,7 +77,7 @@ impl DelayQueue {
 }
 
 /// Starts the task that sends them. It ends once the last sender of the channel is dropped.
-pub fn start() -> mpsc::Sender<DelayedPacket> {
+pub(crate) fn start() -> mpsc::Sender<DelayedPacket> {
     let (sender, mut receiver) = mpsc::channel::<DelayedPacket>(WAITING_MAX);
     tokio::spawn(async move {
         let mut queue = DelayQueue::default();

@@ -24,7 +24,6 @@ mod table;
 
 pub use orders::follow;
 pub use quic::QuicSocket;
-pub use sundog_faults::{Conduct, Flow, LINE_BYTES_MAX, PeerRules, Rules, RulesError, Treatment};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
@@ -37,9 +36,8 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_faults::Diversion;
-use sundog_platform::lock;
-use sundog_types::Pubkey;
+use sundog_faults::{Diversion, Flow, NodeFaults, Rules, RulesError};
+use sundog_types::{Pubkey, lock};
 use table::Table;
 use tokio::sync::{mpsc, watch};
 
@@ -72,7 +70,7 @@ pub struct Faults(Option<Arc<Injector>>);
 
 struct Injector {
     table: ArcSwap<Table>,
-    conduct: ArcSwap<Conduct>,
+    conduct: ArcSwap<NodeFaults>,
     diversions: Mutex<Vec<Diversion>>,
     changed: watch::Sender<u64>,
     delay_queue: mpsc::Sender<DelayedPacket>,
@@ -151,7 +149,7 @@ impl Faults {
 
     /// What the node itself does wrong; `None` if faults are off.
     #[must_use]
-    pub fn conduct(&self) -> Option<Arc<Conduct>> {
+    pub fn conduct(&self) -> Option<Arc<NodeFaults>> {
         self.0.as_ref().map(|injector| injector.conduct.load_full())
     }
 
@@ -179,7 +177,7 @@ impl Faults {
 
     /// Whether a packet that has arrived is heard.
     #[must_use]
-    pub fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
+    pub(crate) fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
         let Some(injector) = &self.0 else { return true };
         let hears = injector.table.load().hears(flow, from);
         if !hears {
@@ -190,7 +188,7 @@ impl Faults {
 
     /// What happens to a packet that is to be sent.
     #[must_use]
-    pub fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize) -> Fate {
+    pub(crate) fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize) -> Fate {
         let Some(injector) = &self.0 else { return Fate::Now };
         let (fate, done) = injector.table.load().fate(flow, to, bytes, Instant::now());
         done.into_iter().flatten().for_each(|what| injector.count(what));
@@ -198,7 +196,7 @@ impl Faults {
     }
 
     /// Sends a datagram after some time.
-    pub fn send_later(&self, after: Duration, socket: &Arc<std::net::UdpSocket>, to: SocketAddr, bytes: &[u8]) {
+    pub(crate) fn send_later(&self, after: Duration, socket: &Arc<std::net::UdpSocket>, to: SocketAddr, bytes: &[u8]) {
         self.later(after, to, Bytes::copy_from_slice(bytes), Egress::Udp(Arc::clone(socket)));
     }
 
@@ -219,7 +217,7 @@ impl Faults {
 
     /// Whether a connection over TCP with this identity is refused.
     #[must_use]
-    pub fn refuses_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
+    pub(crate) fn refuses_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
         self.refuses(|table| table.cuts_identity(flow, peer))
     }
 
@@ -254,6 +252,7 @@ impl Injector {
 mod tests {
     use super::*;
     use std::net::UdpSocket;
+    use sundog_faults::{LinkFaults, PeerRules};
 
     fn address(socket: &UdpSocket) -> SocketAddr {
         socket.local_addr().expect("bound")
@@ -263,7 +262,7 @@ mod tests {
         Arc::new(UdpSocket::bind("127.0.0.1:0").expect("a free port"))
     }
 
-    fn rules(order: u64, to: SocketAddr, treatment: Treatment) -> Rules {
+    fn rules(order: u64, to: SocketAddr, treatment: LinkFaults) -> Rules {
         let outbound = Flow::ALL.into_iter().map(|flow| (flow, treatment)).collect();
         let peer = PeerRules {
             identity: Pubkey::default().to_string(),
@@ -286,9 +285,10 @@ mod tests {
     #[tokio::test]
     async fn invalid_fault_rules_leave_the_old_ones_in_force() {
         let to = SocketAddr::from(([127, 0, 0, 1], 1));
-        let faults = Faults::on(&rules(1, to, Treatment { block: true, ..Treatment::default() })).expect("good rules");
+        let faults =
+            Faults::on(&rules(1, to, LinkFaults { block: true, ..LinkFaults::default() })).expect("good rules");
         assert_eq!((faults.fate(Flow::Votes, to, 1), faults.done(Done::Blocked)), (Fate::Never, 1));
-        let bad = rules(2, to, Treatment { loss_percent: 101.0, ..Treatment::default() });
+        let bad = rules(2, to, LinkFaults { loss_percent: 101.0, ..LinkFaults::default() });
         assert!(faults.set(&bad).is_err());
         assert_eq!(faults.order(), Some(1));
         assert_eq!(faults.fate(Flow::Votes, to, 1), Fate::Never);
@@ -300,7 +300,8 @@ mod tests {
     async fn a_delayed_datagram_arrives_and_one_sent_meanwhile_overtakes_it() {
         let (here, there) = (bind(), bind());
         let to = address(&there);
-        let faults = Faults::on(&rules(1, to, Treatment { delay_ms: 60, ..Treatment::default() })).expect("good rules");
+        let faults =
+            Faults::on(&rules(1, to, LinkFaults { delay_ms: 60, ..LinkFaults::default() })).expect("good rules");
         let Fate::Later(after, None) = faults.fate(Flow::Gossip, to, 1) else { panic!("it is delayed") };
         let begun = Instant::now();
         faults.send_later(after, &here, to, b"late");
@@ -326,7 +327,7 @@ mod tests {
         };
         tokio::task::yield_now().await;
         assert!(!waiting.is_finished());
-        faults.set(&rules(1, to, Treatment { block: true, ..Treatment::default() })).expect("good rules");
+        faults.set(&rules(1, to, LinkFaults { block: true, ..LinkFaults::default() })).expect("good rules");
         waiting.await.expect("it ends");
         assert!(faults.refuses_address(Flow::Sync, to));
     }

@@ -1,8 +1,8 @@
 //! Fault rules from the process that started the node, one line at a time.
 
-use super::{Faults, LINE_BYTES_MAX, Rules};
+use super::Faults;
 use std::io::{self, BufRead, Read as _};
-use sundog_faults::Diversion;
+use sundog_faults::{Diversion, LINE_BYTES_MAX, Rules};
 
 /// Follows the orders of a reader until it ends. An invalid line is logged and changes nothing. After a line that is
 /// too long, no further orders are followed, but this still waits for the reader's end.

@@ -1,6 +1,6 @@
 //! Injects faults below QUIC, by wrapping quinn's socket.
 
-use super::{Fate, Faults, Flow, delay_queue::Egress};
+use super::{Fate, Faults, delay_queue::Egress};
 use bytes::Bytes;
 use quinn::{
     AsyncUdpSocket, Runtime as _, UdpPoller,
@@ -13,6 +13,7 @@ use std::{
     sync::Arc,
     task::{Context, Poll, ready},
 };
+use sundog_faults::Flow;
 
 /// A bound socket for QUIC, and the faults that apply to its packets.
 pub struct QuicSocket {

@@ -1,21 +1,21 @@
 //! Rules in a form that can be looked up for every packet.
 
-use super::{Done, Fate, Flow, Rules, RulesError, Treatment};
+use super::{Done, Fate};
 use std::{
     collections::HashMap,
     net::SocketAddr,
     sync::Mutex,
     time::{Duration, Instant},
 };
-use sundog_platform::lock;
-use sundog_types::Pubkey;
+use sundog_faults::{Flow, LinkFaults, Rules, RulesError};
+use sundog_types::{Pubkey, lock};
 
 const FLOWS: usize = Flow::ALL.len();
 /// A packet that would wait longer than this for a line's rate is lost, as in a router's buffer.
 const BACKLOG_MAX: Duration = Duration::from_secs(1);
 
 /// Rules by address and by identity.
-pub struct Table {
+pub(crate) struct Table {
     order: u64,
     by_address: HashMap<SocketAddr, usize>,
     by_identity: HashMap<Pubkey, usize>,
@@ -24,7 +24,7 @@ pub struct Table {
 
 struct Peer {
     unheard: [bool; FLOWS],
-    outbound: [Option<Treatment>; FLOWS],
+    outbound: [Option<LinkFaults>; FLOWS],
     /// When the line of each protocol will have sent everything that was given to it.
     free: Mutex<[Option<Instant>; FLOWS]>,
 }
@@ -59,7 +59,7 @@ fn by_chance(percent: f64) -> bool {
 
 impl Table {
     /// The table of these rules. If two of them name the same address, the later one applies.
-    pub fn new(rules: &Rules) -> Result<Self, RulesError> {
+    pub(crate) fn new(rules: &Rules) -> Result<Self, RulesError> {
         rules.validate()?;
         let (mut by_address, mut by_identity, mut peers) = (HashMap::new(), HashMap::new(), Vec::new());
         for (index, peer) in rules.peers.iter().enumerate() {
@@ -75,11 +75,11 @@ impl Table {
         Ok(Self { order: rules.order, by_address, by_identity, peers })
     }
 
-    pub fn order(&self) -> u64 {
+    pub(crate) fn order(&self) -> u64 {
         self.order
     }
 
-    pub fn has_peers(&self) -> bool {
+    pub(crate) fn has_peers(&self) -> bool {
         !self.peers.is_empty()
     }
 
@@ -87,20 +87,20 @@ impl Table {
         self.peers.get(*self.by_address.get(&canonical(address))?)
     }
 
-    pub fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
+    pub(crate) fn hears(&self, flow: Flow, from: SocketAddr) -> bool {
         self.at(from).is_none_or(|peer| !peer.unheard[flow as usize])
     }
 
-    pub fn cuts_address(&self, flow: Flow, peer: SocketAddr) -> bool {
+    pub(crate) fn cuts_address(&self, flow: Flow, peer: SocketAddr) -> bool {
         self.at(peer).is_some_and(|peer| peer.cut(flow))
     }
 
-    pub fn cuts_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
+    pub(crate) fn cuts_identity(&self, flow: Flow, peer: &Pubkey) -> bool {
         self.by_identity.get(peer).is_some_and(|index| self.peers[*index].cut(flow))
     }
 
     /// What happens to a packet, and what is to be counted for it.
-    pub fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize, now: Instant) -> (Fate, [Option<Done>; 2]) {
+    pub(crate) fn fate(&self, flow: Flow, to: SocketAddr, bytes: usize, now: Instant) -> (Fate, [Option<Done>; 2]) {
         let treated = self.at(to).and_then(|peer| Some((peer, peer.outbound[flow as usize]?)));
         let Some((peer, treatment)) = treated else { return (Fate::Now, [None; 2]) };
         if treatment.block {
@@ -132,14 +132,14 @@ impl Table {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::faults::PeerRules;
     use std::collections::BTreeMap;
+    use sundog_faults::PeerRules;
 
     fn to(port: u16) -> SocketAddr {
         ([127, 0, 0, 1], port).into()
     }
 
-    fn table(unheard: &[Flow], outbound: &[(Flow, Treatment)]) -> Table {
+    fn table(unheard: &[Flow], outbound: &[(Flow, LinkFaults)]) -> Table {
         let peer = PeerRules {
             identity: Pubkey::from([7; 32]).to_string(),
             addresses: vec![to(1), to(2)],
@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn a_block_applies_only_to_its_addresses_protocol_and_direction() {
-        let table = table(&[Flow::Gossip], &[(Flow::Turbine, Treatment { block: true, ..Treatment::default() })]);
+        let table = table(&[Flow::Gossip], &[(Flow::Turbine, LinkFaults { block: true, ..LinkFaults::default() })]);
         assert!(!table.hears(Flow::Gossip, to(1)) && !table.hears(Flow::Gossip, to(2)));
         assert!(table.hears(Flow::Gossip, to(3)) && table.hears(Flow::Turbine, to(1)));
         assert_eq!(fate(&table, Flow::Turbine, 2), Fate::Never);
@@ -171,13 +171,13 @@ mod tests {
 
     #[test]
     fn a_block_in_either_direction_cuts_tcp_connections() {
-        let block = Treatment { block: true, ..Treatment::default() };
+        let block = LinkFaults { block: true, ..LinkFaults::default() };
         let peer = Pubkey::from([7; 32]);
         for table in [table(&[Flow::Sync], &[]), table(&[], &[(Flow::Sync, block)])] {
             assert!(table.cuts_identity(Flow::Sync, &peer) && table.cuts_address(Flow::Sync, to(1)));
             assert!(!table.cuts_identity(Flow::Gossip, &peer) && !table.cuts_identity(Flow::Sync, &Pubkey::default()));
         }
-        let slow = table(&[], &[(Flow::Sync, Treatment { delay_ms: 5, ..Treatment::default() })]);
+        let slow = table(&[], &[(Flow::Sync, LinkFaults { delay_ms: 5, ..LinkFaults::default() })]);
         assert!(!slow.cuts_identity(Flow::Sync, &peer));
     }
 
@@ -187,8 +187,8 @@ mod tests {
             let table = table(&[], &[(Flow::Votes, treatment)]);
             (0..10_000).filter(|_| is(&fate(&table, Flow::Votes, 1))).count()
         };
-        let lost = share(Treatment { loss_percent: 30.0, ..Treatment::default() }, |fate| *fate == Fate::Never);
-        let twice = share(Treatment { duplicate_percent: 30.0, ..Treatment::default() }, |fate| {
+        let lost = share(LinkFaults { loss_percent: 30.0, ..LinkFaults::default() }, |fate| *fate == Fate::Never);
+        let twice = share(LinkFaults { duplicate_percent: 30.0, ..LinkFaults::default() }, |fate| {
             *fate == Fate::Later(Duration::ZERO, Some(Duration::ZERO))
         });
         // Far beyond any chance: the deviation is 46.
@@ -196,14 +196,14 @@ mod tests {
             assert!((2_500..3_500).contains(&count), "{count} of 10000");
         }
         assert_eq!(
-            share(Treatment { loss_percent: 100.0, ..Treatment::default() }, |fate| *fate == Fate::Never),
+            share(LinkFaults { loss_percent: 100.0, ..LinkFaults::default() }, |fate| *fate == Fate::Never),
             10_000
         );
     }
 
     #[test]
     fn a_delay_lies_between_its_bounds_and_varies() {
-        let treatment = Treatment { delay_ms: 50, jitter_ms: 20, ..Treatment::default() };
+        let treatment = LinkFaults { delay_ms: 50, jitter_ms: 20, ..LinkFaults::default() };
         let table = table(&[], &[(Flow::Repair, treatment)]);
         let mut seen = std::collections::BTreeSet::new();
         for _ in 0..100 {
@@ -216,7 +216,7 @@ mod tests {
 
     #[test]
     fn a_rate_limited_link_delays_packets_and_drops_a_long_backlog() {
-        let table = table(&[], &[(Flow::Turbine, Treatment { rate_kbit: Some(80), ..Treatment::default() })]);
+        let table = table(&[], &[(Flow::Turbine, LinkFaults { rate_kbit: Some(80), ..LinkFaults::default() })]);
         let now = Instant::now();
         // 80 kilobits a second are ten packets of 1,000 bytes.
         let fates: Vec<Fate> = (0..20).map(|_| table.fate(Flow::Turbine, to(1), 1_000, now).0).collect();

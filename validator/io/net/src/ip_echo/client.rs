@@ -43,7 +43,7 @@ fn tried(tcp: &[u16]) -> String {
 }
 
 /// Asks the node whose gossip listens at `address`. It first sends a byte to each of our `udp` ports and connects to
-/// each of our `tcp` ports, at most [`PORTS_MAX`] of each; if it cannot connect to one of them there is no answer.
+/// each of our `tcp` ports, at most `PORTS_MAX` of each; if it cannot connect to one of them there is no answer.
 /// Blocks for at most about twice [`TIMEOUT`].
 ///
 /// # Errors

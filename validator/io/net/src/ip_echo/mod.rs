@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::{net::IpAddr, time::Duration};
 
 /// Ports of each kind in a request.
-pub const PORTS_MAX: usize = 4;
+pub(crate) const PORTS_MAX: usize = 4;
 
 /// How long an exchange may take on either side.
 pub const TIMEOUT: Duration = Duration::from_secs(5);

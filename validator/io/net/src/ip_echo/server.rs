@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_platform::lock;
+use sundog_types::lock;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream, UdpSocket},
@@ -18,7 +18,7 @@ use tokio::{
 };
 
 /// Requests served at a time, over all clients, as in Agave. Further connections are closed at once.
-pub const CONNECTIONS_MAX: usize = 2_048;
+pub(crate) const CONNECTIONS_MAX: usize = 2_048;
 
 /// How long accepting pauses after the system refused a connection, so that a shortage of handles causes no busy loop.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);

@@ -11,6 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_types::Pubkey;
+use sundog_types::quote::quote;
 
 /// How long an order may take from connecting to its response: three round trips between continents, and a lost packet.
 const EXCHANGE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -18,7 +19,6 @@ const RESPONSE_BYTES_MAX: u64 = 4_096;
 
 /// Why an order had no effect. The text follows the node's name.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum OrderError {
     /// The connection failed. The node may or may not have the order.
     #[error("does not respond on its operator port {address} ({source}); allow TCP from the console to that port")]
@@ -134,7 +134,7 @@ fn outcome(response: Response) -> Result<Accepted, OrderError> {
     match response {
         Response::Accepted(accepted) => Ok(accepted),
         Response::Refused { reason, explanation } => {
-            Err(OrderError::Refused { reason, explanation: explanation.replace(char::is_control, " ") })
+            Err(OrderError::Refused { reason, explanation: quote(&explanation) })
         }
     }
 }

@@ -1,8 +1,9 @@
 //! Decides which console's rules are in force, and until when.
 
 use super::{Accepted, Refusal, Request};
-use crate::faults::{Faults, Rules};
+use crate::faults::Faults;
 use std::time::{Duration, Instant};
+use sundog_faults::Rules;
 
 /// The longest that faults outlast their console. A longer lease is shortened.
 const LEASE_MAX: Duration = Duration::from_secs(60);

@@ -32,7 +32,6 @@ const REQUEST_BYTES_MAX: usize = LINE_BYTES_MAX + 1_024;
 /// What a console asks of a node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
-#[non_exhaustive]
 pub enum Request {
     /// Changes nothing. The response shows that each side accepts the other's key.
     Hello,
@@ -49,7 +48,6 @@ pub enum Request {
 
 /// A node's state after a request that it has accepted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Accepted {
     /// The number of the rules in force. `None` if fault injection is off.
     pub order: Option<u64>,

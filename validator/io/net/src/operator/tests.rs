@@ -1,11 +1,7 @@
 //! Who may command a node, over real sockets on loopback.
 
 use super::{lease::Lease, server, *};
-use crate::{
-    faults::{Conduct, Faults},
-    tls::Credentials,
-    traffic::Traffic,
-};
+use crate::{faults::Faults, tls::Credentials, traffic::Traffic};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{
@@ -14,7 +10,7 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
-use sundog_faults::Fault;
+use sundog_faults::{Fault, NodeFaults};
 use tokio::runtime::Runtime;
 
 struct Node {
@@ -58,7 +54,7 @@ fn summary(outcome: Result<Accepted, OrderError>) -> Result<Option<u64>, String>
 }
 
 fn skip(console: u64, order: u64) -> Request {
-    let conduct = Conduct { faults: vec![Fault::Skip], identities: Vec::new() };
+    let conduct = NodeFaults { faults: vec![Fault::Skip], identities: Vec::new() };
     Request::Apply { console, lease_ms: 10_000, rules: Rules { order, peers: Vec::new(), conduct } }
 }
 

@@ -12,12 +12,12 @@ use sundog_queries::{
 use sundog_telemetry::explanation::Idls;
 
 /// Finds the IDL of the program with this address.
-pub(super) type Find<'a> = dyn FnMut(&str) -> Option<Arc<Idl>> + 'a;
+type Find<'a> = dyn FnMut(&str) -> Option<Arc<Idl>> + 'a;
 
 /// The IDL files of a workspace, each parsed when it is first needed.
 #[derive(Debug)]
 pub struct WorkspaceIdls {
-    pub(super) files: Idls,
+    files: Idls,
     /// At most one entry for each file; `None` if Anchor would refuse it.
     parsed: BTreeMap<String, Option<Arc<Idl>>>,
 }
@@ -38,7 +38,7 @@ impl WorkspaceIdls {
         decode_with(part, &mut |program| self.find(program));
     }
 
-    pub(super) fn find(&mut self, program: &str) -> Option<Arc<Idl>> {
+    fn find(&mut self, program: &str) -> Option<Arc<Idl>> {
         let file = self.files.get(program)?;
         let parse = || Idl::parse(file.clone()).ok().map(Arc::new);
         self.parsed.entry(program.to_owned()).or_insert_with(parse).clone()
@@ -81,5 +81,59 @@ fn decode_execution(explanation: &mut Explanation, details: &mut [InstructionDet
 fn fill<T>(field: &mut Option<T>, value: impl FnOnce() -> Option<T>) {
     if field.is_none() {
         *field = value();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn idls() -> WorkspaceIdls {
+        let amount = json!([{"name": "amount", "type": "u8"}]);
+        let accounts = json!([{"name": "owner"}, {"name": "pool", "accounts": [{"name": "mint"}]}]);
+        let mut files = Idls::default();
+        assert!(files.add(json!({
+            "address": "Vault", "metadata": {"name": "vault", "version": "1", "spec": "0.1.0"},
+            "instructions": [{"name": "open", "discriminator": [1], "accounts": accounts, "args": amount}],
+            "accounts": [{"name": "Safe", "discriminator": [2]}],
+            "types": [{"name": "Safe", "type": {"kind": "struct", "fields": amount}}],
+            "errors": [{"code": 6000, "name": "Locked", "msg": "Not yet"}],
+        })));
+        WorkspaceIdls::new(files)
+    }
+
+    #[test]
+    fn an_idl_decodes_only_its_programs_instructions_and_reports_short_data() {
+        let call =
+            |program, failed| json!({"path": "1", "depth": 0, "program": program, "failed": failed, "head": [1]});
+        let details = [&[1, 9][..], &[1, 9], &[1]].map(|data| json!({"accounts": [], "data": STANDARD.encode(data)}));
+        let explanation = json!({
+            "instructions": [call("Other", false), call("Vault", false), call("Vault", true)],
+            "error": {"text": "0x1770", "code": 6000}, "logs": [], "fee": 0, "balances": [],
+        });
+        let execution = json!({"explanation": explanation, "details": details});
+        let mut report = serde_json::from_value(json!({"blocks": [execution], "rejection": execution})).unwrap();
+
+        sundog_queries::decodable::visit_transaction(&mut report, &mut |part| idls().decode(part));
+        let report = json!(report);
+        for execution in [&report["blocks"][0], &report["rejection"]] {
+            let (details, explanation) = (&execution["details"], &execution["explanation"]);
+            assert_eq!(details[0]["decoded"], Value::Null);
+            assert_eq!(details[1]["decoded"]["arguments"], json!({"amount": 9}));
+            assert_eq!(details[1]["decoded"]["account_names"], json!(["owner", "pool.mint"]));
+            assert_eq!(details[2]["decoded"]["problem"], "the data is shorter than its type");
+            assert_eq!(explanation["instructions"][1]["name"], "open");
+            assert_eq!([&explanation["error"]["name"], &explanation["error"]["message"]], ["Locked", "Not yet"]);
+        }
+    }
+
+    #[test]
+    fn an_idl_decodes_accounts_and_outlines_its_program() {
+        let (mut decoded, mut outline) = (None, None);
+        idls().decode(Part::Account { owner: "Vault", data: &STANDARD.encode([2, 7]), decoded: &mut decoded });
+        idls().decode(Part::Program { address: "Vault", outline: &mut outline });
+        assert_eq!(decoded, Some(json!({"program": "vault", "name": "Safe", "fields": {"amount": 7}})));
+        assert_eq!(outline.unwrap()["instructions"][0]["arguments"], json!(["amount"]));
     }
 }

@@ -1,9 +1,11 @@
 //! What the explorer asks the nodes, as a path below `/watch/explore/`.
 
 use std::{fmt, str::FromStr};
-use sundog_queries::subject::{Parameters, Subject};
+use sundog_queries::{
+    NodeId,
+    subject::{Parameters, Subject},
+};
 use sundog_rpc::Commitment;
-use sundog_telemetry::Who;
 use sundog_types::compact::CompactCollect;
 
 /// A request of the explorer, such as `feed?outcome=failed&commitment=confirmed`.
@@ -11,7 +13,7 @@ use sundog_types::compact::CompactCollect;
 pub struct Lookup {
     pub subject: Subject,
     /// The only node to ask. Without it, every node answers.
-    pub node: Option<Who>,
+    pub node: Option<NodeId>,
     /// The lowest commitment of what is listed.
     pub commitment: Commitment,
     /// The path as it was parsed, for a localnet to forward to its nodes.
@@ -35,7 +37,7 @@ impl FromStr for Lookup {
         let pairs = query.split('&').filter(|pair| !pair.is_empty());
         let mut parameters = Parameters(pairs.map(|pair| pair.split_once('=').unwrap_or((pair, ""))).collect_map());
         let subject = Subject::parse(name, &mut parameters)?;
-        let node = parameters.take("node", "`node` must be a member's id")?.map(Who);
+        let node = parameters.take("node", "`node` must be a member's id")?.map(NodeId);
         let commitment = commitment(&mut parameters)?;
         if !parameters.0.is_empty() {
             return Err("the query has a parameter that this lookup does not take");
@@ -65,7 +67,7 @@ mod tests {
         (filter.outcome, filter.program, filter.before) =
             (Some(FeedOutcome::Failed), Some(program), Some((Slot::new(7), 2)));
         assert_eq!(lookup.subject, Subject::Feed(filter));
-        assert_eq!((lookup.node, lookup.commitment), (Some(Who(9)), Commitment::Confirmed));
+        assert_eq!((lookup.node, lookup.commitment), (Some(NodeId(9)), Commitment::Confirmed));
         let wrong = "|feed/1|feed?outcome=x|feed?before=7|feed?skip=1|feed?commitment=max|block|block/-1|block/1?votes|\
                      account/0|holdings|abilities?node=x|gossip/1|gossip?until=now|gossip?limit=-1|../act";
         for path in wrong.split('|') {

@@ -1,19 +1,16 @@
 //! The page over HTTP, and who may read it and give orders (docs/reference/dashboard.md).
 
-mod compat;
 mod idls;
 mod lookup;
 mod numbering;
 mod remote;
 mod stock;
 
-pub use compat::{apply_idls, fetch_numbering};
 pub use idls::{WorkspaceIdls, decode_with};
 pub use lookup::Lookup;
 pub use numbering::numbering_of;
 pub use remote::{Remote, Source};
 pub use stock::Stock;
-pub use sundog_queries::subject::{FeedFilter, FeedOutcome, Subject};
 
 use crate::{capped::Capped, http_server};
 use axum::{
@@ -32,8 +29,9 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_queries::{Gathered, Unanswered, query::rank_poh};
-use sundog_telemetry::{Answer, Batch, Glance, Numbering, Question, trace::Journey};
+use sundog_queries::{Answer, Gathered, Numbering, Question, Unanswered, query::rank_poh, subject::Subject};
+use sundog_telemetry::{Batch, Glance, trace::Journey};
+use sundog_types::lock;
 
 /// The header with the token. A browser sends such a header to another site only if that allows it, and this one never does.
 const TOKEN_HEADER: &str = "x-sundog-token";
@@ -64,28 +62,18 @@ pub trait Site: Send + Sync {
         Numbering::default()
     }
 
-    /// What the nodes answer.
-    fn ask(&self, question: Question) -> Vec<Answer>;
+    /// What the nodes answer, and which of them are missing.
+    ///
+    /// # Errors
+    /// If no node can answer.
+    fn ask(&self, question: Question) -> Result<Gathered, Unanswered>;
 
     /// What the nodes answer to the explorer. Looking changes nothing on a chain.
-    fn explore(&self, _lookup: &Lookup) -> Vec<Answer> {
-        Vec::new()
-    }
-
-    /// [`Self::ask`] with the nodes that are missing. This is what the server calls.
     ///
     /// # Errors
     /// If no node can answer.
-    fn try_ask(&self, question: Question) -> Result<Gathered, Unanswered> {
-        Ok(Gathered::from_iter(self.ask(question)))
-    }
-
-    /// The same for [`Self::explore`].
-    ///
-    /// # Errors
-    /// If no node can answer.
-    fn try_explore(&self, lookup: &Lookup) -> Result<Gathered, Unanswered> {
-        Ok(Gathered::from_iter(self.explore(lookup)))
+    fn explore(&self, _lookup: &Lookup) -> Result<Gathered, Unanswered> {
+        Ok(Gathered::default())
     }
 
     /// The receiver of orders, if the site takes any.
@@ -189,14 +177,14 @@ async fn answer(
     let work = move || match (&head.method, head.uri.path().strip_prefix("/watch/")) {
         (&Method::POST, Some("act")) => act(&*site, &head.headers, &body),
         (&Method::GET | &Method::HEAD, None) => Ok(axum::response::Html(sundog_watch::page::live()).into_response()),
-        (&Method::GET, Some("diagnosis")) => Ok(json(&sundog_platform::lock(&follower).catch_up(&*site).diagnosis())),
+        (&Method::GET, Some("diagnosis")) => Ok(json(&lock(&follower).catch_up(&*site).diagnosis())),
         (&Method::GET, Some(path)) if path.starts_with("explore/") => explore(&*site, &head),
         (&Method::GET, Some(path)) if let Some(signature) = path.strip_prefix("trace/") => {
             trace(&*site, &follower, signature, &head)
         }
         (&Method::GET, Some(path)) => match path.strip_prefix("notes/").and_then(|next| next.parse().ok()) {
             Some(next) => Ok(json(&NumberedBatch { batch: site.notes(next), numbering: site.numbering() })),
-            None => Ok(respond(&head, site.try_ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
+            None => Ok(respond(&head, site.ask(path.parse().map_err(|why| (StatusCode::NOT_FOUND, why))?))),
         },
         _ => Err((StatusCode::METHOD_NOT_ALLOWED, "Use GET to read, and POST to /watch/act to send commands.")),
     };
@@ -205,8 +193,8 @@ async fn answer(
 
 fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: &Parts) -> Result<Response, Refusal> {
     let signature = signature.parse().or(Err((StatusCode::NOT_FOUND, "the signature must be 64 bytes in base58")))?;
-    let members = sundog_platform::lock(follower).catch_up(site).about.members.clone();
-    let mut gathered = site.try_ask(Question::Transaction(signature));
+    let members = lock(follower).catch_up(site).about.members.clone();
+    let mut gathered = site.ask(Question::Transaction(signature));
     if let Ok(Gathered { answers, .. }) = &mut gathered {
         *answers = Journey::new(answers, &members).for_dashboard();
     }
@@ -216,7 +204,7 @@ fn trace(site: &dyn Site, follower: &Mutex<Follower>, signature: &str, request: 
 fn explore(site: &dyn Site, request: &Parts) -> Result<Response, Refusal> {
     let path = request.uri.path_and_query().and_then(|path| path.as_str().strip_prefix("/watch/explore/"));
     let lookup: Lookup = path.unwrap_or_default().parse().map_err(|why| (StatusCode::BAD_REQUEST, why))?;
-    let mut gathered = site.try_explore(&lookup);
+    let mut gathered = site.explore(&lookup);
     if let (Subject::Poh(_), Ok(Gathered { answers, .. })) = (lookup.subject, &mut gathered) {
         rank_poh(answers);
     }

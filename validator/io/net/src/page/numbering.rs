@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use sundog_cheats::Timeline;
-use sundog_telemetry::{Batch, Numbering};
+use sundog_queries::Numbering;
+use sundog_telemetry::Batch;
 
 /// The response of `/watch/notes`.
 #[derive(Serialize, Deserialize)]

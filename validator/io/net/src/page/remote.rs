@@ -1,11 +1,12 @@
 //! Follows a cluster as its page does.
 
 use super::{NumberedBatch, Outcome, SILENT_HEADER, Stock, TOKEN_HEADER};
-use crate::client::{CallError, Client};
+use crate::client::{CallError, Client, RequestError};
 use serde::de::DeserializeOwned;
 use std::time::Duration;
-use sundog_queries::Gathered;
-use sundog_telemetry::{Batch, Diagnosis, Numbering};
+use sundog_queries::{Gathered, Numbering};
+use sundog_telemetry::{Batch, Diagnosis};
+use sundog_types::quote::quote;
 
 /// How long notes and answers may take.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -44,10 +45,9 @@ impl Remote {
         self.token.iter().fold(format!("{}/", self.url), |link, token| format!("{link}#token={token}"))
     }
 
-    pub(super) fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
+    fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T, CallError> {
         let text = self.client.get(&format!("{}/watch/{path}", self.url))?;
-        serde_json::from_str(&text)
-            .or(Err(CallError::Refused { method: self.url.clone(), message: "it does not serve a dashboard".into() }))
+        serde_json::from_str(&text).or(Err(CallError::NoDashboard { url: self.url.clone() }))
     }
 
     /// The notes since the last call.
@@ -88,7 +88,7 @@ impl Remote {
         match head.status.as_u16() {
             200 => {}
             400 | 404 => return Err("does not know this query, and needs a restart after an upgrade".to_owned()),
-            _ => return Err(format!("cannot answer ({:.2000})", body.trim().replace(char::is_control, " "))),
+            _ => return Err(format!("cannot answer ({})", quote(&body))),
         }
 
         let silent = head.headers.get(SILENT_HEADER).and_then(|list| list.to_str().ok()).unwrap_or("[]");
@@ -124,9 +124,9 @@ impl Source {
     ///
     /// # Errors
     /// If the server does not answer.
-    pub fn notes(&mut self) -> Result<Batch, CallError> {
+    pub fn notes(&mut self) -> Result<Batch, RequestError> {
         match self {
-            Self::Page(remote) => remote.notes(),
+            Self::Page(remote) => Ok(remote.notes()?),
             Self::Rpc(stock) => stock.notes(),
         }
     }

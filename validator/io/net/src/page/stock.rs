@@ -1,10 +1,12 @@
 //! Notes of a cluster from the JSON-RPC that every node has.
 
-use crate::client::{CallError, Client, Commitment, Health, RequestError, VoteAccounts, host_of};
+use crate::client::{Client, Health, RequestError, VoteAccounts, host_of};
 use std::{cmp::Reverse, collections::BTreeMap, time::Instant};
 use sundog_platform::clock::unix_ms;
+use sundog_queries::{NodeId, Numbering};
+use sundog_rpc::Commitment;
 use sundog_telemetry::{
-    About, Batch, BlockKey, LEADERS_AT_ONCE, Member, Meter, Note, Numbering, State, Totals, Vote, What, Who,
+    About, Batch, BlockKey, LEADERS_AT_ONCE, Member, Meter, Note, NoteKind, State, Totals, Vote, event::Event,
 };
 use sundog_types::{
     Pubkey, Slot,
@@ -22,7 +24,7 @@ pub struct Stock {
     identity: Pubkey,
     meter: Meter,
     /// Whether each validator was delinquent in the last round.
-    delinquent: BTreeMap<Who, bool>,
+    delinquent: BTreeMap<NodeId, bool>,
     due: Instant,
     pub(super) numbering: Numbering,
 }
@@ -48,7 +50,7 @@ impl Stock {
     ///
     /// # Errors
     /// If it does not answer.
-    pub fn notes(&mut self) -> Result<Batch, CallError> {
+    pub fn notes(&mut self) -> Result<Batch, RequestError> {
         let (began, mut notes) = (Instant::now(), Vec::new());
         if began >= self.due {
             notes = self.round()?;
@@ -78,18 +80,29 @@ impl Stock {
         let accounts = self.client.vote_accounts(Commitment::Processed, false).ok();
 
         let me = self.identity;
-        let state =
-            State { clock: tip.saturating_add(1), tip, confirmed: epoch.absolute_slot, finalized, why: None, trouble };
-        let leaders = What::Leaders { from, leaders: leaders.iter().map(Who::of).collect() };
+        let state = State {
+            clock: tip.saturating_add(1),
+            tip,
+            confirmed: epoch.absolute_slot,
+            finalized,
+            holds: Vec::new(),
+            trouble,
+        };
+        let leaders = NoteKind::Leaders { from, leaders: leaders.iter().map(NodeId::of).collect() };
         let totals = Totals { blocks: epoch.block_height, transactions: epoch.transaction_count.unwrap_or(0) };
-        let own = self.meter.note(at, &state, totals).map(What::Pace).into_iter().chain([leaders, What::State(state)]);
-        let all = own.map(|what| (Who::of(&me), what)).chain(self.voters(me, accounts));
+        let own = self
+            .meter
+            .note(at, &state, totals)
+            .map(NoteKind::Pace)
+            .into_iter()
+            .chain([leaders, NoteKind::State(state)]);
+        let all = own.map(|what| (NodeId::of(&me), what)).chain(self.voters(me, accounts));
         Ok(all.map(|(node, what)| Note { at, node, what }).collect())
     }
 
-    fn voters(&mut self, me: Pubkey, accounts: Option<VoteAccounts>) -> Vec<(Who, What)> {
+    fn voters(&mut self, me: Pubkey, accounts: Option<VoteAccounts>) -> Vec<(NodeId, NoteKind)> {
         let (mut stakes, mut notes) = ([(me, 0_u64)].into_iter().collect_map(), Vec::new());
-        if accounts.is_none() && self.about.members.first().is_some_and(|first| first.id == Who::of(&me)) {
+        if accounts.is_none() && self.about.members.first().is_some_and(|first| first.id == NodeId::of(&me)) {
             return notes;
         }
         let before = std::mem::take(&mut self.delinquent);
@@ -98,7 +111,7 @@ impl Stock {
             let words = if is_delinquent { "is delinquent: its votes are not landing" } else { "votes again" };
             for account in accounts {
                 let Ok(node) = account.node_pubkey.parse() else { continue };
-                let voter = Who::of(&node);
+                let voter = NodeId::of(&node);
                 let stake = stakes.entry(node).or_default();
                 *stake = stake.saturating_add(account.activated_stake);
 
@@ -108,14 +121,14 @@ impl Stock {
                 }
                 self.delinquent.insert(voter, is_delinquent);
                 let (block, root) = (BlockKey(account.last_vote, 0), account.root_slot);
-                notes.push((voter, What::Vote(Vote { voter, block, root, tower: Vec::new() })));
+                notes.push((voter, NoteKind::Vote(Vote { voter, block, root, tower: Vec::new() })));
                 if before.get(&voter) == Some(&!is_delinquent) {
-                    notes.push((voter, What::Event(words.to_owned())));
+                    notes.push((voter, NoteKind::Event(Event::plain(words))));
                 }
             }
         }
         self.about.members = stakes.iter().map(|(node, stake)| Member::new(node, *stake)).collect();
-        self.about.members.compact_sort_by_key(|member| (member.id != Who::of(&me), Reverse(member.stake)));
+        self.about.members.compact_sort_by_key(|member| (member.id != NodeId::of(&me), Reverse(member.stake)));
         notes
     }
 }

@@ -7,7 +7,7 @@ use super::{
     inbound::Inbound,
     stream_receiver,
     throttle::Throttle,
-    transport::HANDSHAKE_TIMEOUT,
+    transport::ACCEPT_TIMEOUT,
 };
 use crate::{
     inbox::{Inbox, PeerStakeOf},
@@ -16,8 +16,8 @@ use crate::{
 };
 use quinn::{ClientConfig, Connection, Incoming};
 use std::sync::{Arc, Mutex};
-use sundog_platform::{clock::Clock, lock};
-use sundog_types::Pubkey;
+use sundog_platform::clock::Clock;
+use sundog_types::{Pubkey, lock};
 use tokio::{sync::watch, time::timeout};
 
 /// Accepts connections, and delivers what they carry to the node.
@@ -96,7 +96,7 @@ impl Acceptor {
     /// Runs one connection from its handshake to its end.
     async fn run_connection(self: Arc<Self>, handshake: Handshake) {
         let Handshake { incoming, id, pending, mut identity_change } = handshake;
-        let result = timeout(HANDSHAKE_TIMEOUT, incoming).await;
+        let result = timeout(ACCEPT_TIMEOUT, incoming).await;
         drop(pending);
 
         if let Ok(Ok(connection)) = result {

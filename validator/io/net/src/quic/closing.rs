@@ -5,11 +5,9 @@ use quinn::{Endpoint, VarInt};
 
 /// Why this node closes a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Closing {
+pub(crate) enum Closing {
     /// The node is shutting down, or has changed its identity.
     Shutdown,
-    /// The peer's send buffer has stayed full.
-    Slow,
     /// The certificate has no identity, or not the expected one.
     Identity,
     /// A newer connection of the same identity replaces it.
@@ -26,14 +24,14 @@ impl Closing {
     /// The code on the wire, for Turbine (protocol/transport.md#shreds) and for transactions
     /// (protocol/transport.md#transactions).
     #[must_use]
-    pub const fn code(self, protocol: Protocol) -> u32 {
+    pub(crate) const fn code(self, protocol: Protocol) -> u32 {
         match (protocol, self) {
             (Protocol::Turbine | Protocol::Votes, Self::Shutdown) => 1,
-            (Protocol::Turbine | Protocol::Votes, Self::Slow | Self::TooMany | Self::Stream) => 2,
+            (Protocol::Turbine | Protocol::Votes, Self::TooMany | Self::Stream) => 2,
             (Protocol::Turbine | Protocol::Votes, Self::Identity) => 3,
             (Protocol::Turbine | Protocol::Votes, Self::Replaced) => 4,
             (Protocol::Turbine | Protocol::Votes, Self::Pruned) => 5,
-            (Protocol::Tpu, Self::Shutdown | Self::Slow | Self::Replaced | Self::Pruned) => 1,
+            (Protocol::Tpu, Self::Shutdown | Self::Replaced | Self::Pruned) => 1,
             (Protocol::Tpu, Self::Identity) => 2,
             (Protocol::Tpu, Self::TooMany) => 4,
             (Protocol::Tpu, Self::Stream) => 5,
@@ -43,7 +41,6 @@ impl Closing {
     const fn reason(self) -> &'static [u8] {
         match self {
             Self::Shutdown => b"shutdown",
-            Self::Slow => b"too slow",
             Self::Identity => b"invalid identity",
             Self::Replaced => b"replaced",
             Self::Pruned => b"pruned",
@@ -53,7 +50,7 @@ impl Closing {
     }
 
     /// Closes a connection.
-    pub fn close(self, protocol: Protocol, connection: &quinn::Connection) {
+    pub(crate) fn close(self, protocol: Protocol, connection: &quinn::Connection) {
         connection.close(VarInt::from_u32(self.code(protocol)), self.reason());
     }
 

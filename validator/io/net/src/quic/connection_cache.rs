@@ -30,7 +30,7 @@ const EVICTABLE_AFTER: Duration = Duration::from_secs(1);
 /// A link that is not warm is closed after it has been unused for this long.
 const UNUSED_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The outgoing connections of a port. `C` is quinn's connection, except in tests.
+/// The outgoing connections of a port. `C` is a handle to a connection.
 pub(super) struct ConnectionCache<C> {
     limits: QuicLimits,
     links: HashMap<LinkKey, Link<C>>,
@@ -67,13 +67,7 @@ pub(super) enum IfNotOpen {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum SendAction<C> {
     /// Send it now.
-    Transmit {
-        connection: C,
-        dial: Dial,
-        bytes: Bytes,
-        /// The send buffer has been full, and has not been reported as drained since.
-        was_congested: bool,
-    },
+    Transmit { connection: C, bytes: Bytes },
     /// Nothing: it waits for a handshake that has already started.
     Queued,
     /// Close `evicted`, and open a connection. The message was queued if it could be.
@@ -99,21 +93,13 @@ pub(super) enum CloseCause {
     Other,
 }
 
-/// How long a send buffer has been full.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Congestion {
-    Transient,
-    /// For [`QuicLimits::slow_for`] or longer. The link has failed, and the dialer must close its connection.
-    Persistent,
-}
-
 impl<C: Clone> ConnectionCache<C> {
-    pub fn new(limits: QuicLimits) -> Self {
+    pub(crate) fn new(limits: QuicLimits) -> Self {
         Self { limits, links: HashMap::new(), queued: 0, last_attempt: 0 }
     }
 
     /// Decides what happens to a message.
-    pub fn send(&mut self, now: Instant, key: LinkKey, bytes: Bytes, if_not_open: IfNotOpen) -> SendAction<C> {
+    pub(crate) fn send(&mut self, now: Instant, key: LinkKey, bytes: Bytes, if_not_open: IfNotOpen) -> SendAction<C> {
         let may_queue = if_not_open == IfNotOpen::Queue && self.queued < self.limits.waiting_max;
         let mut evicted = None;
 
@@ -121,13 +107,8 @@ impl<C: Clone> ConnectionCache<C> {
             link.last_used = now;
             let is_backoff_over = link.is_backoff_over(now);
             match &mut link.state {
-                State::Open { connection, full_since, .. } => {
-                    return SendAction::Transmit {
-                        connection: connection.clone(),
-                        dial: Dial { key, attempt: link.attempt },
-                        bytes,
-                        was_congested: full_since.is_some(),
-                    };
+                State::Open { connection, .. } => {
+                    return SendAction::Transmit { connection: connection.clone(), bytes };
                 }
                 State::Connecting { queue } if may_queue && queue.len() < self.limits.waiting_per_link_max => {
                     queue.push(bytes);
@@ -150,18 +131,18 @@ impl<C: Clone> ConnectionCache<C> {
     }
 
     /// Records a completed handshake, and returns the queued messages. `None` if the connection is no longer wanted.
-    pub fn on_connected(&mut self, now: Instant, dial: &Dial, connection: C) -> Option<Vec<Bytes>> {
+    pub(crate) fn on_connected(&mut self, now: Instant, dial: &Dial, connection: C) -> Option<Vec<Bytes>> {
         let link = self.link_of(dial)?;
         let State::Connecting { queue } = &mut link.state else { return None };
 
         let queue = std::mem::take(queue);
-        link.state = State::Open { connection, since: now, full_since: None };
+        link.state = State::Open { connection, since: now };
         self.queued -= queue.len();
         Some(queue)
     }
 
     /// Records a failed handshake, and returns the number of queued messages that are dropped.
-    pub fn on_dial_failed(&mut self, now: Instant, dial: &Dial) -> usize {
+    pub(crate) fn on_dial_failed(&mut self, now: Instant, dial: &Dial) -> usize {
         let limits = self.limits;
         let Some(link) = self.link_of(dial) else { return 0 };
 
@@ -172,7 +153,7 @@ impl<C: Clone> ConnectionCache<C> {
     }
 
     /// Records the end of an open connection. Returns a dial if it must be reopened at once.
-    pub fn on_closed(&mut self, now: Instant, dial: &Dial, cause: CloseCause) -> Option<Dial> {
+    pub(crate) fn on_closed(&mut self, now: Instant, dial: &Dial, cause: CloseCause) -> Option<Dial> {
         let limits = self.limits;
         let link = self.link_of(dial)?;
         let State::Open { since, .. } = link.state else { return None };
@@ -192,30 +173,8 @@ impl<C: Clone> ConnectionCache<C> {
         None
     }
 
-    /// Records that a connection's send buffer has refused a datagram.
-    pub fn on_buffer_full(&mut self, now: Instant, dial: &Dial) -> Congestion {
-        let limits = self.limits;
-        let Some(link) = self.link_of(dial) else { return Congestion::Transient };
-        let State::Open { full_since, .. } = &mut link.state else { return Congestion::Transient };
-
-        let since = *full_since.get_or_insert(now);
-        if now.saturating_duration_since(since) < limits.slow_for {
-            return Congestion::Transient;
-        }
-
-        link.fail(now, &limits);
-        Congestion::Persistent
-    }
-
-    /// Records that a connection's send buffer has space again.
-    pub fn on_buffer_drained(&mut self, dial: &Dial) {
-        if let Some(Link { state: State::Open { full_since, .. }, .. }) = self.link_of(dial) {
-            *full_since = None;
-        }
-    }
-
     /// Redials the failed links to a peer that is known to be up. They wait only for the shortest backoff.
-    pub fn on_peer_alive(&mut self, now: Instant, identity: &Pubkey) -> Vec<Dial> {
+    pub(crate) fn on_peer_alive(&mut self, now: Instant, identity: &Pubkey) -> Vec<Dial> {
         let (backoff_min, _) = self.limits.backoff;
         let mut due = Vec::new();
         for (key, link) in &self.links {
@@ -227,7 +186,7 @@ impl<C: Clone> ConnectionCache<C> {
     }
 
     /// Keeps links open to at most [`QuicLimits::warm_max`] of these peers, and removes the links that are not needed.
-    pub fn set_warm_peers(&mut self, now: Instant, peers: &HashMap<Pubkey, SocketAddr>) -> WarmUpdate<C> {
+    pub(crate) fn set_warm_peers(&mut self, now: Instant, peers: &HashMap<Pubkey, SocketAddr>) -> WarmUpdate<C> {
         let mut stale = Vec::new();
         for (key, link) in &mut self.links {
             let warm_address = key.identity.as_ref().and_then(|identity| peers.get(identity));
@@ -270,12 +229,12 @@ impl<C: Clone> ConnectionCache<C> {
     }
 
     /// The number of links, in any state.
-    pub fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.links.len()
     }
 
     /// The open connections.
-    pub fn connections(&self) -> impl Iterator<Item = &C> {
+    pub(crate) fn connections(&self) -> impl Iterator<Item = &C> {
         self.links.values().filter_map(|link| match &link.state {
             State::Open { connection, .. } => Some(connection),
             State::Connecting { .. } | State::Failed { .. } => None,
@@ -342,7 +301,7 @@ struct Link<C> {
 
 enum State<C> {
     Connecting { queue: Vec<Bytes> },
-    Open { connection: C, since: Instant, full_since: Option<Instant> },
+    Open { connection: C, since: Instant },
     Failed { since: Instant },
 }
 
@@ -397,14 +356,8 @@ impl<C> Link<C> {
 mod tests {
     use super::{IfNotOpen::Queue, *};
 
-    const LIMITS: QuicLimits = QuicLimits {
-        links_max: 8,
-        warm_max: 4,
-        waiting_per_link_max: 3,
-        waiting_max: 10,
-        slow_for: Duration::from_secs(2),
-        ..QuicLimits::DEFAULT
-    };
+    const LIMITS: QuicLimits =
+        QuicLimits { links_max: 8, warm_max: 4, waiting_per_link_max: 3, waiting_max: 10, ..QuicLimits::DEFAULT };
 
     /// Connections are numbers here.
     type Cache = ConnectionCache<u64>;
@@ -461,13 +414,9 @@ mod tests {
     #[test]
     fn eviction_takes_failed_links_first_and_then_the_least_recently_used() {
         let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
-        for number in 0..8 {
-            open(&mut cache, start + seconds(number.into()), number);
-        }
-        let now = start + seconds(20);
-        let SendAction::Transmit { dial: closed, .. } = cache.send(now, key(5), shred(), Queue) else {
-            panic!("it is open")
-        };
+        let dials = Vec::from_iter((0..8).map(|number| open(&mut cache, start + seconds(number.into()), number)));
+        let (now, closed) = (start + seconds(20), dials[5]);
+        assert!(matches!(cache.send(now, key(5), shred(), Queue), SendAction::Transmit { .. }));
         cache.on_closed(now, &closed, CloseCause::Other);
         assert_eq!(closed.key, key(5));
         assert_eq!(dial(&mut cache, now, 100).1, None, "the failed one had no connection left");
@@ -597,19 +546,6 @@ mod tests {
         assert!(cache.on_peer_alive(now, &identity(2)).is_empty());
         assert_eq!(cache.on_peer_alive(now, &identity(1)).len(), 1);
         assert!(cache.on_peer_alive(now, &identity(1)).is_empty(), "it is being opened");
-    }
-
-    #[test]
-    fn a_link_fails_when_its_send_buffer_stays_full() {
-        let (start, mut cache) = (Instant::now(), Cache::new(LIMITS));
-        let dial = open(&mut cache, start, 1);
-        assert_eq!(cache.on_buffer_full(start, &dial), Congestion::Transient);
-        assert_eq!(cache.on_buffer_full(start + seconds(1), &dial), Congestion::Transient);
-        assert!(matches!(cache.send(start, key(1), shred(), Queue), SendAction::Transmit { was_congested: true, .. }));
-        cache.on_buffer_drained(&dial);
-        assert_eq!(cache.on_buffer_full(start + seconds(2), &dial), Congestion::Transient, "the count starts again");
-        assert_eq!(cache.on_buffer_full(start + seconds(4), &dial), Congestion::Persistent);
-        assert_eq!(cache.send(start + seconds(4), key(1), shred(), Queue), SendAction::Dropped(Unsent::BackingOff));
     }
 
     #[test]

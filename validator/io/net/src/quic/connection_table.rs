@@ -110,7 +110,7 @@ enum Eligible {
 }
 
 impl<C> ConnectionTable<C> {
-    pub fn new(limits: QuicLimits, identity_policy: IdentityPolicy) -> Self {
+    pub(crate) fn new(limits: QuicLimits, identity_policy: IdentityPolicy) -> Self {
         Self {
             limits,
             identity_policy,
@@ -126,7 +126,7 @@ impl<C> ConnectionTable<C> {
     /// Reserves an entry for a handshake. The caller must [`Self::remove`] it when the handshake or connection ends.
     ///
     /// The new peer has not proved its identity yet, so it can evict only an unstaked one.
-    pub fn reserve(&mut self, address: IpAddr) -> Result<Reserved<C>, Refused> {
+    pub(crate) fn reserve(&mut self, address: IpAddr) -> Result<Reserved<C>, Refused> {
         let is_address_full = self.addresses.get(&address).is_some_and(|count| *count >= self.limits.per_address_max);
         let evicted = if is_address_full {
             Some(self.evict_idle(Eligible::UnstakedFrom(address), Refused::ConnectionOfAddress)?)
@@ -143,7 +143,7 @@ impl<C> ConnectionTable<C> {
     }
 
     /// Admits a connection whose handshake has proved its identity. It starts out idle.
-    pub fn admit(
+    pub(crate) fn admit(
         &mut self,
         id: EntryId,
         identity: Pubkey,
@@ -176,7 +176,7 @@ impl<C> ConnectionTable<C> {
     }
 
     /// Records what an admitted connection is doing.
-    pub fn set_activity(&mut self, id: EntryId, activity: Activity) {
+    pub(crate) fn set_activity(&mut self, id: EntryId, activity: Activity) {
         let now = self.next_sequence();
         let Some(session) = self.entries.get_mut(&id).and_then(|entry| entry.session.as_mut()) else { return };
 
@@ -190,7 +190,7 @@ impl<C> ConnectionTable<C> {
     }
 
     /// Removes an entry, unless it has been evicted already. Returns its connection, if it was admitted.
-    pub fn remove(&mut self, id: EntryId) -> Option<C> {
+    pub(crate) fn remove(&mut self, id: EntryId) -> Option<C> {
         let Entry { address, session } = self.entries.remove(&id)?;
         if let Some(count) = self.addresses.get_mut(&address) {
             *count -= 1;

@@ -12,7 +12,8 @@ use crate::{
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use std::{iter, time::Duration};
-use sundog_platform::{clock::Clock, lock};
+use sundog_platform::clock::Clock;
+use sundog_types::lock;
 
 /// The most datagrams of one peer that are delivered together: two FEC sets.
 const BATCH_MAX: usize = 128;

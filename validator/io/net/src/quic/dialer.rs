@@ -1,21 +1,22 @@
 //! Opens connections to peers, and sends over them.
 //!
-//! A shred goes from [`Dialer::send`] or [`Dialer::send_if_open`] through the connection cache to `send_datagram`.
+//! A shred goes from [`Dialer::send`] or [`Dialer::send_if_open`] through the connection cache to
+//! `DatagramSender::send_datagram`.
 
 use super::{
     Closing, Port, Protocol,
-    connection_cache::{CloseCause, Congestion, ConnectionCache, Dial, IfNotOpen, LinkKey, SendAction},
+    connection_cache::{CloseCause, ConnectionCache, Dial, IfNotOpen, LinkKey, SendAction},
+    datagram_sender::DatagramSender,
     mtu,
     stream_sender::StreamSender,
-    transport::{HANDSHAKE_TIMEOUT, SEND_BUFFER_BYTES},
+    transport::DIAL_TIMEOUT,
 };
 use crate::{
     registry::Lease,
     tls,
-    traffic::{Ended, TrafficKind, Unsent},
+    traffic::{Ended, Unsent},
 };
 use bytes::Bytes;
-use futures_util::FutureExt as _;
 use quinn::{Connection, ConnectionError};
 use std::{
     cmp::Reverse,
@@ -25,18 +26,17 @@ use std::{
     sync::{Arc, Mutex, Weak},
     time::Instant,
 };
-use sundog_platform::lock;
-use sundog_types::{Pubkey, peer::Peer};
+use sundog_turbine::backlog::Priority;
+use sundog_types::{Pubkey, lock, peer::Peer};
 use tokio::{runtime::Handle, time::timeout};
 
 /// Sends to peers over cached connections, which it opens ahead of time or on demand.
 ///
-/// Sending never blocks. While a connection is being opened, a bounded number of messages wait for it. When its send
-/// buffer is full, new datagrams are dropped, and repair recovers the shreds among them. A peer whose buffer stays full
-/// is disconnected.
+/// Sending never blocks. While a connection is being opened, a bounded number of messages wait for it. When its link is
+/// full, datagrams wait in a backlog, which drops the stale ones.
 pub struct Dialer {
     port: Port,
-    cache: Mutex<ConnectionCache<Connection>>,
+    cache: Mutex<ConnectionCache<Arc<DatagramSender>>>,
     streams: StreamSender,
     runtime: Handle,
 }
@@ -70,15 +70,23 @@ impl Dialer {
     ///
     /// If `expect` names an identity, a peer that presents another one gets nothing.
     pub fn send(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, bytes: Bytes) {
-        if let Err(why) = self.try_send(LinkKey { address: to, identity: expect }, bytes, IfNotOpen::Queue) {
+        if let Err(why) =
+            self.try_send(LinkKey { address: to, identity: expect }, bytes, IfNotOpen::Queue, Priority::Normal)
+        {
             self.port.traffic.lose(why, 1);
         }
     }
 
     /// Sends a message only if the connection is open, and otherwise opens it for later ones. Returns false if the
     /// caller should use another transport.
-    pub fn send_if_open(self: &Arc<Self>, to: SocketAddr, expect: Option<Pubkey>, bytes: Bytes) -> bool {
-        self.try_send(LinkKey { address: to, identity: expect }, bytes, IfNotOpen::Drop).is_ok()
+    pub(crate) fn send_if_open(
+        self: &Arc<Self>,
+        to: SocketAddr,
+        expect: Option<Pubkey>,
+        bytes: Bytes,
+        priority: Priority,
+    ) -> bool {
+        self.try_send(LinkKey { address: to, identity: expect }, bytes, IfNotOpen::Drop, priority).is_ok()
     }
 
     /// Sends transactions like [`Self::send`], but as one batch, so that they share packets.
@@ -87,12 +95,12 @@ impl Dialer {
         let mut rest = transactions.into_iter();
         while let Some(bytes) = rest.next() {
             let action = lock(&self.cache).send(Instant::now(), key, bytes, IfNotOpen::Queue);
-            if let SendAction::Transmit { connection, bytes, .. } = action {
-                self.streams.send(&connection, iter::once(bytes).chain(rest).collect());
+            if let SendAction::Transmit { connection: sender, bytes } = action {
+                self.streams.send(&sender.connection, iter::once(bytes).chain(rest).collect());
                 return;
             }
 
-            if let Err(why) = self.perform(action, IfNotOpen::Queue) {
+            if let Err(why) = self.perform(action, IfNotOpen::Queue, Priority::Normal) {
                 self.port.traffic.lose(why, 1);
             }
         }
@@ -104,7 +112,13 @@ impl Dialer {
         self.streams.queued()
     }
 
-    fn try_send(self: &Arc<Self>, key: LinkKey, bytes: Bytes, if_not_open: IfNotOpen) -> Result<(), Unsent> {
+    fn try_send(
+        self: &Arc<Self>,
+        key: LinkKey,
+        bytes: Bytes,
+        if_not_open: IfNotOpen,
+        priority: Priority,
+    ) -> Result<(), Unsent> {
         // Under a peer limit, only admitted peers get shreds over QUIC.
         if let Some(registry) = self.port.turbine_registry()
             && let Some(peer) = &key.identity
@@ -114,23 +128,25 @@ impl Dialer {
         }
 
         let action = lock(&self.cache).send(Instant::now(), key, bytes, if_not_open);
-        self.perform(action, if_not_open)
+        self.perform(action, if_not_open, priority)
     }
 
     /// Does what the cache has decided. The cache must be unlocked.
-    fn perform(self: &Arc<Self>, action: SendAction<Connection>, if_not_open: IfNotOpen) -> Result<(), Unsent> {
+    fn perform(
+        self: &Arc<Self>,
+        action: SendAction<Arc<DatagramSender>>,
+        if_not_open: IfNotOpen,
+        priority: Priority,
+    ) -> Result<(), Unsent> {
         match action {
-            SendAction::Transmit { connection, dial, bytes, was_congested } => {
-                if was_congested && connection.datagram_send_buffer_space() >= SEND_BUFFER_BYTES / 2 {
-                    lock(&self.cache).on_buffer_drained(&dial);
-                }
-                self.transmit(&connection, &dial, bytes);
+            SendAction::Transmit { connection: sender, bytes } => {
+                self.transmit(&sender, bytes, priority);
                 Ok(())
             }
             SendAction::Queued => Ok(()),
             SendAction::Dial { dial, evicted } => {
-                if let Some(connection) = &evicted {
-                    self.prune(connection);
+                if let Some(sender) = &evicted {
+                    self.prune(&sender.connection);
                 }
                 self.spawn_connection(dial);
                 match if_not_open {
@@ -142,33 +158,10 @@ impl Dialer {
         }
     }
 
-    fn transmit(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
+    fn transmit(&self, sender: &DatagramSender, bytes: Bytes, priority: Priority) {
         match self.port.protocol {
-            Protocol::Turbine | Protocol::Votes => self.send_datagram(connection, dial, bytes),
-            Protocol::Tpu => self.streams.send(connection, vec![bytes]),
-        }
-    }
-
-    /// Sends a shred or a vote as one QUIC datagram.
-    fn send_datagram(&self, connection: &Connection, dial: &Dial, bytes: Bytes) {
-        let Port { protocol, traffic, .. } = &self.port;
-        let kind =
-            if *protocol == Protocol::Votes { TrafficKind::AlpenglowQuicOut } else { TrafficKind::TurbineQuicOut };
-        let len = bytes.len();
-
-        // Poll only once, so that a full buffer drops this datagram. quinn's `send_datagram` would drop older ones.
-        let Some(result) = connection.send_datagram_wait(bytes).now_or_never() else {
-            traffic.lose(Unsent::SlowPeer, 1);
-            if lock(&self.cache).on_buffer_full(Instant::now(), dial) == Congestion::Persistent {
-                traffic.end(Ended::SlowPeer);
-                Closing::Slow.close(*protocol, connection);
-            }
-            return;
-        };
-
-        match result {
-            Ok(()) => traffic.count(kind, len),
-            Err(_) => traffic.lose(Unsent::Unreachable, 1),
+            Protocol::Turbine | Protocol::Votes => sender.send_datagram(bytes, priority),
+            Protocol::Tpu => self.streams.send(&sender.connection, vec![bytes]),
         }
     }
 }
@@ -182,8 +175,8 @@ impl Dialer {
         let update = lock(&self.cache).set_warm_peers(Instant::now(), &warm_peers);
 
         self.port.traffic.lose(Unsent::Unreachable, update.dropped_messages);
-        for connection in update.evicted {
-            self.prune(&connection);
+        for sender in update.evicted {
+            self.prune(&sender.connection);
         }
         for dial in update.dials {
             self.spawn_connection(dial);
@@ -233,16 +226,16 @@ impl Dialer {
 
     /// Caches a new connection and sends the messages that waited for it. Closes it and returns false if the cache no
     /// longer wants it.
-    fn adopt(&self, dial: &Dial, connection: &Connection) -> bool {
+    fn adopt(&self, dial: &Dial, sender: &Arc<DatagramSender>) -> bool {
         let now = Instant::now();
-        let queued = lock(&self.cache).on_connected(now, dial, connection.clone());
+        let queued = lock(&self.cache).on_connected(now, dial, Arc::clone(sender));
         let Some(queued) = queued else {
-            self.prune(connection);
+            self.prune(&sender.connection);
             return false;
         };
 
         for bytes in queued {
-            self.transmit(connection, dial, bytes);
+            self.transmit(sender, bytes, Priority::Normal);
         }
         true
     }
@@ -278,8 +271,8 @@ impl Dialer {
 impl Drop for Dialer {
     fn drop(&mut self) {
         let protocol = self.port.protocol;
-        for connection in lock(&self.cache).connections() {
-            Closing::Shutdown.close(protocol, connection);
+        for sender in lock(&self.cache).connections() {
+            Closing::Shutdown.close(protocol, &sender.connection);
         }
     }
 }
@@ -294,13 +287,15 @@ async fn run_connection(dialer: Weak<Dialer>, port: Port, dial: Dial) {
         }
         return;
     };
-    let is_adopted = dialer.upgrade().is_some_and(|dialer| dialer.adopt(&dial, &connection));
+    let sender = Arc::new(DatagramSender::new(&port, connection.clone()));
+    let is_adopted = dialer.upgrade().is_some_and(|dialer| dialer.adopt(&dial, &sender));
     if !is_adopted {
         return;
     }
 
     tokio::select! {
         _ = connection.closed() => {}
+        () = sender.drain() => {}
         _ = identity_change.changed() => Closing::Shutdown.close(port.protocol, &connection),
         () = lease.revoked() => {
             port.traffic.end(Ended::Pruned);
@@ -309,6 +304,7 @@ async fn run_connection(dialer: Weak<Dialer>, port: Port, dial: Dial) {
     }
 
     let error = connection.closed().await;
+    sender.abandon();
     if let Some(dialer) = dialer.upgrade() {
         dialer.on_closed(&dial, &error);
     }
@@ -318,7 +314,7 @@ async fn run_connection(dialer: Weak<Dialer>, port: Port, dial: Dial) {
 async fn connect(port: &Port, key: &LinkKey) -> Option<Connected> {
     let config = port.client_config.borrow().clone();
     let connecting = port.endpoint.connect_with(config, key.address, "localhost").ok()?;
-    let Ok(result) = timeout(HANDSHAKE_TIMEOUT, connecting).await else {
+    let Ok(result) = timeout(DIAL_TIMEOUT, connecting).await else {
         mtu::check(port, key.address);
         return None;
     };

@@ -7,8 +7,7 @@ use super::{
 use crate::inbox::{Inbox, PeerStake, PeerStakeOf};
 use quinn::Connection;
 use std::sync::Mutex;
-use sundog_platform::lock;
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, lock};
 
 /// A connection from an authenticated peer, with the parts of its acceptor that a receiver needs.
 pub(super) struct Inbound<'a> {
@@ -24,12 +23,12 @@ pub(super) struct Inbound<'a> {
 
 impl Inbound<'_> {
     /// Looks up the peer's current stake.
-    pub fn stake(&self) -> PeerStake {
+    pub(crate) fn stake(&self) -> PeerStake {
         (self.stake_of)(&self.peer)
     }
 
     /// Reports activity to the table, which evicts the connections that have been idle longest.
-    pub fn set_activity(&self, activity: Activity) {
+    pub(crate) fn set_activity(&self, activity: Activity) {
         lock(self.table).set_activity(self.id, activity);
     }
 }

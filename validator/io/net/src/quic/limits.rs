@@ -2,6 +2,7 @@
 
 use crate::inbox::PeerStake;
 use std::time::Duration;
+use sundog_turbine::backlog::STALE_AFTER;
 use sundog_types::rate::Rate;
 
 /// The limits of a port. Each has a counter in the metrics that shows when it applied.
@@ -25,8 +26,8 @@ pub struct QuicLimits {
     pub waiting_per_link_max: usize,
     /// Messages that may wait for handshakes, over all connections.
     pub waiting_max: usize,
-    /// How long a connection's send buffer may stay full before the connection is closed.
-    pub slow_for: Duration,
+    /// How long a datagram may wait for a full link.
+    pub stale_after: Duration,
     /// How long a transaction may wait for a stream (protocol/transport.md#transactions).
     pub stream_wait: Duration,
     /// The first and the longest delay before a failed peer is dialed again. The delay doubles with every failure.
@@ -64,7 +65,7 @@ impl QuicLimits {
         warm_max: 256,
         waiting_per_link_max: 1_024,
         waiting_max: 16_384,
-        slow_for: Duration::from_secs(2),
+        stale_after: STALE_AFTER,
         stream_wait: Duration::from_secs(2),
         backoff: (Duration::from_millis(100), Duration::from_secs(5)),
         settled: Duration::from_secs(1),

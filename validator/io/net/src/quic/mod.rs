@@ -10,12 +10,13 @@
 //!
 //! | to see how | read |
 //! |---|---|
-//! | a shred is sent | `dialer.rs`, from [`Dialer::send`] to `send_datagram` |
+//! | a shred is sent | `dialer.rs`, from [`Dialer::send`] on, and `datagram_sender.rs` |
 //! | a shred is received | `datagram_receiver.rs` |
 //! | a transaction is sent, and received | `stream_sender.rs`, `stream_receiver.rs` |
 //! | a peer connects | `acceptor.rs` |
 //! | incoming connections are limited | `connection_table.rs`, with the numbers in `limits.rs` |
 //! | outgoing connections are limited and retried | `connection_cache.rs` |
+//! | a full link is told from a lossy one | `congestion.rs` |
 //! | quinn is configured | `transport.rs` |
 //!
 //! Each connection carries data in one direction, from the side that dialed it.
@@ -23,9 +24,11 @@
 
 mod acceptor;
 mod closing;
+mod congestion;
 mod connection_cache;
 mod connection_table;
 mod datagram_receiver;
+mod datagram_sender;
 mod dialer;
 mod inbound;
 mod limits;
@@ -38,7 +41,7 @@ mod throttle;
 mod transport;
 
 pub use acceptor::Acceptor;
-pub use closing::Closing;
+pub(crate) use closing::Closing;
 pub use dialer::Dialer;
 pub use limits::QuicLimits;
 pub use port::Port;
@@ -46,11 +49,11 @@ pub use port::Port;
 use crate::tls::TlsError;
 
 /// The ALPN of shred datagrams (protocol/transport.md#shreds).
-pub const ALPN_TURBINE: &[u8] = b"solana-turbine";
+pub(crate) const ALPN_TURBINE: &[u8] = b"solana-turbine";
 /// The ALPN of transaction streams (protocol/transport.md#transactions).
-pub const ALPN_TPU: &[u8] = b"solana-tpu";
+pub(crate) const ALPN_TPU: &[u8] = b"solana-tpu";
 /// The ALPN of Alpenglow's transport.
-pub const ALPN_VOTES: &[u8] = b"alpenglow-v1";
+pub(crate) const ALPN_VOTES: &[u8] = b"alpenglow-v1";
 
 /// Which protocol an endpoint speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

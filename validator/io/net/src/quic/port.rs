@@ -62,7 +62,7 @@ impl Port {
         Ok(())
     }
 
-    /// Closes all connections with [`Closing::Shutdown`], so that peers need not wait for a timeout, and accepts no more.
+    /// Closes all connections with `Closing::Shutdown`, so that peers need not wait for a timeout, and accepts no more.
     pub fn close(&self) {
         Closing::Shutdown.close_all(self.protocol, &self.endpoint);
     }

@@ -1,14 +1,17 @@
 //! Receives transactions, one on each unidirectional stream (protocol/transport.md#transactions).
 
 use super::{
-    Closing, Protocol, connection_table::Activity, inbound::Inbound, throttle::Throttle,
-    transport::TRANSACTION_BYTES_MAX,
+    Closing, Protocol,
+    connection_table::Activity,
+    inbound::Inbound,
+    throttle::Throttle,
+    transport::{STREAMS_MAX, TRANSACTION_BYTES_MAX},
 };
 use crate::traffic::{Refused, TrafficKind};
 use bytes::Bytes;
-use futures_util::FutureExt as _;
-use quinn::{ReadError, RecvStream};
-use std::{pin::pin, time::Duration};
+use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
+use quinn::{Connection, ReadError, RecvStream, VarInt};
+use std::time::Duration;
 use sundog_gulfstream::{Source, bundles};
 use tokio::time::timeout;
 
@@ -16,16 +19,23 @@ use tokio::time::timeout;
 const BATCH_MAX: u32 = 64;
 /// How long the rest of a stream may take to arrive.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(2);
+/// A stream stays open for a round trip, so a peer gets [`STREAMS_MAX`] more of them for each step of this length.
+const RTT_STEP: Duration = Duration::from_millis(25);
+const RTT_STEPS_MAX: u32 = 16;
 
 /// Delivers transactions to the node until the connection ends, or until the peer violates the protocol.
 pub(super) async fn receive(inbound: &Inbound<'_>, throttle: &Throttle) {
+    let mut streams = Streams::new(inbound.connection);
     let mut batch = Batch { inbound, transactions: Vec::new() };
-    while let Ok(first) = inbound.connection.accept_uni().await {
+    loop {
+        streams.follow_rtt();
+        let Some(first) = streams.next().await else { return };
+
         inbound.set_activity(Activity::Busy);
-        let result = batch.fill(first).await;
+        let result = batch.fill(first, &mut streams);
         batch.deliver();
 
-        let Ok(streams) = result else {
+        let Ok(count) = result else {
             inbound.port.traffic.refuse(Refused::Stream);
             Closing::Stream.close(Protocol::Tpu, inbound.connection);
             return;
@@ -34,9 +44,68 @@ pub(super) async fn receive(inbound: &Inbound<'_>, throttle: &Throttle) {
 
         // While we do not read, flow control holds the client back. Nodes that forward transactions are not throttled.
         if !inbound.stake().known {
-            throttle.consume(streams, || inbound.inbox.client_interval()).await;
+            throttle.consume(count, || inbound.inbox.client_interval()).await;
         }
     }
+}
+
+/// How a stream ended.
+enum Read {
+    Complete(Vec<u8>),
+    /// It broke off or timed out.
+    Broken,
+}
+
+/// The streams of one connection, in the order in which they end. One whose packet was lost delays no other.
+struct Streams<'a> {
+    connection: &'a Connection,
+    /// The streams that lack some bytes. `limit` bounds their number.
+    unfinished: FuturesUnordered<BoxFuture<'static, Read>>,
+    limit: u32,
+}
+
+impl<'a> Streams<'a> {
+    fn new(connection: &'a Connection) -> Self {
+        Self { connection, unfinished: FuturesUnordered::new(), limit: STREAMS_MAX }
+    }
+
+    /// Lets a distant peer open more streams, so that it can send as fast as a nearby one. The connection's receive
+    /// window still bounds their bytes.
+    fn follow_rtt(&mut self) {
+        let limit = streams_for(self.connection.rtt());
+        if limit != self.limit {
+            self.limit = limit;
+            self.connection.set_max_concurrent_uni_streams(VarInt::from_u32(limit));
+        }
+    }
+
+    /// Waits for the next stream to end. `None` once the connection has ended. It is safe to cancel.
+    async fn next(&mut self) -> Option<Read> {
+        loop {
+            let mut stream = tokio::select! {
+                biased;
+                Some(read) = self.unfinished.next() => return Some(read),
+                accepted = self.connection.accept_uni() => accepted.ok()?,
+            };
+
+            // Nearly every stream arrives whole, and needs no timer.
+            let mut bytes = Vec::new();
+            if let Some(result) = read_to_end(&mut stream, &mut bytes).now_or_never() {
+                return Some(if result.is_ok() { Read::Complete(bytes) } else { Read::Broken });
+            }
+            self.unfinished.push(Box::pin(async move {
+                match timeout(STREAM_TIMEOUT, read_to_end(&mut stream, &mut bytes)).await {
+                    Ok(Ok(())) => Read::Complete(bytes),
+                    Ok(Err(_)) | Err(_) => Read::Broken,
+                }
+            }));
+        }
+    }
+}
+
+fn streams_for(rtt: Duration) -> u32 {
+    let steps = rtt.as_micros().div_ceil(RTT_STEP.as_micros());
+    STREAMS_MAX * steps.clamp(1, RTT_STEPS_MAX.into()) as u32
 }
 
 /// A stream that is empty, or longer than its peer may send.
@@ -49,32 +118,23 @@ struct Batch<'a> {
 }
 
 impl Batch<'_> {
-    /// Reads `first` and the streams that have already arrived behind it. Returns the number of streams.
-    async fn fill(&mut self, first: RecvStream) -> Result<u32, InvalidStream> {
-        self.read(first).await?;
+    /// Adds `first` and the streams that have already arrived behind it. Returns the number of streams.
+    fn fill(&mut self, first: Read, streams: &mut Streams<'_>) -> Result<u32, InvalidStream> {
+        self.add(first)?;
 
-        let mut streams = 1;
-        while streams < BATCH_MAX
-            && let Some(Ok(stream)) = self.inbound.connection.accept_uni().now_or_never()
+        let mut count = 1;
+        while count < BATCH_MAX
+            && let Some(Some(read)) = streams.next().now_or_never()
         {
-            self.read(stream).await?;
-            streams += 1;
+            self.add(read)?;
+            count += 1;
         }
-        Ok(streams)
+        Ok(count)
     }
 
-    /// Adds a stream's transaction to the batch. A stream that breaks off or times out is counted and skipped.
-    async fn read(&mut self, mut stream: RecvStream) -> Result<(), InvalidStream> {
-        let mut reading = pin!(read_transaction(&mut stream));
-        let complete = match reading.as_mut().now_or_never() {
-            Some(result) => result.ok(),
-            None => {
-                // A slow stream must not delay the transactions that were read before it.
-                self.deliver();
-                timeout(STREAM_TIMEOUT, reading).await.ok().and_then(Result::ok)
-            }
-        };
-        let Some(bytes) = complete else {
+    /// Adds a stream's transaction to the batch. A broken stream is counted and skipped.
+    fn add(&mut self, read: Read) -> Result<(), InvalidStream> {
+        let Read::Complete(bytes) = read else {
             self.inbound.port.traffic.refuse(Refused::Stream);
             return Ok(());
         };
@@ -111,18 +171,65 @@ impl Batch<'_> {
 
 /// Reads a stream to its end, or until it exceeds its size limit. Reading in order is cheaper than quinn's
 /// `read_to_end`, which sorts the chunks although there is usually just one.
-async fn read_transaction(stream: &mut RecvStream) -> Result<Vec<u8>, ReadError> {
-    let mut bytes = Vec::new();
-    while bytes.len() <= size_limit(&bytes)
+async fn read_to_end(stream: &mut RecvStream, bytes: &mut Vec<u8>) -> Result<(), ReadError> {
+    while bytes.len() <= size_limit(bytes)
         && let Some(chunk) = stream.read_chunk(TRANSACTION_BYTES_MAX + 1, true).await?
     {
         bytes.reserve_exact(chunk.bytes.len());
         bytes.extend_from_slice(&chunk.bytes);
     }
-    Ok(bytes)
+    Ok(())
 }
 
 /// The size limit, in bytes, of a stream that starts with `prefix`.
 fn size_limit(prefix: &[u8]) -> usize {
     if bundles::is_message(prefix) { bundles::MESSAGE_BYTES_MAX } else { TRANSACTION_BYTES_MAX }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        quic::{Port, QuicLimits},
+        tls::Credentials,
+    };
+    use solana_keypair::Keypair;
+    use std::{net::UdpSocket, sync::Arc};
+
+    /// Both ends of a connection on loopback: the client's, and the server's.
+    async fn connection() -> (Connection, Connection) {
+        let open = || {
+            let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
+            socket.set_nonblocking(true).unwrap();
+            let credentials = Credentials::new(&Keypair::new()).unwrap();
+            Port::open(Protocol::Tpu, &credentials, socket, Arc::default(), QuicLimits::TPU).unwrap()
+        };
+        let (client, server) = (open(), open());
+        let config = client.client_config.borrow().clone();
+        let dialing = client.endpoint.connect_with(config, server.endpoint.local_addr().unwrap(), "localhost");
+        let (dialed, accepted) =
+            tokio::join!(dialing.unwrap(), async { server.endpoint.accept().await.unwrap().await });
+        (dialed.unwrap(), accepted.unwrap())
+    }
+
+    #[tokio::test]
+    async fn a_stream_that_lacks_bytes_delays_no_later_one() {
+        let (client, server) = connection().await;
+        let mut streams = Streams::new(&server);
+        let (mut first, mut second) = (client.open_uni().await.unwrap(), client.open_uni().await.unwrap());
+        first.write_all(b"fir").await.unwrap();
+        second.write_all(b"second").await.unwrap();
+        second.finish().unwrap();
+        assert!(matches!(streams.next().await, Some(Read::Complete(bytes)) if bytes == b"second"));
+
+        first.write_all(b"st").await.unwrap();
+        first.finish().unwrap();
+        assert!(matches!(streams.next().await, Some(Read::Complete(bytes)) if bytes == b"first"));
+    }
+
+    #[test]
+    fn a_distant_peer_may_open_more_streams_up_to_a_limit() {
+        let streams = [0, 25, 26, 300, 60_000].map(|ms| streams_for(Duration::from_millis(ms)));
+        assert_eq!(streams, [128, 128, 256, 1_536, 2_048]);
+    }
 }

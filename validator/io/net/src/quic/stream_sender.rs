@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_platform::lock;
+use sundog_types::lock;
 use tokio::{runtime::Handle, sync::Semaphore, time::timeout};
 
 /// The most transactions that wait for a stream, over all connections: 20 MB.
@@ -27,7 +27,7 @@ pub(super) struct StreamSender {
 }
 
 impl StreamSender {
-    pub fn new(port: &Port, runtime: Handle) -> Self {
+    pub(crate) fn new(port: &Port, runtime: Handle) -> Self {
         Self {
             capacity: Arc::new(Semaphore::new(QUEUED_MAX)),
             send_locks: Mutex::default(),
@@ -38,12 +38,12 @@ impl StreamSender {
     }
 
     /// The number of transactions in batches that have not finished.
-    pub fn queued(&self) -> usize {
+    pub(crate) fn queued(&self) -> usize {
         QUEUED_MAX - self.capacity.available_permits()
     }
 
     /// Queues a batch, or drops all of it if it does not fit. Never blocks.
-    pub fn send(&self, connection: &Connection, transactions: Vec<Bytes>) {
+    pub(crate) fn send(&self, connection: &Connection, transactions: Vec<Bytes>) {
         let mut unsent = transactions.len();
         let permits = u32::try_from(unsent).unwrap_or(u32::MAX);
         let Ok(reservation) = Arc::clone(&self.capacity).try_acquire_many_owned(permits) else {

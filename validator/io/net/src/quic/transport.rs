@@ -1,14 +1,23 @@
 //! quinn's settings for each protocol: packet sizes, timeouts, buffers and flow control.
 
-use super::{Protocol, QuicError, QuicLimits, stateless_reset};
+use super::{Protocol, QuicError, QuicLimits, congestion::WindowFactory, stateless_reset};
 use crate::{faults::QuicSocket, tls::Credentials};
 use quinn::{ClientConfig, Endpoint, IdleTimeout, ServerConfig, TransportConfig, VarInt};
 use std::{sync::Arc, time::Duration};
 
-/// How long a handshake may take, on either side (protocol/transport.md#transactions).
-pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a peer may take to answer our handshake (protocol/transport.md#transactions).
+pub(super) const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a peer may take to finish its handshake. It counts as connected on its side before that, so giving up early
+/// would lose what it sends. Across the world, resending its last packet twice takes three seconds.
+pub(super) const ACCEPT_TIMEOUT: Duration = Duration::from_secs(4);
 /// The round-trip time that is assumed until it is measured. A lost first packet is resent after three times this.
 const INITIAL_RTT: Duration = Duration::from_millis(100);
+
+/// How many packets may overtake one before it counts as lost. A little jitter reorders a whole burst, and with quinn's
+/// three, most of that would look like loss from a full link. Time reveals a loss just as soon.
+const REORDERED_PACKETS_MAX: u32 = 8_192;
+/// After how many round trips a datagram counts as lost. It is never sent again, and a late one must count as delivered.
+const DATAGRAM_LOSS_RTTS: f32 = 2.0;
 
 /// The UDP payload of Turbine's packets. A 1,228-byte shred fits into one datagram from the first packet on. Path MTU
 /// discovery is off, because its black-hole detection could shrink the size (protocol/transport.md#datagrams).
@@ -16,9 +25,9 @@ const TURBINE_PACKET_BYTES: u16 = 1_280;
 /// The UDP payload for transactions and votes, which have no other transport. It is QUIC's minimum, so VPNs carry it.
 const PACKET_BYTES: u16 = 1_200;
 
-/// The datagram send buffer of a connection: about 1,700 shreds. That is more of a large block than one child gets
-/// during a round trip around the world, so a peer that fills it is slow.
-pub(super) const SEND_BUFFER_BYTES: usize = 2 << 20;
+/// The datagram send buffer of a connection: ten shreds, which quinn sends with one system call. A shred in it can no
+/// longer be overtaken or dropped.
+const SEND_BUFFER_BYTES: usize = 13_000;
 /// The datagram receive buffer of a connection. The receiver empties it as soon as it can.
 const RECEIVE_BUFFER_BYTES: usize = 2 << 20;
 /// How soon the node notices that a peer's machine or network is gone. A peer that has only restarted responds to the
@@ -29,8 +38,8 @@ const DATAGRAM_KEEP_ALIVE: Duration = Duration::from_secs(1);
 
 /// The largest transaction (protocol/transactions.md#size).
 pub(super) const TRANSACTION_BYTES_MAX: usize = sundog_types::transaction::V1_BYTES_MAX;
-/// The most open streams on an incoming connection (protocol/transport.md#transactions).
-const STREAMS_MAX: u32 = 128;
+/// The most open streams on an incoming connection from a nearby peer (protocol/transport.md#transactions).
+pub(super) const STREAMS_MAX: u32 = 128;
 /// How long a TPU client may be silent (protocol/transport.md#transactions).
 const TPU_SERVER_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// A node that forwards transactions must notice soon that a leader is gone.
@@ -87,6 +96,7 @@ fn transport_config(protocol: Protocol, side: Side) -> Arc<TransportConfig> {
     let mut config = TransportConfig::default();
     let mtu = packet_bytes(protocol);
     config.initial_mtu(mtu).min_mtu(mtu).mtu_discovery_config(None).initial_rtt(INITIAL_RTT);
+    config.congestion_controller_factory(Arc::new(WindowFactory)).packet_threshold(REORDERED_PACKETS_MAX);
 
     match protocol {
         Protocol::Turbine | Protocol::Votes => allow_only_datagrams(&mut config),
@@ -97,6 +107,7 @@ fn transport_config(protocol: Protocol, side: Side) -> Arc<TransportConfig> {
 
 fn allow_only_datagrams(config: &mut TransportConfig) {
     config
+        .time_threshold(DATAGRAM_LOSS_RTTS)
         .keep_alive_interval(Some(DATAGRAM_KEEP_ALIVE))
         .max_idle_timeout(IdleTimeout::try_from(DATAGRAM_IDLE_TIMEOUT).ok())
         .max_concurrent_uni_streams(VarInt::from_u32(0))

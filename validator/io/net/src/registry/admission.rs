@@ -29,7 +29,7 @@ pub(crate) struct Lease(Option<watch::Receiver<()>>);
 
 impl Lease {
     /// Completes when the connection must be closed.
-    pub async fn revoked(self) {
+    pub(crate) async fn revoked(self) {
         let Some(mut membership) = self.0 else { return std::future::pending().await };
         // Nothing is ever sent, so this returns only when the member is dropped.
         let _ = membership.changed().await;
@@ -71,57 +71,57 @@ pub(super) struct Admission {
 }
 
 impl Admission {
-    pub fn new(capacity: usize) -> Self {
+    pub(crate) fn new(capacity: usize) -> Self {
         Self { members: HashMap::new(), capacity }
     }
 
-    pub fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         self.members.len() < self.capacity
     }
 
-    pub fn contains(&self, identity: &Pubkey) -> bool {
+    pub(crate) fn contains(&self, identity: &Pubkey) -> bool {
         self.members.contains_key(identity)
     }
 
-    pub fn is_connected(&self, identity: &Pubkey) -> bool {
+    pub(crate) fn is_connected(&self, identity: &Pubkey) -> bool {
         self.members.get(identity).is_some_and(Member::is_connected)
     }
 
-    pub fn connected(&self) -> HashSet<Pubkey> {
+    pub(crate) fn connected(&self) -> HashSet<Pubkey> {
         self.members.iter().filter(|(_, member)| member.is_connected()).map(|(identity, _)| *identity).collect()
     }
 
     /// Admits a peer that we are about to dial.
-    pub fn reserve(&mut self, now: Now, identity: Pubkey) {
+    pub(crate) fn reserve(&mut self, now: Now, identity: Pubkey) {
         self.member(now, identity);
     }
 
     /// Adds a connection, and admits its peer if that is new.
-    pub fn connect(&mut self, now: Now, identity: Pubkey) -> Lease {
+    pub(crate) fn connect(&mut self, now: Now, identity: Pubkey) -> Lease {
         let member = self.member(now, identity);
         member.reserved_until = None;
         Lease(Some(member.connections.subscribe()))
     }
 
     /// A lease that ends with a peer's membership, or never if the peer is not a member.
-    pub fn follow(&self, identity: &Pubkey) -> Lease {
+    pub(crate) fn follow(&self, identity: &Pubkey) -> Lease {
         Lease(self.members.get(identity).map(|member| member.followers.subscribe()))
     }
 
     /// Keeps a peer from becoming idle. Returns whether it is a member.
-    pub fn mark_used(&mut self, identity: &Pubkey) -> bool {
+    pub(crate) fn mark_used(&mut self, identity: &Pubkey) -> bool {
         let Some(member) = self.members.get_mut(identity) else { return false };
         member.is_used = true;
         true
     }
 
     /// Revokes a member's leases.
-    pub fn remove(&mut self, identity: &Pubkey) {
+    pub(crate) fn remove(&mut self, identity: &Pubkey) {
         self.members.remove(identity);
     }
 
     /// Dates the recent uses, and returns the members that have lost their connections or never got one.
-    pub fn review(&mut self, now: Now) -> Vec<Pubkey> {
+    pub(crate) fn review(&mut self, now: Now) -> Vec<Pubkey> {
         let mut lost = Vec::new();
         for (identity, member) in &mut self.members {
             if std::mem::take(&mut member.is_used) {
@@ -135,13 +135,13 @@ impl Admission {
     }
 
     /// The member that has been idle for longest, if any is idle.
-    pub fn idlest(&self, now: Now) -> Option<Pubkey> {
+    pub(crate) fn idlest(&self, now: Now) -> Option<Pubkey> {
         let (identity, member) = self.members.iter().min_by_key(|(_, member)| member.used_at.mono_us)?;
         (now.since(member.used_at) >= IDLE_AFTER).then_some(*identity)
     }
 
     /// The lowest ranked member, if `newcomer` outranks it. A tie keeps the member, so equals do not evict each other.
-    pub fn lowest_below(&self, newcomer: Rank, rank: &dyn Fn(&Pubkey) -> Rank) -> Option<Pubkey> {
+    pub(crate) fn lowest_below(&self, newcomer: Rank, rank: &dyn Fn(&Pubkey) -> Rank) -> Option<Pubkey> {
         let (lowest, identity) = self.members.keys().map(|identity| (rank(identity), *identity)).min()?;
         (lowest < newcomer).then_some(identity)
     }

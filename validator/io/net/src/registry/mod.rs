@@ -25,10 +25,14 @@ use std::{
     sync::{Arc, Mutex, MutexGuard},
     time::Duration,
 };
-use sundog_gulfstream::bundles::CLIENT_ID;
-use sundog_platform::{clock::Clock, lock};
+use sundog_platform::clock::Clock;
 use sundog_rpc::peers::{PeerFacts, PeerList};
-use sundog_types::{Now, Pubkey, Slot, compact::CompactSort, peer::Peer};
+use sundog_types::{
+    Now, Pubkey, Slot,
+    compact::CompactSort,
+    lock,
+    peer::{CLIENT_ID, Peer},
+};
 
 /// The most peers in the registry, twice what gossip's table holds. Those with the least stake are left out.
 const PEERS_MAX: usize = 16_384;

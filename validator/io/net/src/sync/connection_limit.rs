@@ -6,7 +6,7 @@ use std::{
     net::{IpAddr, Ipv6Addr},
     sync::{Arc, Mutex},
 };
-use sundog_platform::lock;
+use sundog_types::lock;
 
 /// How many connections over an address's limit are accepted to be sent a refusal. A single peer learns the reason, and a
 /// flood does not.
@@ -15,7 +15,7 @@ const REFUSALS_PER_ADDRESS_MAX: usize = 1;
 const REFUSALS_MAX: usize = 8;
 
 /// Issues a permit for each accepted connection.
-pub struct ConnectionLimit {
+pub(crate) struct ConnectionLimit {
     all_max: usize,
     per_address_max: usize,
     counts: Mutex<Counts>,
@@ -29,7 +29,7 @@ struct Counts {
 
 impl ConnectionLimit {
     /// Allows this many connections, and a few more that are accepted only to be told why they are refused.
-    pub fn new(all_max: usize, per_address_max: usize) -> Arc<Self> {
+    pub(crate) fn new(all_max: usize, per_address_max: usize) -> Arc<Self> {
         let (all_max, per_address_max) = (all_max + REFUSALS_MAX, per_address_max + REFUSALS_PER_ADDRESS_MAX);
         Arc::new(Self { all_max, per_address_max, counts: Mutex::default() })
     }
@@ -38,7 +38,7 @@ impl ConnectionLimit {
     ///
     /// # Errors
     /// If there is none; the error says which limit was reached.
-    pub fn try_acquire(self: &Arc<Self>, address: IpAddr) -> Result<ConnectionPermit, Fault> {
+    pub(crate) fn try_acquire(self: &Arc<Self>, address: IpAddr) -> Result<ConnectionPermit, Fault> {
         let address = network(address);
         let mut counts = lock(&self.counts);
         if counts.all >= self.all_max {
@@ -55,7 +55,7 @@ impl ConnectionLimit {
 }
 
 /// A connection's share of the limit. Dropping it releases the share.
-pub struct ConnectionPermit {
+pub(crate) struct ConnectionPermit {
     limit: Arc<ConnectionLimit>,
     address: IpAddr,
 }

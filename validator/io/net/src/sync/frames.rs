@@ -10,20 +10,20 @@ use tokio::{
 };
 
 /// Bytes of a frame's length.
-pub const LENGTH_BYTES: usize = 4;
+pub(crate) const LENGTH_BYTES: usize = 4;
 /// Memory for a body grows in steps of this size, as it arrives.
 const STEP_BYTES: usize = 64 << 10;
 /// Steps of all accepted links together, beyond the first one of each: 32 MB. Peers that ask for blocks send little;
 /// those that send more wait their turn.
-pub const SHARED_STEPS_MAX: usize = (32 << 20) / STEP_BYTES;
+pub(crate) const SHARED_STEPS_MAX: usize = (32 << 20) / STEP_BYTES;
 /// How long a peer may be silent. Keep-alives come far more often.
-pub const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a frame may take from its length to its last byte.
-pub const FRAME_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const FRAME_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What came instead of a frame.
 #[derive(Debug, PartialEq, Eq)]
-pub enum NoFrame {
+pub(crate) enum NoFrame {
     /// The peer ended the stream between two frames.
     End,
     /// A body of this many bytes was announced; none of it was read.
@@ -33,7 +33,7 @@ pub enum NoFrame {
 }
 
 /// Reads frames, within limits.
-pub struct Frames<'a, R> {
+pub(crate) struct Frames<'a, R> {
     pub stream: R,
     pub bytes_max: usize,
     /// See [`IDLE_TIMEOUT`].
@@ -45,11 +45,11 @@ pub struct Frames<'a, R> {
 }
 
 /// A frame's share of the memory budget, held until the frame is delivered.
-pub type MemoryPermit = Option<OwnedSemaphorePermit>;
+pub(crate) type MemoryPermit = Option<OwnedSemaphorePermit>;
 
 impl<R: AsyncRead + Unpin> Frames<'_, R> {
     /// The next frame's body, and the permit to drop once it is delivered.
-    pub async fn next(&mut self) -> Result<(Bytes, MemoryPermit), NoFrame> {
+    pub(crate) async fn next(&mut self) -> Result<(Bytes, MemoryPermit), NoFrame> {
         let mut length = [0; LENGTH_BYTES];
         let first = timeout(self.idle_timeout, self.stream.read(&mut length)).await;
         let got = match first.map_err(|_| NoFrame::Fault(Fault::Silent))? {

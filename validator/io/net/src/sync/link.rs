@@ -32,14 +32,14 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(20);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The node's handle to a link. When it is dropped, the link is closed once its queue is written.
-pub struct Handle {
+pub(crate) struct Handle {
     queue: mpsc::Sender<Queued>,
     queued: Arc<AtomicUsize>,
     cut: watch::Sender<()>,
 }
 
 /// What the node asks of a link.
-pub struct Commands {
+pub(crate) struct Commands {
     queue: mpsc::Receiver<Queued>,
     cut: watch::Receiver<()>,
 }
@@ -59,7 +59,7 @@ impl Drop for Queued {
 }
 
 /// The two ends between the node and a link.
-pub fn handle() -> (Handle, Commands) {
+pub(crate) fn handle() -> (Handle, Commands) {
     let (queue, queue_end) = mpsc::channel(QUEUE_FRAMES_MAX);
     let (cut, cut_end) = watch::channel(());
     (Handle { queue, queued: Arc::default(), cut }, Commands { queue: queue_end, cut: cut_end })
@@ -67,7 +67,7 @@ pub fn handle() -> (Handle, Commands) {
 
 impl Handle {
     /// Queues a frame, and counts its bytes in `all` too. False if there is no room for it.
-    pub fn queue(&self, bytes: Bytes, all: &Arc<AtomicUsize>) -> bool {
+    pub(crate) fn queue(&self, bytes: Bytes, all: &Arc<AtomicUsize>) -> bool {
         let before = self.queued.fetch_add(bytes.len(), Ordering::Relaxed);
         all.fetch_add(bytes.len(), Ordering::Relaxed);
         let fits = before == 0 || before + bytes.len() <= QUEUE_BYTES_MAX;
@@ -77,19 +77,19 @@ impl Handle {
     }
 
     /// Bytes that wait to be written.
-    pub fn queued(&self) -> usize {
+    pub(crate) fn queued(&self) -> usize {
         self.queued.load(Ordering::Relaxed)
     }
 
     /// Ends the link at once, and drops its queue.
-    pub fn cut(self) {
+    pub(crate) fn cut(self) {
         let _ = self.cut.send(());
     }
 }
 
 /// How a link ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ended {
+pub(crate) enum Ended {
     /// Normally: one side closed it, or was told to.
     Over,
     /// By a fault, of the peer or of the connection.
@@ -97,7 +97,7 @@ pub enum Ended {
 }
 
 /// What a link needs to run.
-pub struct Link<'a> {
+pub(crate) struct Link<'a> {
     pub id: LinkId,
     pub owner: &'a Owner,
     pub frame_bytes_max: usize,
@@ -114,7 +114,7 @@ enum Stop {
 
 impl Link<'_> {
     /// Reads and writes until the link ends.
-    pub async fn run(self, stream: impl AsyncRead + AsyncWrite, commands: Commands) -> Ended {
+    pub(crate) async fn run(self, stream: impl AsyncRead + AsyncWrite, commands: Commands) -> Ended {
         let (mut read, write) = tokio::io::split(stream);
         let mut cut = commands.cut;
         let mut writing = pin!(self.write(write, commands.queue));

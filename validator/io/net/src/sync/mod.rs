@@ -19,12 +19,12 @@
 mod connection_limit;
 mod frames;
 mod link;
-pub mod tally;
+pub(crate) mod tally;
 
 pub use tally::{Fault, Tally};
 
 use crate::{
-    faults::{Faults, Flow},
+    faults::Faults,
     inbox::Inbox,
     tls::{self, Credentials, TlsError},
     traffic::Traffic,
@@ -41,9 +41,9 @@ use std::{
     },
     time::Duration,
 };
-use sundog_platform::lock;
+use sundog_faults::Flow;
 use sundog_turbine::sync::{Input, LinkId};
-use sundog_types::Pubkey;
+use sundog_types::{Pubkey, lock};
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::{OwnedSemaphorePermit, Semaphore},

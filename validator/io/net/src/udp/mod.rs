@@ -16,7 +16,7 @@ mod receiver;
 mod sender;
 
 pub use receiver::receive;
-pub use sender::Outgoing;
+pub use sender::{Outgoing, OutgoingShred};
 
 use crate::{
     faults::Faults,

@@ -40,7 +40,7 @@ pub(super) struct RateLimiter {
 
 impl RateLimiter {
     /// The limiter for a socket. The vote socket has none.
-    pub const fn for_socket(arrival: Arrival) -> Option<Self> {
+    pub(crate) const fn for_socket(arrival: Arrival) -> Option<Self> {
         let limits = match arrival {
             Arrival::Tvu | Arrival::Node(Socket::Repair | Socket::ServeRepair) => SHRED_LIMITS,
             Arrival::Node(Socket::Gossip) => GOSSIP_LIMITS,
@@ -51,7 +51,7 @@ impl RateLimiter {
     }
 
     /// Takes a token for a datagram. Returns false if its sender is over its rate.
-    pub fn admit(&mut self, now: Now, from: SocketAddr) -> bool {
+    pub(crate) fn admit(&mut self, now: Now, from: SocketAddr) -> bool {
         self.buckets.take_or_share(now, Host::of(&from), self.limits.per_host, self.limits.overflow)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{DATAGRAM_BYTES_MAX, Endpoint};
 use crate::{
-    faults::{Fate, Flow},
+    faults::Fate,
     quic::Dialer,
     traffic::{TrafficKind, Unsent},
 };
@@ -11,9 +11,18 @@ use std::{
     net::{SocketAddr, UdpSocket},
     sync::Arc,
 };
+use sundog_faults::Flow;
 use sundog_gulfstream::bundles;
-use sundog_turbine::Route;
+use sundog_turbine::{Route, backlog::Priority};
 use sundog_types::{Pubkey, peer::Socket};
+
+/// A shred for one peer.
+pub struct OutgoingShred {
+    pub to: Pubkey,
+    pub route: Route,
+    pub bytes: Bytes,
+    pub priority: Priority,
+}
 
 /// The sockets that the node sends from. Sending never blocks: a full socket buffer drops the datagram.
 #[derive(Clone)]
@@ -26,6 +35,8 @@ pub struct Outgoing<E> {
     pub serve_repair: Arc<UdpSocket>,
     /// Votes, and also shreds and transactions for peers without a QUIC connection.
     pub votes: Arc<UdpSocket>,
+    /// Whether shreds use UDP even if a QUIC connection is open.
+    pub shreds_over_udp: bool,
     /// Counts what is sent, and injects faults.
     pub shell: E,
 }
@@ -42,7 +53,8 @@ impl<E: Endpoint> Outgoing<E> {
     }
 
     /// Sends a shred to a peer: as a QUIC datagram if the connection is open, and otherwise over UDP.
-    pub fn send_shred(&self, turbine: &Arc<Dialer>, to: Pubkey, route: Route, shred: Bytes) {
+    pub fn send_shred(&self, turbine: &Arc<Dialer>, shred: OutgoingShred) {
+        let OutgoingShred { to, route, bytes: shred, priority } = shred;
         let Some(udp_address) = route.tvu else {
             // Without a UDP address to fall back on, the shred waits for the handshake.
             if let Some(quic_address) = route.tvu_quic {
@@ -52,8 +64,9 @@ impl<E: Endpoint> Outgoing<E> {
         };
 
         // A peer may advertise a QUIC address that we cannot reach. Only an open connection proves that it works.
-        if let Some(quic_address) = route.tvu_quic
-            && turbine.send_if_open(quic_address, Some(to), shred.clone())
+        if !self.shreds_over_udp
+            && let Some(quic_address) = route.tvu_quic
+            && turbine.send_if_open(quic_address, Some(to), shred.clone(), priority)
         {
             return;
         }
@@ -73,7 +86,7 @@ impl<E: Endpoint> Outgoing<E> {
             }
 
             match self.transmit(&self.votes, Flow::Transactions, to, &bytes) {
-                Ok(()) => self.shell.traffic().count_tpu_udp_out(bytes.len()),
+                Ok(()) => self.shell.traffic().count(TrafficKind::TpuUdpOut, bytes.len()),
                 Err(why) => self.shell.traffic().lose(why, 1),
             }
         }

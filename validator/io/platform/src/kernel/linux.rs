@@ -89,7 +89,10 @@ impl Backend for Linux {
     }
 
     fn continue_without_parent() {
-        let _ = set_parent_process_death_signal(Some(Signal::CONT));
+        // The parent may have asked for SIGKILL instead.
+        if let Ok(None) = rustix::process::parent_process_death_signal() {
+            let _ = set_parent_process_death_signal(Some(Signal::CONT));
+        }
     }
 }
 

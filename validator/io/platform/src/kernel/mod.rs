@@ -16,11 +16,6 @@ pub mod process;
 pub mod stdio;
 pub mod thread;
 
-/// The released durability switch.
-pub mod disk {
-    pub use crate::compat::*;
-}
-
 #[cfg(target_os = "linux")]
 pub(crate) use linux::Linux as System;
 #[cfg(target_os = "macos")]

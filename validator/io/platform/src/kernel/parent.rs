@@ -7,8 +7,8 @@ use std::{
     process::{Child, Command, Stdio},
 };
 
-/// Has the kernel kill the command's process when the thread that starts it ends. This is for programs that do not watch
-/// their parent themselves. Only Linux can do it, so also keep a [`Watchdog`] for the child.
+/// Has the kernel kill the command's process when the thread that starts it ends. Only Linux can do it, so
+/// also keep a [`Watchdog`] for the child.
 pub fn end_with_parent(command: &mut Command) {
     System::end_with_parent(command);
 }

@@ -1,17 +1,27 @@
 //! Recordings of all that goes into a node, and their replay through the node's own code.
 //!
 //! ```text
-//!   MAGIC, then with zstd:  Row ... | Start | Round, Outcome | Round, Outcome | ...
-//!                           the ledger  settings   time and inputs, then what the node read and a hash of what it did
+//!   header, then with zstd:  Row ... | Start | Round, Outcome | Round, Outcome | ...
+//!   version, build         the ledger  settings   time and inputs, then what the node read and a hash of what it did
 //! ```
 //!
 //! A node is a function of these. Jobs are pure, so an answer is recorded by the job's number and computed again. Ticks
 //! and entries of Proof of History are recorded as they were, so the node's own blocks come out the same.
+//!
+//! Every build can list and extract every recording. A replay runs this build's node, so only the build that made a
+//! recording is sure to replay it to the end.
 
+mod extract;
 mod format;
+mod header;
+mod listing;
 mod player;
+mod reader;
 mod reads;
 mod writer;
 
+pub use extract::extract;
+pub use header::Build;
+pub use listing::{Listed, list};
 pub use player::{Ending, Played, play};
 pub use writer::{Writer, recordings};

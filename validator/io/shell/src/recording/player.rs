@@ -1,26 +1,26 @@
 //! Steps a node through a recording: on one thread, without network, clock or disk.
 
 use super::{
-    format::{MAGIC, Record, codec, digest, version_of},
+    format::{Record, digest},
+    header::Build,
+    reader::Reader,
     reads::{self, Remembering},
 };
 use crate::run::threads::round::{Driven, Round};
-use anyhow::{Context as _, bail};
-use bincode::Options as _;
+use anyhow::bail;
 use serde::Serialize;
 use std::{
     collections::BTreeMap,
-    fs::File,
-    io::{self, BufReader, Read},
+    panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
     sync::Arc,
 };
 use sundog_ledger::MemoryStore;
 use sundog_node::{Done, Effect, Event, transactions_batch};
 use sundog_types::{
-    Slot,
+    Now, Slot,
     sign::Verifier,
-    store::{Batch, Store as _, Write},
+    store::{Batch, Store as _},
 };
 
 /// Why a replay ended.
@@ -39,6 +39,8 @@ pub enum Ending {
 /// Where a replay has come.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Played {
+    /// The build that made the recording.
+    pub build: Build,
     pub inputs: usize,
     pub blocks: u64,
     /// The block that was executed last.
@@ -46,6 +48,8 @@ pub struct Played {
     pub bank_hash: String,
     pub last_vote: Option<Slot>,
     pub root: Slot,
+    /// The slot that the node's clock was in during the last round.
+    pub clock_slot: Slot,
     pub ending: Ending,
 }
 
@@ -58,6 +62,8 @@ struct Player {
     /// The answers that the node has not got yet: as many as it had jobs under way.
     answers: BTreeMap<u64, Done>,
     played: Played,
+    /// Whether another build made the recording.
+    is_foreign: bool,
 }
 
 /// Where a debugger stops.
@@ -66,80 +72,75 @@ fn replay_breakpoint(slot: Slot) {
     tracing::warn!(%slot, "the replay is at its breakpoint");
 }
 
-/// Replays a recording. Once the node's clock is in the slot `break_at`, `replay_breakpoint` is called.
+/// Replays a recording with the node of `this_build`. Once the node's clock is in the slot `break_at`,
+/// `replay_breakpoint` is called.
 ///
 /// # Errors
 /// If the file is not a recording, or is damaged.
-pub fn play(path: &Path, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
-    let (mut file, mut magic) = (File::open(path)?, [0; MAGIC.len()]);
-    let version = file.read_exact(&mut magic).ok().and_then(|()| version_of(&magic));
-    let version = version.context("it is not a recording of this version")?;
-    let (mut file, mut player) = (BufReader::new(zstd::Decoder::new(file)?), Player::default());
-    let start = loop {
-        match next(&mut file)? {
-            Some(Record::Row(space, key, value)) => {
-                player.store.commit(&Batch { writes: vec![Write::Put(space, key, value)] }, true)?
-            }
-            Some(Record::Start(start)) => break start,
-            Some(Record::Full) => bail!("the ledger alone filled it; record with a higher limit"),
-            _ => return Ok(player.played),
-        }
-    };
-    let (now, store) = (start.now, Remembering(Arc::<MemoryStore>::clone(&player.store)));
-    let (node, mut effects) = start.boot(Arc::new(store))?.start_replay(version, now)?;
+pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyhow::Result<Played> {
+    let mut reader = Reader::open(path)?;
+    let mut player = Player { is_foreign: reader.build != *this_build, ..Player::default() };
+    player.played.build = reader.build.clone();
+
+    let start = reader.read_start(|row| Ok(player.store.commit(&Batch { writes: vec![row] }, true)?))?;
+    let Some(start) = start else { return Ok(player.played) };
+    let started = start.now.into();
+    let boot = start.boot(Arc::new(Remembering(Arc::<MemoryStore>::clone(&player.store))))?;
+    let signer = boot.signer();
+    let (node, mut effects) = boot.start(signer, started)?;
     player.played.root = node.slots().root();
     player.verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
+
     let mut driven = Driven::new(node);
     let ending = loop {
         effects.drain(..).try_for_each(|effect| player.carry_out(effect))?;
-        let (now, conduct, inputs) = match next(&mut file)? {
-            Some(Record::Round { now, conduct, inputs }) => (now, conduct, inputs),
-            Some(Record::Diversion(diversion)) => {
-                driven.saboteur.divert(&mut driven.node, diversion);
-                continue;
+        match reader.read()? {
+            Some(Record::Round { now, faults, inputs }) => {
+                let now = Now::from(now);
+                player.played.clock_slot = driven.node.clock_slot(now);
+                player.played.inputs += inputs.len();
+                if let Some(slot) = break_at.take_if(|slot| player.played.clock_slot >= *slot) {
+                    replay_breakpoint(slot);
+                }
+
+                let inputs = inputs.into_iter().map(|input| input.into_live(|job| player.answers.remove(&job)));
+                let Some(inputs) = inputs.collect() else { break Ending::Differs };
+                let round = Round { now, conduct: faults.map(Into::into), inputs };
+                if !player.step(&mut driven, round, reader.read()?, &mut effects) {
+                    break Ending::Differs;
+                }
             }
-            Some(Record::Pause) => {
-                driven.node.note_pause();
-                continue;
-            }
-            Some(Record::Entrypoints(addresses)) => {
-                driven.node.set_entrypoints(&addresses);
-                continue;
-            }
-            Some(Record::Timing(timing)) => {
-                driven.node.set_timing(timing, &mut effects);
-                continue;
-            }
+            Some(Record::Diversion(diversion)) => driven.saboteur.divert(&mut driven.node, diversion.into()),
+            Some(Record::Pause) => driven.node.note_pause(),
+            Some(Record::Entrypoints(addresses)) => driven.node.set_entrypoints(&addresses),
+            Some(Record::Timing(timing)) => driven.node.set_timing(timing.into(), &mut effects),
             Some(Record::Full) => break Ending::Full,
-            Some(_) => bail!("it is damaged"),
+            Some(Record::Row(..) | Record::Start(_) | Record::Outcome { .. }) => bail!("it is damaged"),
             None => break Ending::End,
-        };
-        break_at.take_if(|slot| driven.node.clock_slot(now) >= *slot).into_iter().for_each(replay_breakpoint);
-        player.played.inputs += inputs.len();
-        let inputs = inputs.into_iter().map(|kept| kept.input(|number| player.answers.remove(&number)));
-        let Some(inputs) = inputs.collect() else { break Ending::Differs };
-        // The last round of a node that died has no outcome.
-        let (reads, expected) = match next(&mut file)? {
-            Some(Record::Outcome { reads, digest }) => (reads, Some(digest)),
-            _ => (Vec::new(), None),
-        };
-        reads::during(reads, || driven.step(&mut Round { now, conduct, inputs }, &mut effects));
-        if expected.is_some_and(|expected| expected != digest(&effects)) {
-            break Ending::Differs;
         }
     };
     Ok(Played { ending, ..player.played })
 }
 
-/// The next record. The file of a node that was killed, or still runs, may end anywhere.
-fn next(file: &mut impl Read) -> anyhow::Result<Option<Record>> {
-    match codec().deserialize_from(file).map_err(|error| *error) {
-        Err(bincode::ErrorKind::Io(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
-        read => read.map(Some).context("it is damaged"),
-    }
-}
-
 impl Player {
+    /// Takes the node through a round, and returns whether it did what the record after that round says.
+    fn step(&self, driven: &mut Driven, mut round: Round, outcome: Option<Record>, effects: &mut Vec<Effect>) -> bool {
+        let step = || driven.step(&mut round, effects);
+        let Some(Record::Outcome { reads, digest: expected }) = outcome else {
+            // The last round of a node that died has no outcome.
+            reads::during(Vec::new(), step);
+            return true;
+        };
+
+        if !self.is_foreign {
+            reads::during(reads, step);
+        } else if catch_unwind(AssertUnwindSafe(|| reads::during(reads, step))).is_err() {
+            // Another build's inputs can answer requests that this node never made, which breaks its assertions.
+            return false;
+        }
+        digest(effects) == expected
+    }
+
     fn carry_out(&mut self, effect: Effect) -> anyhow::Result<()> {
         match effect {
             Effect::Run(job) => {

@@ -11,14 +11,14 @@ thread_local! {
 }
 
 /// Runs a round in which these reads are known. Returns them with those that it added.
-pub fn during(known: Vec<Read>, round: impl FnOnce()) -> Vec<Read> {
+pub(crate) fn during(known: Vec<Read>, round: impl FnOnce()) -> Vec<Read> {
     ROUND.set(Some(known));
     round();
     ROUND.take().unwrap_or_default()
 }
 
 /// A store that answers each question of a round once, and from then on the same.
-pub struct Remembering(pub Arc<dyn Store>);
+pub(crate) struct Remembering(pub Arc<dyn Store>);
 
 type Rows = Result<Vec<(Bytes, Bytes)>, StoreError>;
 

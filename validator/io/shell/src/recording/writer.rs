@@ -1,7 +1,8 @@
 //! Writes a recording, on the node's thread.
 
 use super::{
-    format::{Kept, MAGIC, Record, Start, codec, digest},
+    format::{Record, codec, digest, inputs, start::Start},
+    header::{self, Build},
     reads::{self, Remembering},
 };
 use crate::run::threads::round::{Driven, Round};
@@ -48,15 +49,16 @@ impl Writer {
     ///
     /// # Errors
     /// If the file cannot be made, or the ledger cannot be read.
-    pub fn begin(ledger: &Path, mib: u32, boot: &mut Boot, now: Now) -> anyhow::Result<Self> {
+    pub fn begin(ledger: &Path, mib: u32, build: &Build, boot: &mut Boot, now: Now) -> anyhow::Result<Self> {
         if mib == 0 {
             return Ok(Self::default());
         }
-        let file = create(ledger).with_context(|| format!("cannot create a recording in {}", ledger.display()))?;
+        let file =
+            create(ledger, build).with_context(|| format!("cannot create a recording in {}", ledger.display()))?;
         let mut writer = Self { file: Some(file), bytes_max: u64::from(mib) << 20, jobs: 0 };
         for space in Space::ALL {
             boot.store.scan(space, &mut |key, value| {
-                writer.write(&Record::Row(space, Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
+                writer.write(&Record::Row(space.into(), Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
                 writer.file.is_some()
             })?;
         }
@@ -95,7 +97,7 @@ impl Writer {
 
     /// Diverts a transaction from the next round on, and records that.
     pub(crate) fn divert(&mut self, driven: &mut Driven, diversion: Diversion) {
-        self.write(&Record::Diversion(diversion));
+        self.write(&Record::Diversion(diversion.into()));
         driven.saboteur.divert(&mut driven.node, diversion);
     }
 
@@ -113,7 +115,7 @@ impl Writer {
 
     /// Tells the node about its machine, and records that.
     pub(crate) fn set_timing(&mut self, driven: &mut Driven, timing: Timing, effects: &mut Vec<Effect>) {
-        self.write(&Record::Timing(timing));
+        self.write(&Record::Timing(timing.into()));
         driven.node.set_timing(timing, effects);
     }
 
@@ -122,8 +124,8 @@ impl Writer {
         if self.file.is_none() {
             return driven.step(round, effects);
         }
-        let inputs = round.inputs.iter().filter_map(Kept::of).collect();
-        self.write(&Record::Round { now: round.now, conduct: round.conduct.clone(), inputs });
+        let inputs = round.inputs.iter().filter_map(inputs::Input::of).collect();
+        self.write(&Record::Round { now: round.now.into(), faults: round.conduct.clone().map(Into::into), inputs });
         let bare = |input| if let Input::Done(Done::Numbered(_, done)) = input { Input::Done(*done) } else { input };
         round.inputs = round.inputs.drain(..).map(bare).collect();
         let reads = reads::during(Vec::new(), || driven.step(round, effects));
@@ -138,7 +140,7 @@ impl Drop for Writer {
     }
 }
 
-fn create(ledger: &Path) -> std::io::Result<zstd::Encoder<'static, File>> {
+fn create(ledger: &Path, build: &Build) -> std::io::Result<zstd::Encoder<'static, File>> {
     let earlier = recordings(ledger);
     earlier.iter().rev().skip(STARTS_MAX - 1).try_for_each(|(_, path)| fs::remove_file(path))?;
     disk::create_dir_all(&ledger.join(DIRECTORY))?;
@@ -149,7 +151,7 @@ fn create(ledger: &Path) -> std::io::Result<zstd::Encoder<'static, File>> {
     let path = ledger.join(DIRECTORY).join(name);
     let mut file = options.write(true).create_new(true).open(&path)?;
     disk::flush_name(&path)?;
-    file.write_all(MAGIC)?;
+    header::write(&mut file, build)?;
     zstd::Encoder::new(file, 1)
 }
 
@@ -161,9 +163,10 @@ mod tests {
     fn a_recording_ends_at_its_limit_and_only_those_of_the_last_starts_are_kept() {
         let ledger = tempfile::tempdir().unwrap();
         for _ in 0..STARTS_MAX + 2 {
-            let mut writer = Writer { file: create(ledger.path()).ok(), bytes_max: 500, jobs: 0 };
-            (0..500)
-                .for_each(|_| writer.write(&Record::Round { now: Now::default(), conduct: None, inputs: Vec::new() }));
+            let mut writer = Writer { file: create(ledger.path(), &Build::default()).ok(), bytes_max: 500, jobs: 0 };
+            (0..500).for_each(|_| {
+                writer.write(&Record::Round { now: Now::default().into(), faults: None, inputs: Vec::new() })
+            });
         }
         let (numbers, paths): (Vec<_>, Vec<_>) = recordings(ledger.path()).into_iter().unzip();
         assert_eq!(numbers, [3, 4, 5, 6]);

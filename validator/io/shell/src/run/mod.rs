@@ -8,10 +8,10 @@ pub(crate) mod telemetry;
 mod tests;
 pub(crate) mod threads;
 
-pub use crate::compat::moved::{
-    chain, evidence, explain, feed, history, joining, lanes, mechanisms, notes, shell, shreds, spy, streams, trace,
-};
-pub use peers::{peer_keeper, peer_stake};
-pub use process::{supervision, validator, watch};
-pub use telemetry::{metrics, pages, pushes, written};
-pub use threads::{driver, readers, recorder, round, snapshot_taker, storage_thread, workers};
+pub use process::validator;
+#[cfg(test)]
+pub(crate) use process::watch;
+pub use telemetry::{pushes, written};
+pub use threads::driver;
+#[cfg(test)]
+pub(crate) use threads::workers;

@@ -9,7 +9,7 @@ use super::{
     seal::{self, Row},
 };
 use crate::segments::{Item, Journaled, Pointer, threshold};
-use std::{fs, io, path::Path};
+use std::{fs, path::Path};
 use sundog_types::{
     read::{ReadError, Reader},
     store::Space,
@@ -25,7 +25,7 @@ const MAGIC: &[u8; 4] = b"FJL\x03";
 
 /// What a journal holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Journal {
+pub(crate) struct Journal {
     /// Bytes of whole batches, from the beginning of the file.
     pub whole: usize,
     /// Whether they are followed by something that is not a batch.
@@ -43,10 +43,6 @@ pub struct Journal {
 }
 
 impl Journal {
-    pub fn read(path: &Path) -> io::Result<Self> {
-        Ok(Self::of(&fs::read(path)?, &mut |_| true))
-    }
-
     /// Like [`Self::read`], but a batch is whole only with its values.
     pub(super) fn read_with_values(path: &Path, values: &mut Journaled<'_>) -> Result<Self, Problem> {
         let mut taken = Ok(true);
@@ -73,7 +69,7 @@ impl Journal {
     }
 
     /// Whether nothing was ever written into it.
-    pub const fn is_blank(&self) -> bool {
+    pub(crate) const fn is_blank(&self) -> bool {
         self.whole == 0 && !self.is_torn
     }
 

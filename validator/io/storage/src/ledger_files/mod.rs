@@ -5,15 +5,17 @@
 //! it were everything. So the files are first checked to be complete and as they were written; if they are not, nothing
 //! is changed.
 
+pub(crate) mod backup;
 pub mod blank;
 pub mod dirty;
-pub mod journal;
+pub(crate) mod journal;
 mod listing;
+pub mod ownership;
 mod problem;
 pub mod renew;
-pub mod seal;
+pub(crate) mod seal;
 pub(crate) mod swap;
-pub mod tables;
+pub(crate) mod tables;
 
 pub(crate) use listing::entries;
 pub use problem::{Damage, Problem};
@@ -32,10 +34,10 @@ use std::{
 use sundog_types::{compact::CompactSort, store::Space};
 
 /// The file with the version of the database's format.
-pub const VERSION_FILE: &str = "version";
+pub(crate) const VERSION_FILE: &str = "version";
 const VERSION: &[u8] = b"FJL\x03";
 /// The directory with a directory for each keyspace.
-pub const KEYSPACES: &str = "keyspaces";
+pub(crate) const KEYSPACES: &str = "keyspaces";
 /// The file that a process locks while it has the directory open.
 const LOCK_FILE: &str = "lock";
 /// The extension of journals.
@@ -106,7 +108,11 @@ pub(crate) fn look_with_segments(ledger: &Path, on_damage: OnDamage) -> Result<(
 }
 
 /// Locks a directory as the database does, so that nobody opens it in the meantime. `None` if somebody has it open.
+///
+/// # Errors
+/// If the directory has somebody else's files under a ledger's names, or the system refuses.
 pub fn hold(ledger: &Path) -> Result<Option<File>, Problem> {
+    ownership::check(ledger)?;
     let path = ledger.join(LOCK_FILE);
     let failed = |source| Problem::Io { path: path.clone(), source };
     let file = File::options().read(true).write(true).create(true).truncate(false).open(&path).map_err(failed)?;
@@ -203,7 +209,7 @@ fn journals(ledger: &Path, values: &mut Journaled<'_>) -> Result<Vec<JournalFile
     Ok(journals)
 }
 
-pub fn journal_path(ledger: &Path, number: u64) -> PathBuf {
+pub(crate) fn journal_path(ledger: &Path, number: u64) -> PathBuf {
     ledger.join(number.to_string()).with_extension(JOURNAL)
 }
 

@@ -11,7 +11,7 @@
 
 use super::{
     LOCK_FILE, Problem, hold, look,
-    swap::{OUTGOING, READY, backup_dir, database_files, last_backup_number, swap},
+    swap::{INCOMING, OUTGOING, READY, backup_dir, database_files, last_backup_number, swap},
 };
 use crate::{
     disk,
@@ -21,9 +21,6 @@ use std::{
     fs, io,
     path::{Path, PathBuf},
 };
-
-/// The directory in which the other ledger's copy is assembled.
-const INCOMING: &str = "incoming";
 
 /// Why a ledger is not renewed.
 #[derive(Debug, thiserror::Error)]
@@ -118,8 +115,7 @@ pub fn has_files(ledger: &Path) -> bool {
 pub fn remove(ledger: &Path) -> Result<(), RenewError> {
     let files = database_files(ledger).map_err(|problem| RenewError::Other { path: ledger.into(), problem })?;
     for path in files.into_iter().map(|name| ledger.join(name)) {
-        let removed = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
-        removed.map_err(failed(&path))?;
+        disk::remove_tree(&path).map_err(failed(&path))?;
     }
     Ok(())
 }
@@ -136,12 +132,12 @@ fn intact(other: &Path) -> Result<(&Path, fs::File, Vec<String>), RenewError> {
     Ok((other, held, names))
 }
 
-fn held(ledger: &Path) -> Result<fs::File, RenewError> {
+pub(super) fn held(ledger: &Path) -> Result<fs::File, RenewError> {
     let wrong = |problem| RenewError::Other { path: ledger.into(), problem };
     hold(ledger).map_err(wrong)?.ok_or_else(|| RenewError::InUse(ledger.into()))
 }
 
-fn copy(from: &Path, to: &Path) -> Result<(), RenewError> {
+pub(super) fn copy(from: &Path, to: &Path) -> Result<(), RenewError> {
     if !from.is_dir() {
         return fs::copy(from, to).map(drop).map_err(failed(to));
     }
@@ -153,7 +149,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), RenewError> {
     Ok(())
 }
 
-fn failed(path: &Path) -> impl FnOnce(io::Error) -> RenewError + '_ {
+pub(super) fn failed(path: &Path) -> impl FnOnce(io::Error) -> RenewError + '_ {
     move |source| RenewError::Io { path: path.into(), source }
 }
 

@@ -9,24 +9,26 @@
 //! that batch. It is written after the data is on disk, and need not be durable itself.
 
 use std::{fs, path::Path};
-use sundog_types::store::{Batch, Space, Write};
+use sundog_types::store::Space;
+#[cfg(test)]
+use sundog_types::store::{Batch, Write};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The row's key in every space. It sorts behind all others, and is never shown to readers.
-pub const KEY: [u8; 34] = [0xff; 34];
+pub(crate) const KEY: [u8; 34] = [0xff; 34];
 /// The file that says what is on disk.
-pub const SYNCED_FILE: &str = "synced";
+pub(crate) const SYNCED_FILE: &str = "synced";
 
 const SPACES: usize = Space::ALL.len();
 /// Bytes of a row's head: its batch number, how far the space had come, and the space.
 const HEAD: usize = 17;
 
 /// A number for each space, in the order of [`Space::ALL`]; zero if nothing has changed the space.
-pub type Numbers = [u64; SPACES];
+pub(crate) type Numbers = [u64; SPACES];
 
 /// How far the spaces have come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct SpaceProgress {
+pub(crate) struct SpaceProgress {
     /// The newest batch of each.
     pub batches: Numbers,
     /// How far each has come, by the database's sequence numbers: not beyond its newest batch, and beyond the one before.
@@ -37,18 +39,18 @@ pub struct SpaceProgress {
 
 impl SpaceProgress {
     /// What may be recorded once the newest batch is on disk.
-    pub const fn synced(&self) -> Synced {
+    pub(crate) const fn synced(&self) -> Synced {
         Synced { batch: self.newest(), journal: self.journal }
     }
 
-    pub const fn newest(&self) -> u64 {
+    pub(crate) const fn newest(&self) -> u64 {
         self.batches[Space::Singles as usize]
     }
 }
 
 /// The content of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Row {
+pub(crate) struct Row {
     /// The batch that wrote it.
     pub batch: u64,
     /// How far the space had come before that.
@@ -60,7 +62,7 @@ pub struct Row {
 }
 
 impl Row {
-    pub fn decode(bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         let (head, rest) = bytes.split_first_chunk::<HEAD>()?;
         let number = |bytes: &[u8]| Some(u64::from_be_bytes(*bytes.first_chunk()?));
         let all = match rest.len() {
@@ -78,7 +80,7 @@ impl Row {
     }
 
     /// The row as it is stored.
-    pub fn encode(&self) -> Vec<u8> {
+    pub(crate) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEAD + 8 * SPACES);
         bytes.extend(self.batch.to_be_bytes());
         bytes.extend(self.reached.to_be_bytes());
@@ -90,7 +92,8 @@ impl Row {
 
 /// The rows of the next batch when the spaces stand at `now`, and where they stand after it. `sequence` is the lowest
 /// sequence number that the database may give the batch.
-pub fn next(now: &SpaceProgress, batch: &Batch, sequence: u64) -> (Vec<Row>, SpaceProgress) {
+#[cfg(test)]
+pub(crate) fn next(now: &SpaceProgress, batch: &Batch, sequence: u64) -> (Vec<Row>, SpaceProgress) {
     next_changing(now, batch.writes.iter().map(|(Write::Put(space, ..) | Write::Delete(space, _))| *space), sequence)
 }
 
@@ -114,7 +117,7 @@ pub(crate) fn next_changing(
 
 /// Where the spaces stand, according to the rows found in them; `None` if they are not from the same moment. In a
 /// ledger without seals, no space has a row.
-pub fn agreed(found: &[Option<Row>; SPACES]) -> Option<Numbers> {
+pub(crate) fn agreed(found: &[Option<Row>; SPACES]) -> Option<Numbers> {
     let all = match found[Space::Singles as usize] {
         Some(row) => row.all?,
         None => Numbers::default(),

@@ -10,6 +10,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
+/// The directory in which a copy of a ledger is assembled.
+pub(super) const INCOMING: &str = "incoming";
+
 /// Holds the new files once they are complete.
 pub(super) const READY: &str = "incoming.ready";
 
@@ -49,7 +52,11 @@ pub(super) fn backup_dir(ledger: &Path, number: u64) -> PathBuf {
 /// The number of the newest `aside-N`, or 0.
 pub(super) fn last_backup_number(ledger: &Path) -> u64 {
     let names = entries(ledger).unwrap_or_default();
-    names.iter().filter_map(|name| name.strip_prefix("aside-")?.parse().ok()).max().unwrap_or(0)
+    names.iter().filter_map(|name| backup_number(name)).max().unwrap_or(0)
+}
+
+pub(super) fn backup_number(name: &str) -> Option<u64> {
+    name.strip_prefix("aside-")?.parse().ok()
 }
 
 /// The database's files and directories.

@@ -13,14 +13,14 @@ use sundog_types::read::{ReadError, Reader};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
 /// The file that names the current manifest.
-pub const CURRENT: &str = "current";
+pub(crate) const CURRENT: &str = "current";
 /// The directory of the tables.
 const TABLES: &str = "tables";
 /// Bytes that are read at once.
 const PIECE_BYTES: usize = 1 << 18;
 
 /// Whether a keyspace has tables, listed or not.
-pub fn has_some(keyspace: &Path) -> Result<bool, Problem> {
+pub(crate) fn has_some(keyspace: &Path) -> Result<bool, Problem> {
     Ok(!entries(&keyspace.join(TABLES))?.is_empty())
 }
 
@@ -28,7 +28,7 @@ pub fn has_some(keyspace: &Path) -> Result<bool, Problem> {
 ///
 /// # Errors
 /// If something is missing or changed.
-pub fn check(keyspace: &Path, room: &mut u64) -> Result<(), Problem> {
+pub(crate) fn check(keyspace: &Path, room: &mut u64) -> Result<(), Problem> {
     let current = super::read(&keyspace.join(CURRENT))?;
     let changed = |path: &Path| Problem::from(Damage::Changed(path.into()));
     let (number, sum) = named(&current).ok_or_else(|| changed(&keyspace.join(CURRENT)))?;

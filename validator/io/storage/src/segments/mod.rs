@@ -32,8 +32,7 @@ use std::{
     path::PathBuf,
     sync::Mutex,
 };
-use sundog_platform::lock;
-use sundog_types::compact::CompactCollect;
+use sundog_types::{compact::CompactCollect, lock};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A segment ends with the batch that reaches this size, which is also about how late purged space is freed.

@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 /// The directory of the segments, in the ledger directory.
 pub(crate) const DIRECTORY: &str = "segments";
-/// No row of a released ledger has the length of a pointer and begins like this.
+/// No row of any ledger format has the length of a pointer and begins like this.
 const MAGIC: [u8; 4] = *b"\xffSEG";
 const POINTER_BYTES: usize = 24;
 

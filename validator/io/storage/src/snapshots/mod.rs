@@ -22,6 +22,9 @@ use sundog_types::{Hash, compact::CompactSort};
 /// The file in a ledger directory that holds the node's current checkpoints.
 pub const CHECKPOINT_FILE: &str = "checkpoint";
 
+/// The directory in a ledger directory that holds the node's own archives.
+pub(crate) const DIRECTORY: &str = "snapshots";
+
 /// Writes a snapshot of a bank into a directory.
 ///
 /// # Errors
@@ -37,7 +40,7 @@ pub fn write(bank: &Bank, directory: &Path) -> Result<Name, SnapshotError> {
 
 /// Where a node keeps its archives, in its ledger directory.
 pub fn directory(ledger: &Path) -> PathBuf {
-    ledger.join("snapshots")
+    ledger.join(DIRECTORY)
 }
 
 /// A full snapshot, as its file is named.

@@ -11,8 +11,8 @@ use std::{
     fs,
     sync::{LazyLock, mpsc},
 };
-use sundog_node::payments::numbered_transfer;
 use sundog_sim::{World, WorldConfig};
+use sundog_types::payments::numbered_transfer;
 use xxhash_rust::xxh3::xxh3_64;
 
 type Files = BTreeMap<PathBuf, Vec<u8>>;
@@ -48,7 +48,7 @@ fn history() -> Vec<Rows> {
     let mut world = World::new(WorldConfig { seed, ..WorldConfig::default() });
     let (faucet, mut moments) = (World::faucet(seed), Vec::new());
     for number in 0..60 {
-        if let Some(view) = world.hosts[0].view.clone() {
+        if let Some(view) = world.hosts[0].observed.view.clone() {
             let to = solana_keypair::Keypair::new_from_array([number; 32]).pubkey();
             let payment =
                 numbered_transfer(&faucet, &to, 1_000_000_000, (view.confirmed.last_blockhash(), u32::from(number)));
@@ -309,6 +309,8 @@ fn a_ledger_that_is_set_aside_begins_anew_or_as_a_copy_and_the_tower_stays() {
 fn what_an_interrupted_start_left_is_no_damage() {
     let directory = tempfile::tempdir().expect("a directory");
     let blank = |name: &str| fs::write(directory.path().join(name), vec![0; 9_000]).expect("written");
+    // Every start creates the lock first.
+    fs::write(directory.path().join("lock"), "").expect("written");
     blank("0.jnl");
     fs::create_dir(directory.path().join("keyspaces")).expect("made");
     drop(FjallStore::open(directory.path()).expect("made anew"));

@@ -29,12 +29,13 @@ pub enum OpenError {
         damage: Damage,
     },
     /// It contains something that the database would fail on.
-    #[error("{0} is among the ledger's files but does not belong to the ledger; move it elsewhere")]
+    #[error("{0} is among the ledger's files but does not belong to the ledger; move it, or use another directory")]
     Stranger(PathBuf),
 }
 
 impl OpenError {
-    pub(super) fn new(path: &Path, problem: Problem) -> Self {
+    /// The error for a problem with the files in this directory.
+    pub fn new(path: &Path, problem: Problem) -> Self {
         let path = path.to_owned();
         match problem {
             Problem::Damage(damage) => Self::Damaged { path, damage },
@@ -74,8 +75,8 @@ pub(super) fn advice(cause: &fjall::Error, path: &Path) -> String {
 /// How to restore a damaged ledger.
 pub(super) fn remedy(path: &Path) -> String {
     format!(
-        "`sundog ledger repair {0}` keeps what is intact, and `sundog ledger renew {0}` moves it all aside, so that \
-         the node fetches everything from its peers; both keep its identity and its tower",
+        "`sundog ledger repair {0}` keeps the accounts and the blocks after the damage, and moves the older ones \
+         aside; `sundog ledger renew {0}` moves it all aside, so that the node fetches everything from its peers; both keep its identity and its tower",
         path.display()
     )
 }

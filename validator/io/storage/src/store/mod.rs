@@ -42,8 +42,11 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use sundog_platform::{kernel::priority, lock};
-use sundog_types::store::{Batch, Space, Store, StoreError, Visit};
+use sundog_platform::kernel::priority;
+use sundog_types::{
+    lock,
+    store::{Batch, Space, Store, StoreError, Visit},
+};
 
 /// Bytes of table blocks kept in memory, over all spaces. Most reads are of recent writes, which are in memory anyway.
 const CACHE_BYTES: u64 = 4 << 20;
@@ -119,7 +122,7 @@ impl FjallStore {
     /// # Errors
     /// If another process has it open, if it is damaged, or if it cannot be read or written.
     pub fn open(path: &Path) -> Result<Self, OpenError> {
-        Self::open_as(path, Durability::of_process(), OnDamage::Refuse)
+        Self::open_as(path, Durability::PowerCut, OnDamage::Refuse)
     }
 
     /// The same with [`Durability::ProcessCrash`]. Commits survive a power cut only after [`Self::sync`].
@@ -216,12 +219,6 @@ impl FjallStore {
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
-    }
-
-    /// Whether commits do not wait for the disk.
-    #[must_use]
-    pub const fn is_left_to_system(&self) -> bool {
-        matches!(self.durability, Durability::ProcessCrash)
     }
 
     /// What a durable commit survives.
@@ -514,7 +511,7 @@ mod tests {
         FjallStore::open(path).expect("a directory")
     }
 
-    pub fn everything(store: &dyn Store) -> Vec<(Space, Vec<(Bytes, Bytes)>)> {
+    pub(crate) fn everything(store: &dyn Store) -> Vec<(Space, Vec<(Bytes, Bytes)>)> {
         let all = |space| store.range(space, &[], &[0xff; 100], usize::MAX).unwrap();
         Space::ALL.into_iter().map(|space| (space, all(space))).collect()
     }

@@ -1,8 +1,16 @@
 //! Repairs a ledger whose segments are damaged. Accounts are never in a segment, so only blocks are lost.
 
 use super::{FjallStore, OpenError};
-use crate::{durability::Durability, ledger_files::dirty, segments::OnDamage};
-use std::{collections::BTreeSet, path::Path, sync::Arc};
+use crate::{
+    durability::Durability,
+    ledger_files::{backup, dirty},
+    segments::OnDamage,
+};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 use sundog_ledger::{Ledger, slot_of_row};
 use sundog_types::{
     Slot,
@@ -77,6 +85,14 @@ impl Salvage {
     }
 }
 
+/// Puts every block of a stopped node that is not damaged into a backup that commands can read, and returns its path.
+///
+/// # Errors
+/// If the disk refuses. The ledger is unchanged in any case.
+pub fn back_up_intact_blocks(ledger: &Path) -> anyhow::Result<PathBuf> {
+    backup::keep_copy(ledger, &|copy| Salvage::open(copy)?.repair(None).map(drop))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -112,6 +128,7 @@ mod tests {
         drop(store);
         assert!(FjallStore::open(&path).is_err());
 
+        let backup = back_up_intact_blocks(&path).unwrap();
         let salvage = Salvage::open(&path).unwrap();
         let through = salvage.damaged_slots().range(..=ROOT).next_back().copied();
         salvage.repair(through).unwrap();
@@ -119,6 +136,12 @@ mod tests {
         assert_eq!(store.keys(Space::FecSets, &[], &[9], 9).unwrap(), Vec::from_iter(kept.iter().copied().map(key)));
         assert!(store.get(Space::Accounts, &[1]).unwrap().is_some());
         assert_eq!(dirty::is_marked(&path), is_dirty);
+
+        let intact = (1..=5).filter(|slot| flipped.is_some_and(|damaged| damaged != *slot)).map(key);
+        assert_eq!(
+            FjallStore::open(&backup).unwrap().keys(Space::FecSets, &[], &[9], 9).unwrap(),
+            Vec::from_iter(intact)
+        );
     }
 
     #[test]

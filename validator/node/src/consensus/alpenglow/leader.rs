@@ -19,8 +19,8 @@ use sundog_types::{
 };
 use sundog_votor::{Votor, window_of};
 
-/// A block ends this long before its slot does, so that the next leader's parent is ready in time.
-const HANDOVER: Duration = Duration::from_millis(56);
+/// A block ends at least this long before its slot does, so that the next leader's parent is ready in time.
+const HANDOVER_MIN: Duration = Duration::from_millis(56);
 const USER_AGENT: &str = concat!("sundog/", env!("CARGO_PKG_VERSION"));
 
 /// Votor's current slot, and when it began.
@@ -42,6 +42,8 @@ impl Clock {
 struct Window {
     first: Slot,
     since: Now,
+    /// How long before their slots its blocks end.
+    handover: Duration,
     /// The slot that is still to begin.
     next: Slot,
 }
@@ -62,6 +64,8 @@ pub(super) struct Leader {
     /// The first slot of the last window that was planned.
     planned: Slot,
     block: Option<Block>,
+    /// The last block that was frozen, and when.
+    frozen: Option<(Slot, Now)>,
 }
 
 impl Leader {
@@ -86,9 +90,22 @@ impl Leader {
         }
         self.planned = first;
         if chain.is_leader(first) && Some(first) > chain.producer.last_led() && !chain.forks.is_nearly_full() {
-            self.window = Some(Window { first, since: clock.since, next: first });
+            self.window = Some(Window { first, since: clock.since, handover: self.handover(clock), next: first });
             out.produce(Produce::MarkLed(window_of(first).end.saturating_sub(1)));
         }
+    }
+
+    pub(super) const fn note_frozen(&mut self, slot: Slot, now: Now) {
+        self.frozen = Some((slot, now));
+    }
+
+    /// How early the blocks of a window that begins now must end. While the parent's votes were on their way to us, others
+    /// may have counted them, and started the timeouts for our slots.
+    fn handover(&self, clock: Clock) -> Duration {
+        let parent = self.frozen.filter(|(slot, _)| slot.next() == clock.slot);
+        let waited = parent.map_or(Duration::ZERO, |(_, frozen_at)| clock.since.since(frozen_at));
+        // We wait for two hops, in which the block reaches a voter and its vote reaches us. Others are one hop ahead at most.
+        (waited * 2 / 3).clamp(HANDOVER_MIN.min(clock.slot_time * 7 / 25), clock.slot_time / 2)
     }
 
     /// Begins the window's next block as soon as its parent is frozen.
@@ -119,7 +136,7 @@ impl Leader {
         let Some(bank) = parent.map(|frozen| &frozen.bank) else { return };
         let parent = BlockRef { slot: bank.slot(), id: bank.block_id().unwrap_or_default() };
         let index = u32::try_from(slot.get() - window.first.get()).expect("a window has four slots");
-        let mut ends = window.since.after(slot_time * (index + 1) - HANDOVER.min(slot_time * 7 / 25));
+        let mut ends = window.since.after(slot_time * (index + 1) - window.handover);
         if chain.config.policies.production.discards_saved_time {
             ends = ends.min(chain.now.after(slot_time));
         }
@@ -136,11 +153,10 @@ impl Leader {
     pub(super) fn pace(&self, tick: Duration, votor: &Votor, chain: &ChainView<'_>, out: &mut Out) {
         let Some(block) = &self.block else { return };
         let Some(working) = chain.producer.block().filter(|block| block.is_idle()) else { return };
-        let is_time_up = chain.now.reached(block.ends);
-        if votor.current() > block.slot || is_time_up && !chain.config.compat.allows_overtime {
+        if votor.current() > block.slot {
             return self.seal(votor, chain, out);
         }
-        if is_time_up {
+        if chain.now.reached(block.ends) {
             return out.produce(Produce::TimeUp);
         }
         if working.coalescing_since().is_some_and(|taken| chain.now.reached(taken.after(tick))) {

@@ -291,6 +291,7 @@ impl Alpenglow {
         let block = chain.frozen_block(bank.slot()).expect("it was just frozen");
         let parent = chain.frozen_block(bank.parent_slot()).expect("a frozen block has its parent");
         self.check_history(bank, chain, out);
+        self.leader.note_frozen(bank.slot(), chain.now);
         // After time travel, a feature gate can shorten the slots in the middle of an epoch.
         if bank.cheat_authority().is_some() {
             self.votor.shorten_slots(chain.forks.root_bank().slot_time(chain.root).duration);
@@ -315,7 +316,7 @@ impl Alpenglow {
     /// A node that catches up can vote for, or replay, a block of a window that the cluster skipped long ago. That must
     /// not take `processed` back.
     fn move_tip(&mut self, slot: Slot, chain: &ChainView<'_>) {
-        if slot > self.tip(chain) || !chain.config.compat.keeps_newest_tip {
+        if slot > self.tip(chain) {
             self.tip = slot;
         }
     }
@@ -328,9 +329,6 @@ impl Alpenglow {
 
     /// Postpones Votor's timeouts by the time that should not count against any leader.
     fn hold_clock(&mut self, passed @ Passed { stalled, .. }: Passed, chain: &ChainView<'_>, out: &mut Out) {
-        if !chain.config.compat.waits_for_slow_blocks {
-            return;
-        }
         let slot_end = &|slot| Some(self.votor.slot_end(slot)?.after(stalled));
         let tip = self.tip(chain);
         let open = self.votor.current().max(tip.next());

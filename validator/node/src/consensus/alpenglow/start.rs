@@ -1,6 +1,6 @@
 //! Restores Votor from the vote history, and decides when a node that has just started may vote.
 
-pub use sundog_votor::{History, HistoryError};
+pub(crate) use sundog_votor::{History, HistoryError};
 
 use crate::{
     config::Config,
@@ -47,16 +47,6 @@ pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryEr
         last_saved,
     };
     Ok((votor, startup))
-}
-
-/// A Votor that has never had an input.
-pub(crate) fn empty_votor() -> Votor {
-    let config = sundog_votor::Config {
-        identity: Default::default(),
-        scheme: sundog_types::alpenglow::Scheme::Bls,
-        first_slot: Slot::ZERO,
-    };
-    Votor::new(config, Default::default(), BlockRef::default(), History::default()).0
 }
 
 impl Startup {

@@ -153,7 +153,7 @@ impl DuplicateBlocks {
     /// Over half of the peers that were asked agree on the bank hashes from a slot downward.
     pub(super) fn ancestors_agreed(&mut self, hashes: &[(Slot, Hash)], known: &Known<'_>, out: &mut Out) {
         let Some(action) = self.versions.on_ancestor_hashes(known.chain.now, hashes, known) else { return };
-        let (RepairAction::Replace { slot, .. } | RepairAction::Refetch(slot)) = action else { return };
+        let (RepairAction::Replace { slot, .. } | RepairAction::Refetch(slot)) = action;
         let why = "peers agree that a different version is duplicate-confirmed; dumping and repairing the slot";
         out.counters().lost_by_ancestors += 1;
         out.event(Event::Duplicate { slot, why: why.to_owned() });
@@ -184,7 +184,6 @@ impl DuplicateBlocks {
                 out.counters().lost_too_late += 1;
                 "bulk sync peers report a finalized block that differs from the one this node rooted"
             }
-            _ => unreachable!("unhandled {verdict:?}"),
         };
         out.event(Event::Duplicate { slot, why: why.to_owned() });
         matches!(verdict, SyncVerdict::Replace(_))
@@ -216,7 +215,6 @@ fn carry_out(action: RepairAction, chain: &ChainView<'_>, out: &mut Out) {
             out.turbine(Turbine::Forget(slot));
             forget(slot, out);
         }
-        _ => unreachable!("unhandled {action:?}"),
     }
     out.push(Effect::Forgotten);
 }
@@ -233,11 +231,9 @@ fn dump_subtree(slot: Slot, block_id: Option<Hash>, chain: &ChainView<'_>, out: 
         }
     }
     let mut needed = orphans.iter().map(|orphan| orphan.parent).collect_set();
-    if chain.config.compat.repairs_parents_of_partial_blocks {
-        // Turbine asks for a block's parent only once, at its first shred, which may be long before replay sees the block.
-        let later = (1..=SLOTS_MAX as u64).map(|ahead| slot.saturating_add(ahead));
-        needed.extend(later.filter(|child| !subtree.contains(child)).filter_map(|child| chain.turbine.parent(child)));
-    }
+    // Turbine asks for a block's parent only once, at its first shred, which may be long before replay sees the block.
+    let later = (1..=SLOTS_MAX as u64).map(|ahead| slot.saturating_add(ahead));
+    needed.extend(later.filter(|child| !subtree.contains(child)).filter_map(|child| chain.turbine.parent(child)));
     for &descendant in subtree.range(slot.next()..) {
         let fetch = needed.contains(&descendant);
         out.replay(Replay::Dump(descendant));

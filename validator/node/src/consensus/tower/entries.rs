@@ -64,10 +64,7 @@ impl Entries {
     }
 
     /// Gives our block its ticks, and tells it if its time is up.
-    pub(super) fn pass(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        if !chain.config.compat.allows_overtime {
-            return out.produce(self.take_ticks(self.end));
-        }
+    pub(super) fn pass(&mut self, out: &mut Out) {
         out.produce(self.take_ticks(self.end.saturating_sub(1)));
 
         let is_time_up = self.has_ticks();
@@ -100,11 +97,11 @@ impl Entries {
         out.produce(Produce::Recorded { num_hashes, hash });
     }
 
-    pub(super) fn refused(&mut self, why: Refusal, chain: &ChainView<'_>, out: &mut Out) {
+    pub(super) fn refused(&mut self, why: Refusal, out: &mut Out) {
         let is_untimely = matches!(why, Refusal::SlotOver | Refusal::SlotNotBegun);
-        if is_untimely && chain.config.compat.allows_overtime {
+        if is_untimely {
             self.refusal = Some(why);
-            self.pass(chain, out);
+            self.pass(out);
         } else {
             self.give_up(out);
         }

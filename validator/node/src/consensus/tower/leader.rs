@@ -32,9 +32,7 @@ impl TowerBft {
         self.timeline.reset(frozen, chain, out);
         self.saved_time = Duration::ZERO;
         out.push(Effect::ClockMoved(self.clock_slot(chain.now, chain)));
-        if chain.config.compat.forwards_when_overtaken {
-            out.gulfstream(sundog_gulfstream::Input::Overtaken);
-        }
+        out.gulfstream(sundog_gulfstream::Input::Overtaken);
         self.try_lead(chain, out);
     }
 
@@ -95,22 +93,23 @@ impl TowerBft {
 
     /// Postpones the timeline by the time that should not count against any leader.
     pub(super) fn hold_clock(&mut self, passed @ Passed { stalled, .. }: Passed, chain: &ChainView<'_>, out: &mut Out) {
+        // Our own block can spare a short stall. The leaders of a large localnet have several in every window.
+        let stalled = if chain.is_producing() && stalled <= self.slot_time() / 4 { Duration::ZERO } else { stalled };
         let tip = self.tip(chain);
         let slot_end = &|slot| Some(self.timeline.slot_end(slot)?.after(stalled));
         let overdue = slot_end(tip.next()).map_or(Duration::ZERO, |end| chain.now.since(end));
 
-        let mut delay = Duration::ZERO;
-        if overdue > self.slot_time() && self.is_saving_slots(chain) {
-            delay = stalled + overdue;
+        let delay = if overdue > self.slot_time() && self.is_saving_slots(chain) {
             self.saved_time += overdue;
+            stalled + overdue
         } else if let Some(late) = self.timeline.hashing_delay(chain) {
-            delay = late;
             self.slow_block_wait.slow_slots.add(chain.now, Reason::Hashing, late);
-        } else if chain.config.compat.waits_for_slow_blocks {
+            late
+        } else {
             let last_due = self.clock_slot(before(chain.now, stalled), chain).saturating_sub(1);
             let clock = Reading { passed, tip, open: tip.next(), last_due, slot_time: self.slot_time(), slot_end };
-            delay = stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default();
-        }
+            stalled + self.slow_block_wait.hold(&clock, chain).unwrap_or_default()
+        };
         if !delay.is_zero() {
             self.timeline.postpone(delay);
             out.push(Effect::ClockHeld(delay));

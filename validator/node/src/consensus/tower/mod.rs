@@ -199,8 +199,7 @@ impl TowerBft {
 
     /// A node keeps catching up for as long as a supermajority makes progress without it.
     pub(super) fn lag(&self, chain: &ChainView<'_>) -> Lag {
-        let gives_up = chain.config.compat.stops_waiting_for_stalled_forks
-            && !self.first_vote.others_advance(chain.now, self.slot_time());
+        let gives_up = !self.first_vote.others_advance(chain.now, self.slot_time());
         self.votes().lag(chain.forks, gives_up)
     }
 

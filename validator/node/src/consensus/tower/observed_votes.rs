@@ -53,9 +53,7 @@ impl ObservedVotes {
             out.event(Event::VoteSeen { vote: Arc::new(voted.clone()), signature });
         }
         self.cluster.highest_seen = self.cluster.highest_seen.max(slot);
-        if chain.config.compat.announces_blocks {
-            announce_missing_blocks(&voted, chain, out);
-        }
+        announce_missing_blocks(&voted, chain, out);
         let seen = Input::VoteSeen { vote_account, slot, hash: voted.hash, block_id: voted.block_id };
         out.push(Effect::Then(Step::Tower(TowerStep::Input(seen))));
         if chain.config.vote_account() == Some(vote_account) {

@@ -25,7 +25,7 @@ impl TowerBft {
     pub(super) fn leader_obstacle(&self, slot: Slot, chain: &ChainView<'_>, timeline: &Timeline) -> Option<Obstacle> {
         let obstacle = |cause, why: &str| Some(Obstacle::to(Duty::Lead, cause, why));
         // A block made before the others' votes arrived does not entitle a node that never votes to lead for good.
-        let never_voted = self.first_vote.cast.is_none() && chain.config.compat.must_vote_to_keep_leading;
+        let never_voted = self.first_vote.cast.is_none();
         let is_untried = chain.producer.last_begun().is_none() || never_voted;
         if let Some(wait) = &chain.cluster.wait {
             obstacle(Cause::Starting, &waiting_for(&wait.online_stake, timeline))

@@ -53,6 +53,6 @@ impl Pace {
         let [hashing, nominal] = [self.hashing, self.nominal].map(|time| time.as_millis());
         let text =
             format!("needs {hashing} ms for the hashes of a {nominal} ms slot, because its genesis asks for too many");
-        Some(Hold { cause: Cause::SlowSlots, text })
+        Some(Hold::new(Cause::SlowSlots, text))
     }
 }

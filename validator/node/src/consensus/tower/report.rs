@@ -1,6 +1,6 @@
 //! The tower and the fork choice, as RPC clients and the log see them.
 
-pub use sundog_tower::Divergence;
+pub(crate) use sundog_tower::Divergence;
 
 use crate::{consensus::obstacle::Obstacle, replay::slots::Slots};
 use std::sync::Arc;

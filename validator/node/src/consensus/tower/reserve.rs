@@ -66,10 +66,8 @@ impl Reserve {
 /// resolve that; only the absent stake can. Each voter is given as its last vote and its stake.
 fn is_tied(tip: Slot, mut voters: Vec<(Slot, u64)>, total: u64, chain: &ChainView<'_>) -> bool {
     // A validator that follows the chain without voting gives neither side a switch proof.
-    if chain.config.compat.ignores_stale_votes_in_ties {
-        voters.retain(|(vote, _)| *vote > chain.root);
-    }
-    let is_on = |fork: Slot, vote: Slot| vote <= chain.root || chain.forks.ancestor_not_above(fork, vote) == Some(vote);
+    voters.retain(|(vote, _)| *vote > chain.root);
+    let is_on = |fork: Slot, vote: Slot| chain.forks.ancestor_not_above(fork, vote) == Some(vote);
     let (ours, theirs): (Vec<_>, Vec<_>) = voters.into_iter().partition(|(vote, _)| is_on(tip, *vote));
     let Some(&(rival, _)) = theirs.iter().max() else { return false };
 

@@ -1,16 +1,15 @@
 //! Restores the tower from its file. Without a file, decides when the node would have seen an earlier run's votes.
 
-pub use sundog_tower::SavedError;
+pub(crate) use sundog_tower::SavedError;
 
 use crate::consensus::{
     chain_view::{ChainView, Origin},
     cluster_votes::ClusterVotes,
 };
-use solana_keypair::Keypair;
 use std::{sync::Arc, time::Duration};
 use sundog_runtime::Bank;
 use sundog_tower::{Consensus, ConsensusConfig, RootFork, SavedTower, Start};
-use sundog_types::{HardForks, Hash, Pubkey, Slot, StakeThreshold, sign::Identity};
+use sundog_types::{HardForks, Pubkey, Slot, StakeThreshold};
 
 /// A chain with no votes or shreds further than this from its first slot is new: nobody can have rooted any of it.
 const NEW_CHAIN_SLOTS: u64 = 31;
@@ -28,12 +27,6 @@ const SILENCE: Duration = Duration::from_secs(60);
 pub(crate) fn saved_votes(saved: &[u8], identity: &Pubkey) -> Option<Vec<Slot>> {
     let lockouts = SavedTower::decode(saved, identity).ok()?.lockouts;
     Some(lockouts.root().into_iter().chain(lockouts.votes().iter().map(|vote| vote.slot)).collect())
-}
-
-/// A tower that has never had an input.
-pub(crate) fn empty_tower() -> Consensus {
-    let signer = Arc::new(Identity::new(Keypair::new_from_array([0; 32])));
-    Consensus::new(ConsensusConfig::default(), None, (Slot::ZERO, Hash::default()), None, signer)
 }
 
 pub(super) struct Restored {

@@ -117,12 +117,12 @@ impl Timeline {
             return Some(plan.wake);
         }
         // The recorder's ticks wake the node.
-        (!plan.is_due || !self.is_hashing_late(plan, chain)).then_some(plan.start)
+        (!plan.is_due || !self.is_hashing_late(plan)).then_some(plan.start)
     }
 
     /// For how long our slot has been waiting for the recorder.
     pub(super) fn hashing_delay(&self, chain: &ChainView<'_>) -> Option<Duration> {
-        let plan = self.plan.filter(|plan| plan.is_due && self.is_hashing_late(*plan, chain))?;
+        let plan = self.plan.filter(|plan| plan.is_due && self.is_hashing_late(*plan))?;
         Some(chain.now.since(plan.start))
     }
 
@@ -224,7 +224,7 @@ impl Timeline {
         if !chain.now.reached(plan.start) {
             return None;
         }
-        if self.is_hashing_late(plan, chain) {
+        if self.is_hashing_late(plan) {
             self.plan = self.plan.map(|plan| Plan { is_due: true, ..plan });
             return None;
         }
@@ -240,14 +240,13 @@ impl Timeline {
         self.carried = Some(slot);
         let last_tick = TickHeight::end_of(slot, self.recorder.ticks_per_slot);
         self.entries.begin(bank.last_blockhash(), last_tick, self.recorder.hashes_per_tick.is_some());
-        self.entries.pass(chain, out);
+        self.entries.pass(out);
     }
 
     /// Gives our block its ticks. They also go out during a long batch, and show the others that the block has begun.
     pub(super) fn pass_ticks(&mut self, chain: &ChainView<'_>, out: &mut Out) {
-        let needs_bank = !chain.config.compat.allows_overtime;
-        if chain.producer.block().is_some_and(|block| block.bank.is_some() || !needs_bank) {
-            self.entries.pass(chain, out);
+        if chain.producer.block().is_some() {
+            self.entries.pass(out);
         }
     }
 
@@ -273,7 +272,7 @@ impl Timeline {
                 self.entries.recorded(num_hashes, hash, out);
             }
             RecorderEffect::Refused { generation, why, .. } if generation == self.generation => {
-                self.entries.refused(why, chain, out);
+                self.entries.refused(why, out);
             }
             // The recorder was reset after it made these.
             RecorderEffect::Tick { .. } | RecorderEffect::Recorded { .. } | RecorderEffect::Refused { .. } => {}
@@ -297,10 +296,10 @@ impl Timeline {
 
     /// Whether the recorder has more than a slot's ticks to make before our slot. After a restart of the whole cluster,
     /// it is told to make them only when the slot begins.
-    fn is_hashing_late(&self, plan: Plan, chain: &ChainView<'_>) -> bool {
+    fn is_hashing_late(&self, plan: Plan) -> bool {
         let needed = TickHeight::end_of(plan.slot.saturating_sub(2), self.recorder.ticks_per_slot);
         let is_late = self.ticking_to.is_some() && self.hashed < needed;
-        is_late && self.resumed_from.is_none() && chain.config.compat.waits_for_hashing
+        is_late && self.resumed_from.is_none()
     }
 
     fn start_recorder(&mut self, plan: Plan, chain: &ChainView<'_>, out: &mut Out) {

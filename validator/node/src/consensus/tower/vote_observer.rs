@@ -3,16 +3,14 @@
 use super::report::abstention;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
-use sundog_telemetry::{Meter, NodeId, Note, NoteKind, State, Totals, Vote, event::Code};
+use sundog_queries::NodeId;
+use sundog_telemetry::{Meter, Note, NoteKind, State, Totals, Vote, event::Code};
 use sundog_tower::{Abstain, Decision, ForkChoice, Verdict};
 use sundog_types::{Hash, Slot, vote::VoteOnWire};
 
-// Released signatures fix the name of the definition.
-pub use self::Witness as VoteObserver;
-
 /// Notes what a voter does. A full validator has one, and so has consensus when it is simulated alone.
 #[derive(Default)]
-pub struct Witness {
+pub struct VoteObserver {
     pub me: NodeId,
     /// The time that new notes get, in milliseconds since the Unix epoch.
     pub at: u64,
@@ -86,7 +84,9 @@ impl VoteObserver {
             && let Some(hold) =
                 abstention(decision, Slot::new(state.clock), &self.timeline).map(|obstacle| obstacle.hold())
         {
-            state.why.get_or_insert_with(|| hold.to_string());
+            if state.holds.is_empty() {
+                state.holds.push(hold.clone());
+            }
             if self.abstains.replace(why.name()) != Some(why.name()) {
                 let is_switch = matches!(why, Abstain::Switch { .. });
                 self.note(if is_switch { Code::SwitchThreshold } else { Code::Hold(hold.cause) }.event(hold.text));

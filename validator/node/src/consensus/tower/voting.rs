@@ -7,7 +7,7 @@ use crate::{
         cluster_votes::ClusterVotes,
         ports::{Out, TowerVote},
     },
-    ports::{Effect, Socket},
+    ports::Effect,
 };
 use bytes::Bytes;
 use solana_transaction::versioned::VersionedTransaction;
@@ -17,6 +17,7 @@ use sundog_runtime::{Bank, VoteAccount};
 use sundog_tower::{Abstain, VoterState};
 use sundog_types::{
     Now, Pubkey, Slot, StakeThreshold,
+    peer::Socket,
     vote::{VoteOnWire, tower_sync_transaction},
 };
 

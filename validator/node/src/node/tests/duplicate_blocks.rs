@@ -1,6 +1,5 @@
 use crate::{
     Effect, Event,
-    compat::recordings::use_rules_of,
     consensus::{
         Consensus as Running,
         ports::{Input as Consensus, Step},
@@ -108,7 +107,6 @@ fn a_leaders_own_vote_lets_a_stranded_node_trace_its_ancestors() {
         !replaces_stranded_block(|harness, slot| harness.node.consensus(Consensus::Duplicate(slot))),
         "it equivocated"
     );
-    assert!(!replaces_stranded_block(|harness, _| use_rules_of(&mut harness.node, 7)), "old recordings must replay");
 }
 
 /// The slots that a node would ask a peer for now.

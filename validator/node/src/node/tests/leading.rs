@@ -59,7 +59,10 @@ fn trickling_transactions_share_one_entry_per_tick_and_are_timed_by_stage() {
     let (mut harness, slot) = in_the_middle();
     let (payer, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
     for lamports in 1..=10 {
-        send(&mut harness, &[crate::payments::transfer(&payer, &Pubkey::from([9; 32]), lamports << 20, blockhash)]);
+        send(
+            &mut harness,
+            &[sundog_types::payments::transfer(&payer, &Pubkey::from([9; 32]), lamports << 20, blockhash)],
+        );
     }
     assert_eq!(harness.node.gulfstream.held(), 9, "the first does not wait");
     harness.run_until(|node| node.gulfstream.held() == 0);
@@ -78,13 +81,13 @@ fn a_queue_for_one_busy_account_does_not_keep_other_transactions_out_of_the_bloc
     let costly = |number: u32| {
         let data = [&[2][..], &(1_300_000 + number).to_le_bytes()].concat();
         let call = |program_id, data| Instruction { program_id, accounts: Vec::new(), data };
-        let calls = [call(crate::payments::COMPUTE_BUDGET, data), call(Pubkey::default(), Vec::new())];
-        crate::payments::signed(&busy, &calls, blockhash)
+        let calls = [call(sundog_types::payments::COMPUTE_BUDGET, data), call(Pubkey::default(), Vec::new())];
+        sundog_types::payments::signed(&busy, &calls, blockhash)
     };
     send(&mut harness, &(0..3_000).map(costly).collect::<Vec<_>>());
     assert!(harness.node.producer.block().is_some_and(|block| block.left.len() > 1_024));
     let faucet = solana_keypair::Keypair::new_from_array([201; 32]);
-    let other = [crate::payments::transfer(&faucet, &Pubkey::from([9; 32]), 1 << 20, blockhash)];
+    let other = [sundog_types::payments::transfer(&faucet, &Pubkey::from([9; 32]), 1 << 20, blockhash)];
     send(&mut harness, &other);
     harness.run_until(|node| node.slots().get(slot).is_some());
     let bank = &harness.node.slots().get(slot).expect("it is frozen").bank;

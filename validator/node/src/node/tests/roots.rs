@@ -63,14 +63,13 @@ fn blocks_on_top_of_the_bank_on_disk_are_not_removed_however_old() {
     assert!(newest < first.to_vec());
 }
 
-/// How many roots are unwritten after each of the first few, on a chain that starts with a burst of transfers.
-fn unwritten_after_a_burst(prepare: fn(&mut crate::Node)) -> Vec<usize> {
+#[test]
+fn a_busy_block_is_written_when_it_is_rooted() {
     let mut harness = TestHarness::new(&[1_000]);
-    prepare(&mut harness.node);
     harness.run_until(|node| node.producer.block().is_some_and(|block| block.slot.get() == 3));
     let (payer, blockhash) = (harness.keys[0].0.insecure_clone(), harness.node.slots().root_bank().last_blockhash());
     for number in 0..WRITE_AFTER_TRANSACTIONS {
-        let transfer = crate::payments::transfer(&payer, &[9; 32].into(), 1_000_000 + number, blockhash);
+        let transfer = sundog_types::payments::transfer(&payer, &[9; 32].into(), 1_000_000 + number, blockhash);
         let packet = sundog_types::transaction::encode_transaction(&transfer).into();
         harness.give(crate::Input::Submit { packet, last_valid_block_height: None, retries_max: None });
     }
@@ -80,11 +79,5 @@ fn unwritten_after_a_burst(prepare: fn(&mut crate::Node)) -> Vec<usize> {
         harness.run_until(|node| node.slots().root().get() == root);
         unwritten.push(harness.node.roots.unwritten.len());
     }
-    unwritten
-}
-
-#[test]
-fn a_busy_block_is_written_when_it_is_rooted_except_in_an_older_recording() {
-    assert_eq!(unwritten_after_a_burst(|_| ()), [2, 0, 1, 2]);
-    assert_eq!(unwritten_after_a_burst(crate::Node::replay_v4_recording), [2, 3, 4, 5]);
+    assert_eq!(unwritten, [2, 0, 1, 2]);
 }

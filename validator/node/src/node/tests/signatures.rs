@@ -29,11 +29,11 @@ impl Sign for StandInSigner {
 fn a_real_node_refuses_fake_bls_in_its_signer_and_its_verifier() {
     let boot = || fixture::boot(GenesisRules::new(Rules::default()).with_alpenglow(), &[1_000], |_| ()).0;
 
-    let (real, _) = boot().start(START).expect("it boots");
+    let (real, _) = boot().start(boot().signer(), START).expect("it boots");
     assert!(real.require_real_signatures(&Verifier::default()).is_ok());
     assert!(real.require_real_signatures(&Verifier::default().with_scheme(Scheme::StandIn)).is_err());
 
     let signer = StandInSigner(Identity::new(boot().identity.insecure_clone()));
-    let (simulated, _) = boot().start_with(Arc::new(signer), START).expect("it boots");
+    let (simulated, _) = boot().start(Arc::new(signer), START).expect("it boots");
     assert!(simulated.require_real_signatures(&Verifier::default()).is_err());
 }

@@ -11,7 +11,7 @@ use sundog_gulfstream::bundles::{Message, PENDING_MAX, STATUSES_MAX, Status, Sta
 use sundog_handles::lanes::Lane;
 use sundog_net::traffic::Refused;
 use sundog_node::Input;
-use sundog_platform::{clock::unix_ms, lock};
+use sundog_platform::clock::unix_ms;
 use sundog_rpc::{
     block_engine::{BlockEngine, Progress, Receipt},
     chain::SubmitRefusal,
@@ -21,6 +21,7 @@ use sundog_types::{
     Pubkey,
     bounded::{BoundedMap, Evict},
     executed::StatusMeta,
+    lock,
 };
 
 /// The longest that a call waits for its bundle. The client then gets the id, and polls.
@@ -83,7 +84,7 @@ impl BlockEngine for NodeChain {
             self.node.lanes.offer(Lane::Transactions, input)
         };
 
-        let admitted = lock(&self.bundles).admit(receipt, self.view().bundles(), submit);
+        let admitted = lock(&self.bundles).admit(receipt, &self.view().bundles, submit);
         admitted.inspect_err(|_| self.node.traffic.refuse(Refused::Submission))
     }
 
@@ -91,7 +92,7 @@ impl BlockEngine for NodeChain {
         let receipts = lock(&self.bundles);
         let (ticket, (receipt, arrived)) = receipts.0.iter().rfind(|(_, (receipt, _))| matches(receipt))?;
         let view = self.view();
-        Some((receipt.clone(), progress(receipt, view.bundles().get(ticket), &view.timeline()), arrived.elapsed()))
+        Some((receipt.clone(), progress(receipt, view.bundles.get(ticket), &view.timeline()), arrived.elapsed()))
     }
 
     fn await_bundle(&self, id: &str) {
@@ -108,7 +109,7 @@ impl NodeChain {
         for (ticket, (receipt, arrived)) in lock(&self.bundles).0.iter().rev().take(count) {
             newest.push((
                 receipt.clone(),
-                progress(receipt, view.bundles().get(ticket), &view.timeline()),
+                progress(receipt, view.bundles.get(ticket), &view.timeline()),
                 arrived.elapsed(),
             ));
         }
@@ -151,9 +152,7 @@ mod tests {
     use super::*;
 
     fn receipt(number: usize) -> Receipt {
-        let mut receipt = Receipt::default();
-        receipt.id = number.to_string();
-        receipt
+        Receipt { id: number.to_string(), ..Receipt::default() }
     }
 
     #[test]

@@ -1,11 +1,12 @@
 //! What the cheatcode methods of JSON-RPC ask of the node. The work is done in [`crate::cheats`].
 
 use super::NodeChain;
-use crate::{cheats::network_reset, view::bank_at};
-use std::sync::Arc;
+use crate::cheats::{imports::Plan, network_reset};
+use crate::view::bank_at;
 use sundog_cheats::Cheat;
 use sundog_rpc::cheater::{CheatError, Cheater, Landing};
-use sundog_rpc::{Chain as _, Commitment, fork_source::ForkSource};
+use sundog_rpc::fork::{ForkSource, Needs, Presence};
+use sundog_rpc::{Chain as _, Commitment};
 use sundog_types::{Pubkey, Slot};
 
 #[deny(clippy::missing_trait_methods)]
@@ -41,22 +42,24 @@ impl Cheater for NodeChain {
         Some(&*self.imports)
     }
 
-    fn is_missing(&self, address: &Pubkey, commitment: Commitment) -> bool {
-        self.imports.is_missing(&bank_at(&self.view(), self.served(commitment)).cheat_state(), address)
+    fn presence(&self, address: &Pubkey, commitment: Commitment) -> Presence {
+        self.imports.presence(&bank_at(&self.view(), self.served(commitment)).cheat_state(), address)
     }
 
-    fn import(&self, addresses: &[Pubkey], commitment: Commitment) -> Result<(), CheatError> {
-        let commitment = self.served(commitment);
-        let bank = Arc::clone(bank_at(&self.view(), commitment));
-        let mut groups = self.imports.plan(&bank, addresses)?;
-        let streamed = crate::cheats::imports::streamed_in(&groups);
+    fn import(&self, needs: &Needs, commitment: Commitment) -> Result<(), CheatError> {
+        let view = self.view();
+        let commitment = self.served(commitment).max(Commitment::Confirmed);
+        let Plan { mut groups, has_accounts, streamed } =
+            self.imports.plan(bank_at(&view, commitment), &view.confirmed, needs)?;
+        drop(view);
         let Some(last) = groups.pop() else { return Ok(()) };
 
-        // The groups land in order, so once the last one has the commitment, they all do.
+        // The groups land in order, so once the last one has the commitment, they all do. No read sees a marker, so
+        // markers alone need not be finalized.
         for group in groups {
             self.cheats.land(group, Commitment::Confirmed)?;
         }
-        self.cheats.land(last, commitment)?;
+        self.cheats.land(last, if has_accounts { commitment } else { Commitment::Confirmed })?;
         self.imports.mark_fresh(&streamed);
         Ok(())
     }

@@ -6,13 +6,15 @@ pub mod evidence;
 mod history;
 mod rpc;
 pub mod streams;
+pub mod tpu;
 
 use crate::cheats::{CheatSender, imports::Imports};
 use crate::{clients::ClientView, faucet::Faucet, history::LedgerHistory, node::NodeHandle};
 use solana_keypair::Keypair;
-use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::{
+    path::PathBuf,
+    sync::{Arc, Mutex, OnceLock},
+};
 use sundog_geyser::Journal;
 use sundog_handles::feed::{Feed, News};
 use sundog_ledger::Ledger;
@@ -128,13 +130,9 @@ impl NodeChain {
         Self { snapshot_directory, ..self }
     }
 
-    /// Sets the address of a `solana-faucet`, which signs airdrops if this node has no faucet's key.
-    pub fn with_remote_faucet(self, remote_faucet: Option<SocketAddr>) -> Self {
-        self.with_remote_faucet_at(remote_faucet.map(|address| address.to_string()))
-    }
-
-    /// The same for `HOST:PORT`. The host is resolved at each airdrop, because the faucet may move.
-    pub fn with_remote_faucet_at(self, remote_faucet: Option<String>) -> Self {
+    /// Sets the `HOST:PORT` of a `solana-faucet`, which signs airdrops if this node has no faucet's key. The host is
+    /// resolved at each airdrop, because the faucet may move.
+    pub fn with_remote_faucet(self, remote_faucet: Option<String>) -> Self {
         Self { remote_faucet, ..self }
     }
 

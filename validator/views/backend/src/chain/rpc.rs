@@ -13,16 +13,24 @@ use solana_transaction::versioned::VersionedTransaction;
 use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_light::prove::Evidence;
-use sundog_platform::{clock::unix_ms, lock};
+use sundog_platform::clock::unix_ms;
 use sundog_rpc::chain::{AirdropRefusal, Delay, SignatureStatus, Simulation, Submission, SubmitRefusal};
-use sundog_rpc::chain::{Health, Heights, NodeFacts, PerformanceSample, Readiness};
+use sundog_rpc::chain::{Heights, NodeFacts, PerformanceSample};
 use sundog_rpc::peers::PeerList;
-use sundog_rpc::votes::{ForksFacts, TowerFacts};
 use sundog_rpc::{BankView, BlockPrices, Chain, Commitment, History, block_engine::BlockEngine, cheater::Cheater};
 use sundog_storage::snapshots;
-use sundog_telemetry::{Failure, FailureRecord};
-use sundog_types::executed::{ExecutedTransaction, StatusMeta};
-use sundog_types::{Hash, Pubkey, Signature, Slot, peer::Peer, schedule::Leaders};
+use sundog_telemetry::Failure;
+use sundog_types::{
+    Hash, Pubkey, Signature, Slot,
+    executed::{ExecutedTransaction, StatusMeta},
+    lock,
+    peer::Peer,
+    schedule::Leaders,
+};
+use sundog_types::{
+    consensus_report::{ForksFacts, TowerFacts},
+    health::{Health, Readiness},
+};
 
 // Half of the trait's methods have defaults, and a real node must not fall back to one by accident.
 #[deny(clippy::missing_trait_methods)]
@@ -32,7 +40,7 @@ impl Chain for NodeChain {
     }
 
     fn identity(&self) -> Pubkey {
-        self.node.published.load().as_ref().map_or(self.facts.identity, |view| view.identity())
+        self.node.published.load().as_ref().map_or(self.facts.identity, |view| view.identity)
     }
 
     fn health(&self) -> Health {
@@ -112,7 +120,7 @@ impl Chain for NodeChain {
             Some((_, explain_rejection)) => explain_rejection(unix_ms(), simulated, &self.view()),
             None => Failure::rejected(unix_ms(), simulated),
         };
-        lock(&self.node.notes).failures.record(FailureRecord::of_preflight(failure));
+        lock(&self.node.notes).failures.record(failure);
     }
 
     fn metrics_port(&self) -> Option<u16> {
@@ -189,12 +197,12 @@ impl Chain for NodeChain {
 
     /// Uses the node's verifier, whose cache spares the node from verifying the same signatures again.
     fn is_signed(&self, transaction: &VersionedTransaction) -> bool {
-        let verifier = &self.node.verifier;
-        verifier.first_unsigned(std::slice::from_ref(transaction)).is_none() || verifier.is_impersonation(transaction)
+        self.count_signed(std::slice::from_ref(transaction)) == 1 || self.node.verifier.is_impersonation(transaction)
     }
 
     fn count_signed(&self, transactions: &[VersionedTransaction]) -> usize {
-        self.node.verifier.first_unsigned(transactions).unwrap_or(transactions.len())
+        let messages = Vec::from_iter(transactions.iter().map(|transaction| transaction.message.serialize()));
+        self.node.verifier.first_unsigned(transactions, &messages).unwrap_or(transactions.len())
     }
 
     fn submit(&self, submission: Submission) -> Result<(), SubmitRefusal> {

@@ -8,18 +8,16 @@ use std::sync::Arc;
 use sundog_cheats::Timeline;
 use sundog_geyser::{Journal, Server, Source};
 use sundog_handles::feed::{self, News};
+use sundog_ledger::FrozenBlock;
 use sundog_net::{
     capped::Capped,
     connection_limit::{self, ConnectionLimit},
     grpc,
 };
-use sundog_rpc::{BankView, Budget, Chain as _, Commitment, History as _, subscriptions::FrozenBlock};
+use sundog_rpc::{BankView, Budget, Chain as _, Commitment, History as _, Origin, fork::Footprint};
 use sundog_storage::rooted::readable;
-use sundog_types::{Hash, Slot};
+use sundog_types::{Hash, Pubkey, Slot};
 use tokio::sync::broadcast::error::{RecvError, TryRecvError};
-
-#[doc(hidden)]
-pub use crate::compat::follow_feed;
 
 /// Copies the node's events into the journal until the node stops. It needs [`NodeChain::with_feed`].
 pub async fn journal_feed(chain: Arc<NodeChain>, grpc_clients: Option<Arc<ConnectionLimit>>) {
@@ -75,7 +73,7 @@ pub(crate) fn write_journal(chain: &NodeChain, news: Result<News, RecvError>) ->
 }
 
 /// Serves gRPC until the runtime ends, within a memory budget that other servers share.
-pub async fn serve_within(listener: Capped, chain: Arc<NodeChain>, budget: Arc<Budget>) -> std::io::Result<()> {
+pub async fn serve(listener: Capped, chain: Arc<NodeChain>, budget: Arc<Budget>) -> std::io::Result<()> {
     let version = chain.node().version.clone();
     let server = Server::start(chain.journal.subscribe(), chain, version).await;
     grpc::serve(listener, server, budget).await
@@ -104,6 +102,11 @@ impl Source for NodeChain {
 
     fn newest_bank(&self, level: Commitment) -> Arc<dyn BankView> {
         self.bank(level)
+    }
+
+    fn fetch(&self, addresses: Vec<Pubkey>) -> Result<(), String> {
+        let footprint = Footprint::at(Commitment::Confirmed).funding(addresses);
+        footprint.fetch(self, Origin::Local).map_err(|error| error.message)
     }
 
     fn timeline(&self) -> Arc<Timeline> {

@@ -1,4 +1,4 @@
-//! Imports accounts from a forked cluster, the *source*, when an RPC call first uses them.
+//! Imports accounts from a forked cluster, the *source*, when a request first uses them.
 //!
 //! An account is normally imported once. A *streamed* account is fetched again whenever a call uses it, and overwrites
 //! the local one. Requests go through the localnet's supervisor, which caches the source's responses so that all nodes
@@ -11,18 +11,21 @@ use std::{
     sync::Mutex,
     time::{Duration, Instant},
 };
-use sundog_cheats::{AccountChange, Cheat, State, is_protected, program, token, was_closed};
-use sundog_net::fork::{BATCH_MAX, Fetched, Link, Rule, Upstream};
-use sundog_platform::{clock::unix_ms, lock};
+use sundog_cheats::{
+    AccountChange, Cheat, State, is_protected, program, provisional::is_provisional, token, was_closed,
+};
+use sundog_net::fork::{BATCH_MAX, Fetched, Link, Lookup, Rule, Upstream};
+use sundog_platform::clock::unix_ms;
 use sundog_rpc::{
     cheater::CheatError,
-    fork_source::{ForkSource, Scan, Selection},
+    fork::{ForkSource, Needs, Presence, Scan, Selection},
 };
 use sundog_runtime::Bank;
 use sundog_types::{
     Pubkey,
     bounded::{BoundedMap, Evict},
     compact::{CompactCollect, CompactSort},
+    lock,
 };
 
 /// Streams on one node. Further ones are refused.
@@ -53,6 +56,26 @@ impl Import {
         }
         (bytes, Cheat::Import { address, account: change })
     }
+}
+
+/// What the source said about some addresses.
+#[derive(Default)]
+struct Answers {
+    imports: Vec<Import>,
+    /// The addresses at which it has nothing to import.
+    absent: Vec<Pubkey>,
+    /// The addresses that it could not be asked about, with the reason.
+    not_fetched: Vec<(Pubkey, String)>,
+}
+
+/// The cheats that give a bank what a request needs.
+pub(crate) struct Plan {
+    /// Groups to apply in order.
+    pub(crate) groups: Vec<Vec<Cheat>>,
+    /// Whether any cheat writes an account of the source, and not only a marker.
+    pub(crate) has_accounts: bool,
+    /// The streamed accounts that it overwrites.
+    pub(crate) streamed: Vec<Pubkey>,
 }
 
 /// The accounts that follow the source.
@@ -92,34 +115,58 @@ impl Imports {
         self.upstream.is_some()
     }
 
-    /// Whether the source may have an account that `state` lacks, or a newer state of a streamed one.
-    pub(crate) fn is_missing(&self, state: &dyn State, address: &Pubkey) -> bool {
+    /// What `state` knows about an address.
+    pub(crate) fn presence(&self, state: &dyn State, address: &Pubkey) -> Presence {
         if !self.has_source() {
-            return false;
+            return Presence::Known;
         }
 
         let owner = state.account(address).map(|account| *account.owner());
-        let is_wanted =
-            lock(&self.streams).is_due(address, owner.as_ref()) || (owner.is_none() && !was_closed(state, address));
-        is_wanted && !is_protected(state, address, owner.as_ref())
+        if is_protected(state, address, owner.as_ref()) {
+            Presence::Known
+        } else if is_provisional(state, address) {
+            Presence::Provisional
+        } else if !is_local(state, address) {
+            Presence::NotFetched
+        } else if lock(&self.streams).is_due(address, owner.as_ref()) {
+            Presence::Stale
+        } else {
+            Presence::Known
+        }
     }
 
-    /// Fetches these accounts, and returns the cheats that add them to `bank`, in groups to apply in order.
-    pub(crate) fn plan(&self, bank: &Bank, addresses: &[Pubkey]) -> Result<Vec<Vec<Cheat>>, CheatError> {
-        let imports = self.fetch_with_dependencies(&bank.cheat_state(), addresses)?;
+    /// Fetches these accounts, and returns the cheats that add them to `bank`. Provisional accounts are judged by the
+    /// `confirmed` bank, which has their markers before any transaction can fund them.
+    pub(crate) fn plan(&self, bank: &Bank, confirmed: &Bank, needs: &Needs) -> Result<Plan, CheatError> {
+        let Answers { imports, absent, not_fetched } = self.fetch_with_dependencies(&bank.cheat_state(), needs)?;
+
+        // Each cheat comes with the size of its data, which decides where a group ends.
+        let mut cheats = Vec::new();
+        let state = confirmed.cheat_state();
+        for address in absent.into_iter().filter(|address| is_provisional(&state, address)) {
+            cheats.push((0, Cheat::ConfirmAbsent(address)));
+        }
+        for (address, reason) in not_fetched {
+            let is_marked = is_provisional(&state, &address);
+            if needs.funded.contains(&address) {
+                cheats.extend((!is_marked).then_some((0, Cheat::AssumeAbsent(address))));
+            } else if !(is_marked && is_local(&state, &address)) {
+                return Err(CheatError::Failed(format!("Account {address} is not in the fork's cache, and {reason}")));
+            }
+        }
 
         // Programs fail on an account that was last updated after their Clock, so move ours up to the source's slot.
         // A chain without a timeline cannot change its slots.
-        let mut cheats = Vec::new();
         if let Some(slot) = imports.iter().map(|import| import.slot).max()
             && bank.cheats().timeline().is_some()
         {
             cheats.push((0, Cheat::CatchUp { slot, timestamp: (unix_ms() / 1_000).cast_signed() }));
         }
 
-        // Each cheat comes with the size of its data, which decides where a group ends.
+        let has_accounts = !imports.is_empty();
+        let streamed = imports.iter().filter(|import| import.replaces).map(|import| import.address).collect();
         cheats.extend(imports.into_iter().map(Import::into_cheat));
-        Ok(grouped(cheats))
+        Ok(Plan { groups: grouped(cheats), has_accounts, streamed })
     }
 
     /// Notes that the chain has the source's latest state of these streamed accounts.
@@ -131,48 +178,49 @@ impl Imports {
     }
 
     /// Fetches accounts with their program data and mints. Those go first, so that no account is visible without them.
-    fn fetch_with_dependencies(&self, state: &dyn State, addresses: &[Pubkey]) -> Result<Vec<Import>, CheatError> {
-        let mut seen = addresses.iter().copied().collect_set();
-        let named = self.fetch(state, &Vec::from_iter(seen.iter().copied()))?;
+    fn fetch_with_dependencies(&self, state: &dyn State, needs: &Needs) -> Result<Answers, CheatError> {
+        let mut seen = needs.all().copied().collect_set();
+        let mut answers = Answers::default();
+        self.fetch(state, &Vec::from_iter(seen.iter().copied()), &mut answers)?;
 
         let mut needed = Vec::new();
-        for Import { account, .. } in &named {
+        for Import { account, .. } in &answers.imports {
             let Some(address) = dependency_of(account) else { continue };
-            if seen.insert(address) && self.is_missing(state, &address) {
+            if seen.insert(address) && self.presence(state, &address) != Presence::Known {
                 needed.push(address);
             }
         }
 
-        let mut imports = self.fetch(state, &needed)?;
-        imports.extend(named);
-        // Sort, because the caller may have named both an account and its dependency.
-        imports.compact_sort_by_key(|import| dependency_of(&import.account).is_some());
-        Ok(imports)
+        self.fetch(state, &needed, &mut answers)?;
+        answers.imports.compact_sort_by_key(|import| dependency_of(&import.account).is_some());
+        Ok(answers)
     }
 
-    /// The source's accounts at these addresses, leaving out streamed ones that have not changed.
-    fn fetch(&self, state: &dyn State, addresses: &[Pubkey]) -> Result<Vec<Import>, CheatError> {
-        let Some(upstream) = &self.upstream else { return Ok(Vec::new()) };
+    /// Adds what the source says about these addresses, leaving out streamed accounts that have not changed.
+    fn fetch(&self, state: &dyn State, addresses: &[Pubkey], answers: &mut Answers) -> Result<(), CheatError> {
+        let Some(upstream) = &self.upstream else { return Ok(()) };
         let is_due = |address: &Pubkey| {
             let owner = state.account(address).map(|account| *account.owner());
-            lock(&self.streams).is_due(address, owner.as_ref())
+            lock(&self.streams).is_due(address, owner.as_ref()) && !is_provisional(state, address)
         };
         let (streamed, mut cacheable): (Vec<Pubkey>, Vec<Pubkey>) = addresses.iter().copied().partition(is_due);
 
         // Streamed accounts bypass the supervisor's cache.
-        let mut imports = Vec::new();
         for batch in streamed.chunks(BATCH_MAX) {
-            for (address, fetched) in batch.iter().zip(upstream.latest(batch).map_err(CheatError::Failed)?) {
-                let local = state.account(address).map(Account::from);
-                match admit(state, *address, fetched)? {
-                    Some(import) if local.as_ref() == Some(&import.account) => {}
+            for (address, lookup) in batch.iter().zip(upstream.latest(batch).map_err(CheatError::Failed)?) {
+                let import = match lookup {
+                    Lookup::Fetched(fetched) => admit(state, *address, fetched)?,
+                    Lookup::NotFetched(_) => None,
+                };
+                match import {
+                    Some(import) if state.account(address).map(Account::from).as_ref() == Some(&import.account) => {}
                     // It stays due until its new state has landed, or a concurrent call would read the old one.
                     Some(import) => {
-                        imports.push(Import { replaces: true, ..import });
+                        answers.imports.push(Import { replaces: true, ..import });
                         continue;
                     }
                     // The source may be offline while the cache still has the account.
-                    None if local.is_none() && !was_closed(state, address) => cacheable.push(*address),
+                    None if !is_local(state, address) => cacheable.push(*address),
                     None => {}
                 }
                 self.mark_fresh(&[*address]);
@@ -180,11 +228,17 @@ impl Imports {
         }
 
         for batch in cacheable.chunks(BATCH_MAX) {
-            for (address, fetched) in batch.iter().zip(upstream.accounts(batch).map_err(CheatError::Failed)?) {
-                imports.extend(admit(state, *address, fetched)?);
+            for (address, lookup) in batch.iter().zip(upstream.accounts(batch).map_err(CheatError::Failed)?) {
+                match lookup {
+                    Lookup::Fetched(fetched) => match admit(state, *address, fetched)? {
+                        Some(import) => answers.imports.push(import),
+                        None => answers.absent.push(*address),
+                    },
+                    Lookup::NotFetched(reason) => answers.not_fetched.push((*address, reason)),
+                }
             }
         }
-        Ok(imports)
+        Ok(())
     }
 
     fn apply(&self, rule: Rule) -> Result<(), CheatError> {
@@ -192,15 +246,9 @@ impl Imports {
     }
 }
 
-/// The streamed accounts that a plan overwrites.
-pub(crate) fn streamed_in(plan: &[Vec<Cheat>]) -> Vec<Pubkey> {
-    let mut addresses = Vec::new();
-    for cheat in plan.iter().flatten() {
-        if let Cheat::SetAccount { address, .. } = cheat {
-            addresses.push(*address);
-        }
-    }
-    addresses
+/// Whether this chain has, or once had, an account at an address.
+fn is_local(state: &dyn State, address: &Pubkey) -> bool {
+    state.account(address).is_some() || was_closed(state, address)
 }
 
 /// The account without which this one is useless: a program's data, or a token account's mint.
@@ -278,13 +326,13 @@ mod tests {
     struct Sevens;
 
     impl Upstream for Sevens {
-        fn accounts(&self, addresses: &[Pubkey]) -> Result<Vec<Fetched>, String> {
+        fn accounts(&self, addresses: &[Pubkey]) -> Result<Vec<Lookup>, String> {
             let account =
                 Forked { lamports: 7, owner: Pubkey::default().to_string(), executable: false, data: String::new() };
-            Ok(vec![Fetched::new(0, Some(account)); addresses.len()])
+            Ok(vec![Lookup::Fetched(Fetched::new(0, Some(account))); addresses.len()])
         }
 
-        fn latest(&self, addresses: &[Pubkey]) -> Result<Vec<Fetched>, String> {
+        fn latest(&self, addresses: &[Pubkey]) -> Result<Vec<Lookup>, String> {
             self.accounts(addresses)
         }
 
@@ -302,10 +350,11 @@ mod tests {
         let imports = Imports { upstream: Some(Box::new(Sevens)), streams: Mutex::new(Streams::new()) };
         let address = Pubkey::new_from_array([8; 32]);
         imports.stream(&[Selection::new(address, false)]).unwrap();
-        let plan = imports.plan(&crate::faucet::tests::bank(), &[address]).unwrap();
+        let bank = crate::faucet::tests::bank();
+        let plan = imports.plan(&bank, &bank, &Needs { read: [address].into(), ..Needs::default() }).unwrap();
         assert!(lock(&imports.streams).is_due(&address, None));
 
-        imports.mark_fresh(&streamed_in(&plan));
+        imports.mark_fresh(&plan.streamed);
         assert!(lock(&imports.streams).refreshed.get(&address).is_some());
     }
 

@@ -16,10 +16,9 @@ use std::time::{Duration, Instant};
 use sundog_cheats::{CHEATS_BYTES_MAX, Cheat, Payload};
 use sundog_handles::policies::Policies;
 use sundog_node::View;
-use sundog_platform::lock;
 use sundog_rpc::{Commitment, chain::Submission, cheater::CheatError};
-use sundog_runtime::{Bank, LAMPORTS_PER_SIGNATURE};
-use sundog_types::{Pubkey, Signature, Slot, transaction::encode_transaction};
+use sundog_runtime::Bank;
+use sundog_types::{Pubkey, Signature, Slot, cost::LAMPORTS_PER_SIGNATURE, lock, transaction::encode_transaction};
 
 /// How often a pending cheat is simulated, to notice that it can no longer land.
 const SIMULATE_EVERY: Duration = Duration::from_secs(1);
@@ -63,7 +62,7 @@ impl CheatSender {
         let Payload::Apply(cheats) = whole else { unreachable!("it was made above") };
 
         // Our identity selects the staging accounts, so that uploads through different nodes do not collide.
-        let sender = u64::from_le_bytes(*self.node.view().identity().as_array().first_chunk().expect("8 of 32 bytes"));
+        let sender = u64::from_le_bytes(*self.node.view().identity.as_array().first_chunk().expect("8 of 32 bytes"));
         let (parts, last) = Payload::compressed(cheats, sender)?;
         check_fees(&bank, &bank.cheat_authority().unwrap_or_default(), parts.len() + 1)?;
         drop(bank);

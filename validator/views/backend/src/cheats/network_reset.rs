@@ -5,7 +5,7 @@ use solana_account::{AccountSharedData, ReadableAccount};
 use solana_sdk_ids::stake;
 use solana_stake_interface::state::StakeStateV2;
 use std::collections::BTreeSet;
-use sundog_cheats::{Cheat, detached::is_detached, is_protected, is_tombstone};
+use sundog_cheats::{Cheat, detached::is_detached, is_protected, is_tombstone, provisional};
 use sundog_runtime::{Bank, GenesisConfig};
 use sundog_types::{Pubkey, compact::CompactCollect, peer::Peer};
 
@@ -19,11 +19,12 @@ pub(crate) fn plan(genesis: &GenesisConfig, bank: &Bank, peers: &[Peer]) -> Vec<
     let may_change =
         |address: &Pubkey, owner: &Pubkey| !kept.contains(address) && !is_protected(&state, address, Some(owner));
 
-    // Remove what the genesis lacks. Tombstones, which keep a closed account from being imported again, go too.
+    // Remove what the genesis lacks. The markers that decide how a fork imports an account go too.
     let mut remove = Vec::new();
     bank.visit(&mut |address, account| {
         let is_new = !genesis.accounts.contains_key(address);
-        if is_tombstone(account) || (is_new && may_change(address, account.owner())) {
+        if is_tombstone(account) || provisional::is_marker(account) || (is_new && may_change(address, account.owner()))
+        {
             remove.push(*address);
         }
         true

@@ -8,8 +8,7 @@ use std::{
     sync::Mutex,
     time::{Duration, Instant},
 };
-use sundog_platform::lock;
-use sundog_types::Signature;
+use sundog_types::{Signature, lock};
 
 /// No status is held back for longer than this after its transaction was sent.
 const WAIT: Duration = Duration::from_millis(50);

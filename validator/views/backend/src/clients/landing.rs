@@ -16,13 +16,13 @@ use std::{
     sync::{Arc, Mutex},
     time::Duration,
 };
-use sundog_platform::{clock::unix_ms, lock};
+use sundog_platform::clock::unix_ms;
 use sundog_rpc::{
     Commitment,
     cheater::{CheatError, Landing},
 };
 use sundog_runtime::Bank;
-use sundog_types::{Signature, Slot, sign::impersonation};
+use sundog_types::{Signature, Slot, lock, sign::impersonation};
 
 /// The longest wait for a confirmation. The client then gets its signature, and waits as it would on any cluster.
 const CONFIRMATION_WAIT: Duration = Duration::from_secs(10);

@@ -11,8 +11,7 @@ use std::{
     time::{Duration, Instant},
 };
 use sundog_handles::feed::Feed;
-use sundog_platform::lock;
-use sundog_types::Signature;
+use sundog_types::{Signature, lock};
 use tokio::sync::{Notify, broadcast::error::RecvError};
 
 /// The most statuses that are held back in one slot: a full block. Further transactions are not paced.

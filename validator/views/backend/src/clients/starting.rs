@@ -5,7 +5,8 @@
 
 use crate::node::NodeHandle;
 use std::{sync::Arc, time::Duration};
-use sundog_rpc::chain::{Delay, Health};
+use sundog_rpc::chain::Delay;
+use sundog_types::health::Health;
 use tokio::sync::watch;
 
 /// How long after the start calls may wait. Stock clients give up after 30 seconds.

@@ -3,7 +3,7 @@
 use solana_instruction::error::InstructionError;
 use solana_transaction_error::TransactionError;
 use sundog_idl::stock::{self, named};
-use sundog_telemetry::explanation::ExplainedError;
+use sundog_queries::explanation::ExplainedError;
 use sundog_types::Pubkey;
 
 /// The name and message of an error. `program` is the innermost one that failed.

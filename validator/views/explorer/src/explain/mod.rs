@@ -10,9 +10,9 @@ use solana_sdk_ids::system_program;
 use solana_transaction_error::TransactionError;
 use sundog_cheats::token::{TOKEN, TOKEN_2022};
 use sundog_idl::stock;
+use sundog_queries::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
 use sundog_rpc::chain::Simulation;
 use sundog_runtime::{Bank, bank::missing_syscalls};
-use sundog_telemetry::explanation::{Balance, Call, ExplainedError, Explanation, TokenChange};
 use sundog_types::{
     Pubkey,
     executed::{ExecutedTransaction, InnerInstruction, StatusMeta, TokenBalance},
@@ -23,7 +23,7 @@ const HEAD_BYTES: usize = 8;
 
 /// The explanation of a transaction that ran, or that preflight refused.
 #[must_use]
-pub fn explain(executed: &ExecutedTransaction) -> Explanation {
+pub(crate) fn explain(executed: &ExecutedTransaction) -> Explanation {
     explain_with(executed, None)
 }
 

@@ -6,13 +6,15 @@ use sundog_gossip::{
     machine::message_log::{Body, LoggedValue, Message},
 };
 use sundog_node::View;
-use sundog_queries::gossip::{GossipMessage, GossipReport, MessageKind};
-use sundog_telemetry::Numbering;
+use sundog_queries::{
+    Numbering,
+    gossip::{GossipMessage, GossipReport, MessageKind},
+};
 use sundog_types::reasons::Reason as _;
 
 /// The totals since the node started, and the newest `limit` messages of each kind up to the Unix time `until_ms`.
 pub(super) fn describe(view: &View, until_ms: u64, limit: usize) -> GossipReport {
-    let log = view.activity().gossip();
+    let log = view.activity.gossip();
     let numbering = numbers::numbering(view);
     let histories = [
         (MessageKind::Push, &log.pushes),
@@ -43,7 +45,6 @@ fn body_text(body: &Body, numbering: &Numbering) -> String {
         Body::Prune(origins) => {
             format!("stop relaying values from {}", Vec::from_iter(origins.iter().map(ToString::to_string)).join(", "))
         }
-        _ => String::new(),
     }
 }
 

@@ -32,7 +32,7 @@ pub(super) fn describe(view: &View) -> GulfStreamReport {
     }
 
     let mut forwards = Vec::new();
-    for forward in view.activity().forwards() {
+    for forward in view.activity.forwards() {
         let leader_slot = view.leaders.next_slot_of(&forward.to, forward.slot, LOOKAHEAD_SLOTS);
         forwards.push(Forwards {
             at: forward.at,
@@ -48,7 +48,7 @@ pub(super) fn describe(view: &View) -> GulfStreamReport {
     let metrics = &view.gulfstream;
     let totals = Totals {
         submitted: metrics.submitted,
-        forwarded: view.activity().forwarded(),
+        forwarded: view.activity.forwarded(),
         retried: metrics.retried,
         landed: metrics.landed,
         lost: metrics.lost.total(),
@@ -57,7 +57,7 @@ pub(super) fn describe(view: &View) -> GulfStreamReport {
 
     GulfStreamReport {
         slot: numbering.rpc_slot(view.clock_slot),
-        ledger_slot: Some(view.clock_slot),
+        ledger_slot: view.clock_slot,
         confirmed_height: view.confirmed.block_height(),
         numbering,
         schedule,
@@ -68,6 +68,6 @@ pub(super) fn describe(view: &View) -> GulfStreamReport {
 
 /// Finds the last forward to `leader` at or before `unix_ms`, and returns that leader's next slot from then on.
 pub(crate) fn leader_slot_at_forward(view: &View, leader: &Pubkey, unix_ms: u64) -> Option<Slot> {
-    let forward = view.activity().forwards().iter().rfind(|forward| forward.to == *leader && forward.at <= unix_ms)?;
+    let forward = view.activity.forwards().iter().rfind(|forward| forward.to == *leader && forward.at <= unix_ms)?;
     view.leaders.next_slot_of(leader, forward.slot, LOOKAHEAD_SLOTS)
 }

@@ -4,14 +4,13 @@ mod gossip;
 pub(crate) mod gulfstream;
 pub(crate) mod poh;
 pub mod shreds;
-pub mod turbine;
+pub(crate) mod turbine;
 
 use crate::forks::Forks;
 use serde_json::Value;
 use sundog_ledger::{Ledger, LedgerError};
-use sundog_net::page::Subject;
 use sundog_node::View;
-use sundog_queries::Facts as _;
+use sundog_queries::{Facts as _, subject::Subject};
 use sundog_types::RpcSlot;
 
 /// A node's answer about Proof of History, Gulf Stream or gossip. Other subjects, and slots without a block, have none.

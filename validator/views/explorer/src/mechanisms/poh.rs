@@ -2,8 +2,10 @@
 
 use crate::forks::Forks;
 use sundog_ledger::{Ledger, LedgerError};
-use sundog_queries::poh::{PohBlock, PohReport};
-use sundog_telemetry::trace::{Invalid, PohPosition, PohSlot};
+use sundog_queries::{
+    entries::{PohPosition, PohSlot},
+    poh::{Invalid, PohBlock, PohReport},
+};
 use sundog_types::{
     Hash, RpcSlot, ShredIndex, Signature, Slot,
     entry::{Entry, decode_batch},
@@ -56,7 +58,7 @@ impl HashChain {
             start
                 .and_then(|start| broken_link(start, &entries, DEAD_HASHES_MAX))
                 .or_else(|| wrong_tick(&entries, view.processed.hashes_per_tick()))
-                .unwrap_or_else(|| replay_error(view.activity().dead_slots().get(&slot), &entries))
+                .unwrap_or_else(|| replay_error(view.activity.dead_slots().get(&slot), &entries))
         } else {
             Invalid::new(format!("it builds on the invalid block of slot {}", forks.number(dead)), None)
         };

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use sundog_ledger::{Ledger, LedgerError};
-pub use sundog_queries::shreds::ShredKind;
+use sundog_queries::shreds::ShredKind;
 use sundog_turbine::{
     Sender,
     window::timeline::{ArrivalPath, Timeline, TimelineError},

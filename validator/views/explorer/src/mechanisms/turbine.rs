@@ -3,13 +3,12 @@
 //! An FEC set always has 32 data shreds, so a small batch ends in empty ones. Turbine records those that it rebuilds as
 //! recovered, although they carry nothing and need not have been lost.
 
-use super::shreds::{ArrivedBy, ShredArrival, ShredKind, ShredsError, SlotShreds};
-pub use crate::compat::of_block;
+use super::shreds::{ArrivedBy, ShredArrival, ShredsError, SlotShreds};
 use std::collections::{BTreeMap, BTreeSet};
 use sundog_backend::view::timeline;
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
-use sundog_queries::shreds::{Arrival, ArrivalPath, Delivery, ShredsReport};
+use sundog_queries::shreds::{Arrival, ArrivalPath, Delivery, ShredKind, ShredsReport};
 use sundog_types::{
     RpcSlot, Slot,
     compact::CompactCollect,
@@ -134,9 +133,9 @@ mod tests {
     fn a_peer_that_sent_a_shred_over_udp_is_identified_and_a_stranger_is_not() {
         let mut world = World::new(WorldConfig::default());
         world.run_until(Duration::from_secs(20), |world| {
-            world.hosts[0].view.as_ref().is_some_and(|view| !view.peers.is_empty())
+            world.hosts[0].observed.view.as_ref().is_some_and(|view| !view.peers.is_empty())
         });
-        let peers = &world.hosts[0].view.as_ref().unwrap().peers;
+        let peers = &world.hosts[0].observed.view.as_ref().unwrap().peers;
         let stranger = "192.0.2.1:9".to_owned();
         let mut arrivals = [peers[0].addresses.tpu_vote.unwrap().to_string(), stranger.clone()].map(|from| {
             let (kind, how) = (ShredKind::Data, ArrivedBy::Turbine);

@@ -4,13 +4,14 @@ use crate::trace::steps::BLAME_CERTAIN;
 use std::time::Duration;
 use sundog_backend::NodeChain;
 use sundog_platform::clock::unix_ms;
-use sundog_queries::failures::{FailureReply, FailureReport};
-use sundog_queries::transaction::{Bundle, BundleStatus, Mark, MarkKind, TransactionReport};
+use sundog_queries::{
+    failures::{FailureKind, FailureReport},
+    transaction::{Bundle, BundleStatus, Mark, MarkKind, TransactionReport},
+};
 use sundog_rpc::{
     Chain as _,
     block_engine::{BlockEngine as _, Progress, Receipt},
 };
-use sundog_telemetry::FailureKind;
 use sundog_types::{Signature, compact::CompactSort};
 
 /// The newest bundles that are searched for failures.
@@ -42,18 +43,24 @@ pub(super) fn add_to_trace(chain: &NodeChain, signature: &Signature, report: &mu
 }
 
 /// Adds the transactions of failed bundles, except those that have landed in another way.
-pub(super) fn add_to_failures(chain: &NodeChain, failures: &mut Vec<FailureReply>) {
+pub(super) fn add_to_failures(chain: &NodeChain, failures: &mut Vec<FailureReport>) {
     for (receipt, progress, age) in chain.newest_bundles(SEARCHED_MAX) {
         let Progress::Failed(why) = outcome(chain, &receipt, progress) else { continue };
         for &signature in receipt.signatures.iter().filter(|each| chain.signature_status(each, true).is_none()) {
             let at = arrival_ms(age);
             let why = format!("its bundle failed: {why}");
             let signature = signature.to_string();
-            let report = FailureReport { at, kind: FailureKind::Dropped, signature, slot: None, why };
-            failures.push(FailureReply::new(report, false));
+            failures.push(FailureReport {
+                at,
+                kind: FailureKind::Dropped,
+                signature,
+                slot: None,
+                why,
+                is_expiry: false,
+            });
         }
     }
-    failures.compact_sort_by_key(|failure| failure.report.at);
+    failures.compact_sort_by_key(|failure| failure.at);
 }
 
 /// Checks the progress that the node reports against the chain.

@@ -11,8 +11,11 @@ use std::{
     ops::Range,
 };
 use sundog_ledger::{LedgerError, SlotMeta};
-use sundog_net::page::{FeedFilter, FeedOutcome};
-use sundog_queries::{forks::Standing, pages::FeedPage};
+use sundog_queries::{
+    forks::Standing,
+    pages::FeedPage,
+    subject::{FeedFilter, FeedOutcome},
+};
 use sundog_rpc::Commitment;
 use sundog_types::{
     Hash, Pubkey, Slot,
@@ -267,7 +270,7 @@ mod tests {
 
     impl Chain {
         fn new() -> Self {
-            let genesis = World::new(WorldConfig::default()).hosts[0].view.clone().expect("a view");
+            let genesis = World::new(WorldConfig::default()).hosts[0].observed.view.clone().expect("a view");
             let mut chain = Self { store: Arc::new(MemoryStore::new()), view: (*genesis).clone(), genesis };
             chain.block(0, 0, 0);
             chain.commit(&[0], 0, &[]);
@@ -314,7 +317,7 @@ mod tests {
 
         fn page(&self, feed: &mut Feed, query: &str) -> FeedPage {
             let lookup: sundog_net::page::Lookup = format!("feed?{query}").parse().expect("a lookup");
-            let sundog_net::page::Subject::Feed(filter) = &lookup.subject else { panic!("not a feed") };
+            let sundog_queries::subject::Subject::Feed(filter) = &lookup.subject else { panic!("not a feed") };
             self.read(|forks| feed.page(forks, filter, lookup.commitment))
         }
     }

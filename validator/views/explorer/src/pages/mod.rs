@@ -19,18 +19,18 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use sundog_backend::{BankFacts, NodeChain, view::bank_at};
 use sundog_ledger::LedgerError;
-use sundog_net::page::{Lookup, Site, Subject, decode_with};
+use sundog_net::page::{Lookup, Site, decode_with};
 use sundog_node::View;
-use sundog_platform::lock;
 use sundog_queries::{
-    Facts as _, Gathered, Unanswered,
+    Answer, Facts as _, Gathered, NodeId, Numbering, Question, Unanswered,
     decodable::{self, Part},
     executions::WriterReport,
     query::amend,
+    subject::Subject,
 };
-use sundog_rpc::{Commitment, cheater::Cheater as _, decode};
-use sundog_telemetry::{Answer, Batch, NodeId, Numbering, Question};
-use sundog_types::RpcSlot;
+use sundog_rpc::{Commitment, cheater::Cheater as _, decode, fork::Presence};
+use sundog_telemetry::Batch;
+use sundog_types::{RpcSlot, lock};
 
 /// A node's dashboard with its explorer.
 pub struct Explorer {
@@ -59,7 +59,8 @@ impl Explorer {
                 block::describe(&forks, RpcSlot::new(slot.get()), *skip, *has_votes)?.to_json()
             }
             Subject::Account(address) => {
-                account::describe(view, address, self.chain.is_missing(address, Commitment::Processed)).to_json()
+                let may_import = self.chain.presence(address, Commitment::Processed) != Presence::Known;
+                account::describe(view, address, may_import).to_json()
             }
             Subject::History { address, before } => account::history(&forks, address, *before, commitment)?.to_json(),
             Subject::Holdings(address) => {
@@ -101,16 +102,8 @@ impl Site for Explorer {
         self.dashboard.numbering()
     }
 
-    fn ask(&self, question: Question) -> Vec<Answer> {
-        self.try_ask(question).unwrap_or_default().answers
-    }
-
-    fn explore(&self, lookup: &Lookup) -> Vec<Answer> {
-        self.try_explore(lookup).unwrap_or_default().answers
-    }
-
-    fn try_ask(&self, question: Question) -> Result<Gathered, Unanswered> {
-        let mut gathered = self.dashboard.try_ask(question)?;
+    fn ask(&self, question: Question) -> Result<Gathered, Unanswered> {
+        let mut gathered = self.dashboard.ask(question)?;
         match question {
             Question::Transaction(signature) => amend(&mut gathered.answers, |report| {
                 decodable::visit_transaction(report, &mut decoder(&self.chain.view()));
@@ -122,7 +115,7 @@ impl Site for Explorer {
         Ok(gathered)
     }
 
-    fn try_explore(&self, lookup: &Lookup) -> Result<Gathered, Unanswered> {
+    fn explore(&self, lookup: &Lookup) -> Result<Gathered, Unanswered> {
         let view =
             self.chain.ledger_history().view.load_full().ok_or_else(|| Unanswered::by_this_node("is starting"))?;
         let node = NodeId::of(&view.gossip_now.me);

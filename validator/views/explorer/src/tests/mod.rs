@@ -2,27 +2,25 @@
 
 use crate::{
     mechanisms::{self, turbine},
-    trace::Trace,
+    trace,
 };
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{sync::Arc, time::Duration};
+use sundog_faults::{Fault, Flaw};
 use sundog_ledger::{Ledger, MemoryStore};
-use sundog_net::page::Subject;
 use sundog_node::View;
-use sundog_sim::{
-    Setup, World, WorldConfig,
-    faults::{Fault, Flaw},
-};
+use sundog_queries::{Answer, NodeId, subject::Subject};
+use sundog_sim::{Setup, World, WorldConfig};
 use sundog_telemetry::{
-    Answer, Member, NodeId,
-    trace::{Journey, Status, rank_poh_answers},
+    Member,
+    trace::{Journey, Status},
 };
 use sundog_turbine::{ClusterNodes, TreeRng};
 use sundog_types::{
-    Hash, Pubkey, ShredIndex, Signature, Slot,
+    Hash, Pubkey, RpcSlot, ShredIndex, Signature, Slot,
     alpenglow::Scheme,
     payments,
     shred::{Kind, ShredId},
@@ -38,7 +36,7 @@ impl Cluster {
     fn start(stakes: &[u64], setup: Setup) -> Self {
         let config =
             WorldConfig { seed: SEED, stakes: stakes.to_vec(), fanout: Some(FANOUT), ..WorldConfig::default() };
-        let mut cluster = Self(World::with_setup(config, setup));
+        let mut cluster = Self(World::new(WorldConfig { setup, ..config }));
         cluster.0.start_journal();
         cluster.run(3_000);
         cluster
@@ -49,7 +47,7 @@ impl Cluster {
     }
 
     fn view(&self, host: usize) -> &View {
-        self.0.hosts[host].view.as_ref().unwrap()
+        self.0.hosts[host].observed.view.as_ref().unwrap()
     }
 
     fn ledger(&self, host: usize) -> Ledger {
@@ -80,7 +78,7 @@ impl Cluster {
             let facts = mechanisms::describe(&Subject::Poh(slot), &self.ledger(host), self.view(host)).unwrap();
             answers.extend(facts.map(|facts| Answer { node: NodeId::of(identity), facts }));
         }
-        rank_poh_answers(&mut answers);
+        sundog_queries::query::rank_poh(&mut answers);
         answers.remove(0).facts
     }
 
@@ -90,7 +88,7 @@ impl Cluster {
             Vec::from_iter(self.identities().iter().zip(0..).map(|(key, host)| Member::new(key, 0).numbered(host)));
         signatures.map(|signature| {
             let answer = |host: usize| {
-                let trace = Trace::read(&signature, &marks.of(host, &signature), &self.ledger(host), self.view(host));
+                let trace = trace::read(&signature, &marks.of(host, &signature), &self.ledger(host), self.view(host));
                 Answer { node: members[host].id, facts: json!(trace.unwrap()) }
             };
             Journey::new(&Vec::from_iter((0..members.len()).map(answer)), &members)
@@ -152,13 +150,23 @@ fn check_turbine(cluster: &Cluster, slot: Slot, signature: Signature, journey: &
         let ancestors = std::iter::successors(Some(node), |node| tree.parent(&mut order, node, FANOUT));
         let mut path = Vec::from_iter(ancestors.chain([leader]).map(|node| cluster.name(node)));
         path.reverse();
+        // The next leader's own copy usually beats the tree, and then it reaches that node's children sooner too.
+        let next_leader = cluster.view(0).leaders.leader(slot.saturating_add(4)).unwrap();
+        let mut shortcut = path.clone();
+        if let Some(position) = path.iter().position(|name| *name == cluster.name(next_leader)) {
+            shortcut.drain(1..position.max(1));
+        }
+        if node == next_leader && block["turbine"]["layer"] == 0 {
+            path = shortcut.clone();
+        }
         assert_eq!(block["turbine"]["layer"], path.len() - 2);
         layers.push(path.len() as u64 - 2);
 
         // A path starts further down if a node on it recovered the shred and retransmitted that.
         let prefix = format!("node-{host} received it: ");
         let traced = journey.steps.iter().find_map(|step| step.text.strip_prefix(&prefix)).unwrap();
-        assert!(traced.contains('→') && path.join(" → ").ends_with(traced), "{traced} is not on {path:?}");
+        let is_on_path = path.join(" → ").ends_with(traced) || shortcut.join(" → ") == traced;
+        assert!(traced.contains('→') && is_on_path, "{traced} is not on {path:?}");
         if !traced.starts_with(&path[0]) {
             assert_says(journey, &[&format!("{} recovered it", &traced[..6])]);
         }
@@ -170,7 +178,12 @@ fn check_turbine(cluster: &Cluster, slot: Slot, signature: Signature, journey: &
 fn a_traces_poh_hash_follows_from_the_ledger_and_its_turbine_path_from_the_tree() {
     // The smallest validator is nearly always in the last layer, so it cannot recover a shred from earlier layers.
     let mut cluster = Cluster::start(&[25_000, 25_000, 25_000, 25_000, 10], Setup::default());
-    let signatures = [1, 2, 3, 4, 5, 6, 7, 8].map(|sol| cluster.send(4, &World::faucet(SEED), sol));
+    // The pauses put the transfers into different shreds, each with its own tree, so that every layer occurs.
+    let signatures = [1, 2, 3, 4, 5, 6, 7, 8].map(|sol| {
+        let signature = cluster.send(4, &World::faucet(SEED), sol);
+        cluster.run(100);
+        signature
+    });
     cluster.run(1_500);
 
     let mut layers = Vec::new();
@@ -200,8 +213,7 @@ fn a_trace_shows_each_side_of_a_partition_and_where_a_transaction_was_dropped() 
 
 #[test]
 fn a_trace_reaches_the_root_on_an_instant_chain_and_under_alpenglow() {
-    let mut instant = Setup::default();
-    instant.instant = true;
+    let instant = Setup { instant: true, ..Setup::default() };
     for (setup, words) in
         [(instant, "(50%) voted for slot"), (Setup::alpenglow(Scheme::StandIn), "(50%) voted to notarize")]
     {
@@ -241,14 +253,14 @@ fn every_flaw_makes_a_block_invalid_and_a_flawed_entry_is_named() {
 
 #[test]
 fn an_instant_chain_without_loss_has_padding_but_no_tree() {
-    let mut setup = Setup::default();
-    setup.instant = true;
-    let mut cluster = Cluster(World::with_setup(WorldConfig::default(), setup));
+    let setup = Setup { instant: true, ..Setup::default() };
+    let mut cluster = Cluster(World::new(WorldConfig { setup, ..WorldConfig::default() }));
     cluster.run(3_000);
 
     let slot = cluster.view(0).confirmed.parent_slot();
     let follower = usize::from(cluster.view(0).leaders.leader(slot) == Some(cluster.identities()[0]));
-    let block = turbine::of_block(&cluster.ledger(follower), cluster.view(follower), slot).unwrap();
+    let block = turbine::report(&cluster.ledger(follower), cluster.view(follower), RpcSlot::new(slot.get()));
+    let block = json!(block.unwrap().unwrap());
     let count = |how: &str| block["counts"][how].as_u64().unwrap_or(0);
     assert!(block["direct"] == true && count("padding") > 20 && count("recovered") < count("turbine"), "{block}");
 }

@@ -2,20 +2,28 @@
 
 pub(crate) mod steps;
 
-pub use crate::compat::Trace;
-
-use crate::explain::details::instruction_details;
-use crate::explain::{explain, explain_with};
-use crate::forks::Forks;
-use crate::mechanisms::shreds::{ArrivedBy, ShredKind, SlotShreds};
-use crate::mechanisms::{poh, turbine};
-use crate::{failures::is_instruction_error, numbers};
+use crate::{
+    explain::{details::instruction_details, explain, explain_with},
+    failures::is_instruction_error,
+    forks::Forks,
+    mechanisms::{
+        poh,
+        shreds::{ArrivedBy, SlotShreds},
+        turbine,
+    },
+    numbers,
+};
 use sundog_gulfstream::{Mark, Step};
 use sundog_ledger::{Ledger, LedgerError};
 use sundog_node::View;
-use sundog_queries::forks::Standing;
-use sundog_queries::transaction::{BlockReport, Fate, Rejection, TransactionReport};
-use sundog_telemetry::{FailureKind, Failures, NodeId};
+use sundog_queries::{
+    NodeId,
+    failures::FailureKind,
+    forks::Standing,
+    shreds::ShredKind,
+    transaction::{BlockReport, Fate, Rejection, TransactionReport},
+};
+use sundog_telemetry::Failures;
 use sundog_types::{RpcSlot, Signature, Slot, shred::Shred};
 
 /// Builds the trace from the ledger, and from the `marks` that Gulf Stream recorded for the transaction.
@@ -42,7 +50,7 @@ pub(crate) fn read(
         let shred = shred_with(ledger, slot, signature)?;
         let stakes = view.processed.epoch_stakes(view.leaders.epoch(slot));
         let stakes = stakes.unwrap_or_else(|| view.processed.current_epoch_stakes());
-        let votes = view.activity().votes().votes_on(slot.get(), &stakes);
+        let votes = view.activity.votes().votes_on(slot.get(), &stakes);
 
         blocks.push(BlockReport {
             slot: forks.number(slot),
@@ -67,7 +75,7 @@ pub(crate) fn read(
     }
 
     let dead_slots = view
-        .activity()
+        .activity
         .dead_slots()
         .keys()
         .filter_map(|slot| numbering.reachable(slot.get()))
@@ -103,7 +111,7 @@ pub(crate) fn add_failures(report: &mut TransactionReport, signature: &Signature
                 details: instruction_details(simulated),
             });
         } else if failure.kind == FailureKind::Dropped {
-            steps::restore_drop(&mut report.steps, marks, failure, failures.is_expiry(failure));
+            steps::restore_drop(&mut report.steps, marks, failure);
         }
     }
 }

@@ -2,8 +2,11 @@
 
 use crate::{forks::Forks, mechanisms::gulfstream::leader_slot_at_forward};
 use sundog_gulfstream::{DropReason, Mark, Source, Step};
-use sundog_queries::transaction::{Mark as TracedStep, MarkKind, Occurrence};
-use sundog_telemetry::{Failure, NodeId};
+use sundog_queries::{
+    NodeId,
+    transaction::{Mark as TracedStep, MarkKind, Occurrence},
+};
+use sundog_telemetry::Failure;
 
 // How well a step explains why a transaction did not land. The client shows the step with the most blame as the cause.
 // Among equals it takes the first, because the later ones come from retries.
@@ -25,7 +28,7 @@ pub(super) fn list(marks: &[Mark], forks: &Forks<'_>) -> Vec<TracedStep> {
 }
 
 /// Adds the step for a drop if it is missing. A busy node evicts its marks sooner than its failures.
-pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure: &Failure, is_expiry: bool) {
+pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure: &Failure) {
     let is_same = |mark: &Mark| match &mark.step {
         Step::Rejected(why) => why[..] == failure.why,
         Step::Dropped(why) => why.words() == failure.why,
@@ -33,7 +36,7 @@ pub(super) fn restore_drop(steps: &mut Vec<TracedStep>, marks: &[Mark], failure:
     };
     if !marks.iter().any(is_same) {
         let why = failure.why.trim_end_matches('.');
-        let blame = if is_expiry { BLAME_WEAK } else { BLAME_LIKELY };
+        let blame = if failure.is_expiry { BLAME_WEAK } else { BLAME_LIKELY };
         let words = format!("dropped it: {why}");
         steps.insert(0, TracedStep { at: failure.at, kind: MarkKind::Dropped, words, blame, ..TracedStep::default() });
     }
@@ -74,21 +77,6 @@ fn describe(mark: &Mark, forks: &Forks<'_>) -> TracedStep {
             let is_incidental = matches!(why, DropReason::Expired | DropReason::Stale | DropReason::NotLeadingSoon);
             let blame = if is_incidental { BLAME_WEAK } else { BLAME_LIKELY };
             TracedStep { blame, ..step(MarkKind::Dropped, &format!("dropped it: {}", why.words())) }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use solana_transaction_error::TransactionError;
-
-    /// Released tools tell an expiry by its words, so rewording one of these would change which reason they show.
-    #[test]
-    fn exactly_the_expiries_are_recognized_by_their_words() {
-        assert!(Failure::is_expiry(&TransactionError::BlockhashNotFound.to_string()));
-        for reason in DropReason::ALL {
-            assert_eq!(Failure::is_expiry(reason.words()), reason == DropReason::Expired, "{reason:?}");
         }
     }
 }

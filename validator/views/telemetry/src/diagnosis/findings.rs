@@ -70,7 +70,8 @@ impl Glance {
         found.extend(self.network.faults.iter().map(|fault| general(Cause::InjectedFault, fault.clone())));
         for node in self.nodes().filter(|node| self.responds(*node)) {
             let name = &self.about.members[node].name;
-            let finding = |Hold { cause, text }| Finding { cause, node: Some(node), text: format!("{name} {text}") };
+            let finding =
+                |Hold { cause, text, .. }| Finding { cause, node: Some(node), text: format!("{name} {text}") };
             found.extend(self.problems(node, is_halted).into_iter().map(finding));
         }
 
@@ -98,7 +99,7 @@ impl Glance {
         if let Some(text) = self.overload.clone().filter(|_| !found.is_empty()) {
             found.push(general(Cause::OverloadedMachine, text));
         }
-        found.compact_sort_by_key(|finding| rank(finding.cause));
+        found.compact_sort_by_key(|finding| finding.cause);
         found.truncate(FINDINGS_MAX);
         found
     }
@@ -134,7 +135,7 @@ impl Glance {
     }
 
     fn problems(&self, node: usize, is_halted: bool) -> Vec<Hold> {
-        let mut holds: Vec<Hold> = self.row(node).state.iter().flat_map(|state| state.holds()).collect();
+        let mut holds: Vec<Hold> = self.row(node).state.iter().flat_map(|state| state.holds.clone()).collect();
         if self.is_silence_a_symptom() {
             for hold in holds.iter_mut().filter(|hold| hold.cause == Cause::StakeOffline) {
                 hold.cause = Cause::NoProgress;
@@ -149,13 +150,8 @@ impl Glance {
             _ => return holds,
         };
         if holds.iter().all(|hold| hold.cause != cause) {
-            holds.push(Hold { cause, text: text.to_owned() });
+            holds.push(Hold::new(cause, text.to_owned()));
         }
         holds
     }
-}
-
-/// Sorts root causes before symptoms. A new cause goes to the end of the enum, so that released ones keep their numbers.
-fn rank(cause: Cause) -> (Cause, Cause) {
-    if cause == Cause::OverloadedMachine { (Cause::Starting, cause) } else { (cause, cause) }
 }

@@ -1,6 +1,5 @@
 //! The one verdict on a cluster that `status`, `--wait`, both live views and scenario reports show.
 
-mod compat;
 mod findings;
 mod progress;
 mod remedy;
@@ -28,7 +27,6 @@ pub enum Condition {
 
 /// A problem of the cluster or of one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Finding {
     pub cause: Cause,
     /// The node's index, if the problem is one node's.
@@ -38,7 +36,6 @@ pub struct Finding {
 
 /// The state of a cluster, its causes, and the fix.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Diagnosis {
     pub state: Condition,
     /// The last confirmed slot of a halted cluster, or the slot at which a degraded one stopped being healthy.
@@ -47,9 +44,9 @@ pub struct Diagnosis {
     pub causes: Vec<Finding>,
     /// Commands to run in this order. Empty if the cluster may recover by itself, or is no localnet.
     pub fix: Vec<String>,
-    /// The nodes that those commands restart one by one. `None` if there are no commands, or the localnet is older.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    restarted_nodes: Option<Vec<usize>>,
+    /// The nodes that those commands restart one by one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    restarted_nodes: Vec<usize>,
     /// Whether the cluster is degraded only because its nodes are starting. People are shown "starting" instead.
     #[serde(default)]
     pub starting: bool,
@@ -68,10 +65,7 @@ impl Diagnosis {
     /// Whether the fix has a command that restarts this node.
     #[must_use]
     pub fn restarts(&self, node: usize) -> bool {
-        match &self.restarted_nodes {
-            Some(nodes) => nodes.contains(&node),
-            None => self.names_restart_of(node),
-        }
+        self.restarted_nodes.contains(&node)
     }
 
     /// Adds a problem that the nodes cannot see. The cluster is then at best degraded.
@@ -143,7 +137,7 @@ impl Glance {
             since_slot: None,
             causes,
             fix: Vec::new(),
-            restarted_nodes: None,
+            restarted_nodes: Vec::new(),
             starting: false,
             protocol: self.protocol,
         };
@@ -158,10 +152,8 @@ impl Glance {
         }
 
         let remedies = self.remedy(&diagnosis);
-        if !remedies.is_empty() {
-            diagnosis.fix = remedies.iter().map(ToString::to_string).collect();
-            diagnosis.restarted_nodes = Some(remedies.iter().filter_map(|remedy| remedy.restarted_node()).collect());
-        }
+        diagnosis.fix = remedies.iter().map(ToString::to_string).collect();
+        diagnosis.restarted_nodes = remedies.iter().filter_map(|remedy| remedy.restarted_node()).collect();
         diagnosis
     }
 

@@ -27,17 +27,17 @@ pub(crate) struct Progress {
 
 impl Progress {
     /// Without earlier notes, the last confirmation is assumed to have come right after its block.
-    pub fn starting_at(at: u64, state: &State) -> Self {
+    pub(crate) fn starting_at(at: u64, state: &State) -> Self {
         Self { clock: state.confirmed, confirmed: state.confirmed, clock_moved_at: at, ..Self::default() }
     }
 
     /// Takes the node's state at the time `at`, in milliseconds.
-    pub fn update(&mut self, at: u64, state: &State) {
+    pub(crate) fn update(&mut self, at: u64, state: &State) {
         // Only steps forward count, since the clock starts over when no blocks come for long.
         let elapsed = state.clock.saturating_sub(self.clock);
         let count = |slots: u64, starts_over: bool| if starts_over { 0 } else { slots.saturating_add(elapsed) };
         let confirms = state.confirmed != self.confirmed;
-        let waits = state.holds().any(|hold| matches!(hold.cause, Cause::Lockout | Cause::Behind));
+        let waits = state.holds.iter().any(|hold| matches!(hold.cause, Cause::Lockout | Cause::Behind));
         self.unconfirmed_slots = count(self.unconfirmed_slots, confirms);
         self.unfinalized_slots = count(self.unfinalized_slots, state.finalized != self.finalized);
         self.idle_slots = count(self.idle_slots, confirms || waits);
@@ -52,12 +52,12 @@ impl Progress {
     }
 
     /// Whether the node has gone long enough without a confirmation to call it a halt.
-    pub const fn has_stopped(&self) -> bool {
+    pub(crate) const fn has_stopped(&self) -> bool {
         self.unconfirmed_slots >= HALTED_SLOTS || self.frozen_ms >= FROZEN_MS
     }
 
     /// Whether its finalized slot has moved recently.
-    pub const fn finalizes(&self) -> bool {
+    pub(crate) const fn finalizes(&self) -> bool {
         self.unfinalized_slots < UNFINALIZED_SLOTS
     }
 }

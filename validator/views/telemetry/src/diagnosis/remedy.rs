@@ -50,7 +50,7 @@ impl Glance {
         if self.about.members.first().is_none_or(|first| first.name != "node-0") {
             return Vec::new();
         }
-        if self.about.engine_owns_processes() {
+        if self.about.engine_owns_processes {
             return Vec::from_iter(self.has_faults().then_some(Remedy::Heal));
         }
 

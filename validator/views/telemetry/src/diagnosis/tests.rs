@@ -1,5 +1,6 @@
 use super::*;
-use crate::{About, Batch, Hold, Member, Network, NodeId, Note, NoteKind, State};
+use crate::{About, Batch, Hold, Member, Network, Note, NoteKind, State};
+use sundog_queries::NodeId;
 
 /// The default localnet, healthy at slot 50.
 fn localnet() -> Glance {
@@ -18,8 +19,8 @@ fn note(glance: &mut Glance, at: u64, node: NodeId, what: NoteKind) {
 /// All nodes reach these slots, and node 1 has this hold.
 fn advance(glance: &mut Glance, clock: u64, confirmed: u64, cause: Option<Cause>) {
     for (node, member) in glance.about.members.clone().iter().enumerate() {
-        let why = cause.filter(|_| node == 1).map(|cause| Hold { cause, text: "waits".into() }.to_string());
-        let state = State { clock, confirmed, finalized: confirmed - 32, why, ..State::default() };
+        let holds = Vec::from_iter(cause.filter(|_| node == 1).map(|cause| Hold::new(cause, "waits".into())));
+        let state = State { clock, confirmed, finalized: confirmed - 32, holds, ..State::default() };
         note(glance, 0, member.id, NoteKind::State(state));
     }
 }
@@ -80,10 +81,6 @@ fn a_diagnosis_says_which_nodes_its_fix_restarts() {
 
     json["fix"] = serde_json::json!(["sundog localnet restart 10"]);
     assert_eq!(restarted(&json), [true, false]);
-
-    // An older localnet sends only the commands.
-    json.as_object_mut().unwrap().remove("restarted_nodes");
-    assert_eq!(restarted(&json), [false, true]);
 }
 
 #[test]
@@ -115,7 +112,7 @@ fn a_full_diagnosis_keeps_the_root_causes() {
 fn an_overloaded_machine_is_named_before_its_symptoms_and_only_if_there_are_any() {
     let mut glance = localnet();
     let event = crate::OverloadWatch::default().update(0, 70.0, 2).expect("an overload");
-    note(&mut glance, 0, NodeId::ALL, NoteKind::Event(event));
+    note(&mut glance, 0, NodeId::ALL, event);
     assert_eq!(glance.diagnosis().state, Condition::Healthy);
     advance(&mut glance, 60, 58, Some(Cause::Lockout));
     let text = glance.diagnosis().to_string();

@@ -1,12 +1,12 @@
 //! What happened to one block that holds a transaction.
 
 use super::{
-    ForkOutcome, Names, Step, Tone, counted, grouped,
+    ForkOutcome, Names, Step, Tone, counted,
     report::{BlockReport, Copies, Fate, NodeReport, executed_at, ordering, protocol},
     shred_steps,
     vote_steps::Election,
 };
-use crate::NodeId;
+use sundog_queries::{NodeId, text::grouped};
 use sundog_types::RpcSlot;
 
 /// The block's steps, by mechanism. `winner` is the confirmed slot that holds the transaction, if there is one.

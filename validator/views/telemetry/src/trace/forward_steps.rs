@@ -3,10 +3,10 @@
 use sundog_types::compact::CompactSort;
 
 use super::{
-    Mechanism, Names, Step, Tone, counted, grouped,
+    Mechanism, Names, Step, Tone, counted,
     report::{Mark, MarkKind, NodeReport, Occurrence, marks},
 };
-use crate::NodeId;
+use sundog_queries::{NodeId, text::grouped};
 
 /// A forward that arrives after this long gets a step of its own.
 const LATE_MS: u64 = 2_000;

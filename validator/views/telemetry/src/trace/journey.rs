@@ -1,20 +1,19 @@
 //! Merges the nodes' reports about a transaction into one list of steps.
 
 use super::{
-    Fork, LeaderQueue, Names, Step, Tone, block_steps, forward_steps,
+    Fork, Names, Step, Tone, block_steps, forward_steps,
     report::{BlockReport, Copies, Fate, MarkKind, NodeReport, executed_at, marks},
 };
-use crate::{Answer, Member, NodeId};
+use crate::Member;
 use serde::Serialize;
 use serde_json::json;
 use std::{cmp::Reverse, collections::BTreeMap};
-use sundog_queries::{Facts as _, Reply, transaction::TransactionReport};
+use sundog_queries::{Answer, Facts as _, NodeId, Reply, queue::LeaderQueue, transaction::TransactionReport};
 use sundog_types::compact::CompactSort;
 
 /// How far a transaction has come. Greater is further.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Status {
     Unknown,
     /// Preflight refused it.
@@ -43,7 +42,7 @@ pub struct Journey {
 }
 
 impl Journey {
-    /// Merges the answers to [`crate::Question::Transaction`]. A member whose answer does not parse is listed as silent.
+    /// Merges the answers to [`sundog_queries::Question::Transaction`]. A member whose answer does not parse is listed as silent.
     #[must_use]
     pub fn new(answers: &[Answer], members: &[Member]) -> Self {
         let mut replies = Vec::new();

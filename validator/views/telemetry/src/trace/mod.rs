@@ -17,14 +17,6 @@ mod tests;
 mod vote_log;
 mod vote_steps;
 
-pub use crate::compat::untyped::rank_poh_answers;
 pub use journey::{Journey, Status};
 pub use step::{Fork, ForkOutcome, Mechanism, Names, Step, Tone, counted};
-pub use sundog_queries::{
-    entries::{PohEntry, PohPosition, PohSlot},
-    poh::Invalid,
-    queue::{LeaderQueue, QueueReason},
-    text::grouped,
-    votes::{BlockVotes, Milestone, Route, VoteKind},
-};
 pub use vote_log::{Record, VoteLog};

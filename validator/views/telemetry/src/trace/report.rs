@@ -1,10 +1,10 @@
 //! Looks things up in the nodes' reports about a transaction.
 
 use super::Mechanism;
-use crate::NodeId;
 use serde::Serializer;
 use serde_json::json;
 use std::collections::BTreeMap;
+use sundog_queries::NodeId;
 pub(super) use sundog_queries::transaction::{BlockReport, Fate, Mark, MarkKind, Occurrence};
 use sundog_queries::{Reply, transaction::TransactionReport};
 use sundog_types::RpcSlot;

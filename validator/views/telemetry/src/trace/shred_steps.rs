@@ -5,8 +5,10 @@ use super::{
     report::{BlockReport, Copies, NodeReport},
     step::ordinal,
 };
-use crate::NodeId;
-use sundog_queries::shreds::{ArrivalPath, Delivery};
+use sundog_queries::{
+    NodeId,
+    shreds::{ArrivalPath, Delivery},
+};
 use sundog_types::{compact::CompactSort, shred::SHREDS_PER_KIND};
 
 pub(super) fn steps(block: &BlockReport, copies: &Copies<'_>, reports: &[NodeReport], names: Names<'_>) -> Vec<Step> {

@@ -1,14 +1,13 @@
 //! One line of a journey, and the words that lines share.
 
-use crate::{Member, NodeId};
+use crate::Member;
 use serde::Serialize;
-use sundog_queries::text::grouped;
+use sundog_queries::{NodeId, text::grouped};
 use sundog_types::compact::CompactSort;
 
 /// The part of a validator that a step belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Mechanism {
     GulfStream,
     Poh,
@@ -42,7 +41,6 @@ impl Mechanism {
 /// What a step means for the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum Tone {
     Plain,
     Good,
@@ -54,7 +52,6 @@ pub enum Tone {
 /// What became of a fork.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum ForkOutcome {
     Open,
     Won,
@@ -63,7 +60,6 @@ pub enum ForkOutcome {
 
 /// A fork that a transaction was on, named after the block that holds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Fork {
     pub slot: u64,
     pub outcome: ForkOutcome,
@@ -71,7 +67,6 @@ pub struct Fork {
 
 /// Something that happened to a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Step {
     pub mechanism: Mechanism,
     /// Milliseconds since the Unix epoch, by the clock of the node that recorded it.
@@ -164,5 +159,5 @@ pub(super) fn ordinal(number: u32) -> String {
 /// A number with its noun, such as `1 vote` or `2,000 hashes`.
 #[must_use]
 pub fn counted(number: u64, noun: &str) -> String {
-    crate::text::counted(grouped(number), noun)
+    sundog_queries::text::counted(grouped(number), noun)
 }

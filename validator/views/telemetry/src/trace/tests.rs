@@ -1,8 +1,9 @@
 //! Journeys from made-up reports. Those of real nodes are tested in the shell.
 
 use super::*;
-use crate::{Answer, Member};
+use crate::Member;
 use serde_json::{Value, json};
+use sundog_queries::Answer;
 
 fn member(number: u8) -> Member {
     Member::new(&[number + 1; 32].into(), 1).numbered(number.into())

@@ -1,11 +1,14 @@
 //! The blocks and votes that one node saw lately, in order, and how each vote reached it.
 
-use crate::{BlockKey, NodeId};
+use crate::BlockKey;
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
-use sundog_queries::votes::{BlockVotes, Milestone, Reached, Route, SeenVote, VoteKind};
+use sundog_queries::{
+    NodeId,
+    votes::{BlockVotes, Milestone, Reached, Route, SeenVote, VoteKind},
+};
 use sundog_types::{compact::CompactCollect, stakes::EpochStakes};
 
 /// A copy of the log shares the full chunks, so it copies at most this many records.
@@ -15,7 +18,6 @@ const CHUNKS_MAX: usize = 256;
 
 /// Something that a node saw.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub enum Record {
     /// It froze a block.
     Block {

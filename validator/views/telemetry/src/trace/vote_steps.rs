@@ -4,11 +4,15 @@ use sundog_queries::votes::{Reached, SeenVote};
 use sundog_types::compact::CompactSort;
 
 use super::{
-    BlockVotes, Mechanism, Milestone, Names, Route, Step, Tone, VoteKind, grouped,
+    Mechanism, Names, Step, Tone,
     report::{BlockReport, Copies, Fate, protocol},
 };
-use crate::NodeId;
 use std::collections::BTreeMap;
+use sundog_queries::{
+    NodeId,
+    text::grouped,
+    votes::{BlockVotes, Milestone, Route, VoteKind},
+};
 
 /// The nodes' records of the votes on one block.
 pub(super) struct Election<'a> {

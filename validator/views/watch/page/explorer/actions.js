@@ -6,7 +6,7 @@ import { SOL_DECIMALS } from './values.js';
 import { card, chosenNode } from './viewpoint.js';
 /** @import { Answer, Content, Context, Result } from './types.js' */
 
-/** @typedef {{ faults: boolean, engine_owns_processes?: boolean, command: string }} Abilities */
+/** @typedef {{ faults: boolean, engine_owns_processes: boolean, command: string }} Abilities */
 
 const FIX_PREFIX = 'sundog localnet ';
 /** @type {Result} */

@@ -87,7 +87,7 @@ export interface TracedBlock {
 export interface Rejection { at: number; explanation: Explanation; details: Details[] }
 export interface Bundle { id: string; status: string; why: string | null }
 export interface Trace { steps: Mark[]; blocks: TracedBlock[]; rejection: Rejection | null; bundle: Bundle | null; is_purged: boolean }
-export interface Failure { at: number; kind: string; signature: string; slot: number | null; why: string; is_expiry?: boolean }
+export interface Failure { at: number; kind: string; signature: string; slot: number | null; why: string; is_expiry: boolean }
 
 export interface Arrival { at_ms: number; kind: string; index: number; how: string; layer: number | null; from: string | null }
 export interface Shreds {

@@ -11,7 +11,7 @@ use crate::{
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use sundog_types::Pubkey;
+use sundog_types::{LAMPORTS_PER_SOL, Pubkey};
 use time::{Duration, OffsetDateTime, format_description::well_known::Rfc3339};
 
 /// The tip floor covers this many of the latest transactions that name a tip account.
@@ -60,7 +60,7 @@ fn landed_tips(chain: &dyn Chain, engine: &dyn BlockEngine) -> Vec<u64> {
 }
 
 fn summarize(tips: &[u64], unix_seconds: i64) -> Value {
-    let sol = |lamports: u64| Value::from(lamports as f64 / 1e9);
+    let sol = |lamports: u64| Value::from(lamports as f64 / LAMPORTS_PER_SOL as f64);
     let mut floor = json!({ "time": rfc_3339(unix_seconds) });
     for percent in [25, 50, 75, 95, 99] {
         floor[format!("landed_tips_{percent}th_percentile")] = sol(percentile(tips, percent));

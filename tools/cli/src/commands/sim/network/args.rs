@@ -18,7 +18,7 @@ Examples:
   sundog sim network --stakes validators.json --fanout 32,200 --loss 0,15 --csv
 
 A comma-separated list of values makes a sweep, which runs every combination.")]
-pub struct NetworkArgs {
+pub(crate) struct NetworkArgs {
     /// Read the validators from a file. It is the output of `solana validators --output json`, getVoteAccounts or
     /// validators.app, or a CSV with a stake column, of at most 16 MiB and 100,000 entries. A list such as 5,3,2
     /// gives the stakes directly. Default: a synthetic mainnet.
@@ -51,7 +51,7 @@ pub struct NetworkArgs {
     #[arg(long)]
     real_schedule: bool,
     /// Turbine fanout.
-    #[arg(long, alias = "turbine-fanout", value_name = "N", value_delimiter = ',', default_values_t = [Plan::default().fanout as u16], value_parser = value_parser!(u16).range(1..=10_000))]
+    #[arg(long, value_name = "N", value_delimiter = ',', default_values_t = [Plan::default().fanout as u16], value_parser = value_parser!(u16).range(1..=10_000))]
     pub(super) fanout: Vec<u16>,
     /// Data and coding shreds per FEC set.
     #[arg(long, value_name = "D:C", value_delimiter = ',', default_values_t = [Plan::default().erasure])]
@@ -102,7 +102,7 @@ pub struct NetworkArgs {
     #[arg(long, conflicts_with = "json")]
     pub(super) csv: bool,
     /// Also save a standalone HTML page with plots.
-    #[arg(long = "save-dashboard", alias = "page", value_name = "FILE")]
+    #[arg(long = "save-dashboard", value_name = "FILE")]
     pub(super) page: Option<PathBuf>,
 }
 
@@ -121,14 +121,15 @@ impl NetworkArgs {
 
     /// A plan with the settings that cannot be swept.
     pub(super) fn base_plan(&self) -> Plan {
-        let mut plan = Plan::default();
-        plan.protocol = self.protocols()[0];
-        plan.stratified_leaders = !self.real_schedule;
-        plan.slots = self.slots;
-        plan.repair = !self.no_repair;
-        plan.relay_recovered = !self.no_relay_recovered;
-        plan.exact_votes = self.exact_votes;
-        plan
+        Plan {
+            protocol: self.protocols()[0],
+            stratified_leaders: !self.real_schedule,
+            slots: self.slots,
+            repair: !self.no_repair,
+            relay_recovered: !self.no_relay_recovered,
+            exact_votes: self.exact_votes,
+            ..Plan::default()
+        }
     }
 }
 

@@ -2,7 +2,8 @@
 
 use super::{report::Row, stage::Stage};
 use sundog_network::{Latency, Protocol};
-use sundog_terminal::text::{counted, escape_xml};
+use sundog_queries::text::counted;
+use sundog_terminal::text::escape_xml;
 
 /// Visible on light and dark backgrounds. Dashes tell runs apart once the colors repeat.
 const COLORS: [&str; 6] = ["#3f8fd2", "#d9822b", "#2fa36b", "#b45fc6", "#c94f5d", "#858585"];

@@ -8,10 +8,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use sundog_network::{Outcome, Plan, RegionShare};
+use sundog_queries::text::counted;
 use sundog_terminal::{
     screen::folded,
     table::{Column, Table},
-    text::counted,
 };
 
 /// The percentages of the online stake that tables and CSV show. JSON and plots have every percentage.

@@ -23,9 +23,12 @@ pub(super) fn save(report: &Report, directory: &Path) -> anyhow::Result<()> {
         Some(shard) => format!("shard-{}.html", shard.replace('/', "-of-")),
         None => "report.html".to_owned(),
     });
+    let paths = ["html", "json", "csv"].map(|extension| path.with_extension(extension));
+    files::check_replaceable(&paths, "<title>sundog sim network: ")?;
+
+    files::write_whole(&path, page::render(report).as_bytes())?;
     files::write_json(&path.with_extension("json"), report)?;
     files::write_whole(&path.with_extension("csv"), report.csv()?.as_bytes())?;
-    files::write_whole(&path, page::render(report).as_bytes())?;
     tell(format_args!("wrote {}, with JSON and CSV beside it", path.display()));
     Ok(())
 }

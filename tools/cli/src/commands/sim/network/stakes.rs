@@ -12,8 +12,8 @@ use serde::{
 use serde_json::Value;
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
 use sundog_network::{Region, Validator};
+use sundog_types::LAMPORTS_PER_SOL;
 
-const LAMPORTS_PER_SOL: u128 = 1_000_000_000;
 /// Ten times the largest cluster, which leaves room for unstaked vote accounts. A longer list is refused.
 const ENTRIES_MAX: usize = 100_000;
 const FORMATS: &str = "pass the output of `solana validators --output json`, getVoteAccounts or validators.app, or a CSV with a stake column";
@@ -182,11 +182,12 @@ fn json_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Stri
 
 fn json_stake<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u128, D::Error> {
     let Some(text) = json_number(deserializer)? else { return Ok(0) };
+    const BILLION: u128 = 10_u128.pow(9);
     let billionths = scaled_number(&text, Some('.'), 9).map_err(D::Error::custom)?;
-    if !billionths.is_multiple_of(LAMPORTS_PER_SOL) || billionths / LAMPORTS_PER_SOL > u64::MAX.into() {
+    if !billionths.is_multiple_of(BILLION) || billionths / BILLION > u64::MAX.into() {
         return Err(D::Error::custom(format!("the stake {text} is invalid; write whole lamports, below 2^64")));
     }
-    Ok(billionths / LAMPORTS_PER_SOL)
+    Ok(billionths / BILLION)
 }
 
 fn json_degrees<'de, D: Deserializer<'de>, const MAX: u8>(deserializer: D) -> Result<Option<f64>, D::Error> {
@@ -222,7 +223,7 @@ fn from_csv(text: &str) -> anyhow::Result<Vec<Entry>> {
 
     // Only ratios matter, so the unit need not be known. Stakes were read as SOL, and are lamports if that overflows.
     if entries.iter().map(|entry| entry.stake).fold(0, u128::saturating_add) > u64::MAX.into() {
-        entries.iter_mut().for_each(|entry| entry.stake /= LAMPORTS_PER_SOL);
+        entries.iter_mut().for_each(|entry| entry.stake /= u128::from(LAMPORTS_PER_SOL));
     }
     Ok(entries)
 }

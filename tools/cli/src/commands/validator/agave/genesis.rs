@@ -43,7 +43,7 @@ fn unusable_gates(genesis: &GenesisConfig) -> Vec<&'static KnownGate> {
 pub(super) fn fetch_original(settings: &Settings) -> anyhow::Result<()> {
     let Some(ledger) = settings.ledger.as_ref().filter(|ledger| find(ledger).is_none()) else { return Ok(()) };
     let has_expectation = settings.expected_genesis_hash.is_some() || settings.expected_shred_version.is_some();
-    if settings.genesis.is_some() || settings.entrypoints().is_empty() || !has_expectation {
+    if settings.genesis.is_some() || settings.entrypoint_addresses().is_empty() || !has_expectation {
         return Ok(());
     }
 

@@ -21,15 +21,16 @@ use std::{
     ffi::OsString,
     path::{Path, PathBuf},
 };
-use sundog_config::{AllSettings, Settings};
-use sundog_shell::{logging, run::validator::Options};
+use sundog_config::Settings;
+use sundog_shell::logging;
+use sundog_storage::log_file;
 use sundog_storage::{files, tower_file::TowerFile};
 use sundog_terminal::{invocation::Invocation, tell};
 use table::Choice;
 use tracing::Level;
 
 /// The name under which scripts look for it.
-pub const NAME: &str = "agave-validator";
+pub(crate) const NAME: &str = "agave-validator";
 
 /// Agave's ledger directory, unless a flag names another.
 const DEFAULT_LEDGER: &str = "ledger";
@@ -52,7 +53,7 @@ pub(super) fn default_ledger() -> Option<PathBuf> {
 }
 
 /// Rewrites the arguments that follow the program's name into those of `sundog validator`.
-pub fn rewritten(arguments: Vec<OsString>) -> Vec<OsString> {
+pub(crate) fn rewritten(arguments: Vec<OsString>) -> Vec<OsString> {
     let mut validator = ValidatorArgs::augment_args(Command::new(NAME));
     validator.build();
     words::rewritten(arguments, &validator)
@@ -79,36 +80,38 @@ pub(super) fn warn(notice: &str) {
 /// How a validator runs, once Agave's flags are applied.
 pub(super) struct Translation {
     pub(super) settings: Settings,
-    pub(super) options: Options,
     /// Where the log goes without `--log FILE`.
     pub(super) log: Destination,
+    /// The default size at which a log file is rotated.
+    pub(super) log_mib: u32,
     /// What the operator must be told, because it differs from Agave.
     pub(super) notices: Vec<String>,
 }
 
 impl Translation {
     /// For `sundog validator`, which has none of Agave's flags or defaults.
-    pub(super) fn unchanged(given: &AllSettings) -> Self {
-        let notices = Vec::from_iter(network::loopback_notice(&given.base, None));
-        Self { settings: given.base.clone(), options: Options::default(), log: Destination::Stderr, notices }
+    pub(super) fn unchanged(settings: Settings) -> Self {
+        let notices = Vec::from_iter(network::loopback_notice(&settings, None));
+        Self { settings, log: Destination::Stderr, log_mib: log_file::DEFAULT_MIB, notices }
     }
 
     /// Applies Agave's defaults, and the flags that [`rewritten`] set aside. The settings must not have ours yet.
-    pub(super) fn new(flags: &[String], given: &AllSettings) -> anyhow::Result<Self> {
+    pub(super) fn new(flags: &[String], settings: Settings) -> anyhow::Result<Self> {
         let line = Line::parse(flags)?;
         let log = if line.get(Choice::LogToStderr).is_some() { Destination::Stderr } else { Destination::AgaveDefault };
-        let mut translation =
-            Self { settings: given.base.clone(), options: Options::default(), log, notices: line.notices() };
+        // Agave never rotates its log, so its operators have set up logrotate.
+        let mut translation = Self { settings, log, log_mib: 0, notices: line.notices() };
 
         translation.locate_files(&line)?;
         translation.limit_storage(&line)?;
         translation.limit_trust(&line)?;
-        translation.place_peer_sockets(&line, !given.entrypoint_names.is_empty())?;
+        translation.place_peer_sockets(&line)?;
         translation.place_client_sockets(&line)?;
+        translation.place_grpc(&line)?;
         translation.choose_faucet(&line)?;
 
         translation.settings.health_distance_slots.get_or_insert(DEFAULT_HEALTH_DISTANCE);
-        translation.options.requires_tower_once_voted = line.get(Choice::RequireTower).is_some();
+        translation.settings.requires_tower_once_voted = Some(line.get(Choice::RequireTower).is_some());
         if line.get(Choice::NoVoting).is_some() {
             translation.settings.vote_account = None;
         }
@@ -123,10 +126,15 @@ impl Translation {
             self.settings.genesis = genesis::find(&ledger);
         }
 
+        for flag in line.all(Choice::ArchiveDirectory) {
+            self.settings.archive_directories.get_or_insert_default().push(flag.text().into());
+            self.notices.push(format!("{flag} is only read: Sundog writes its own snapshots to the ledger directory"));
+        }
+
         if let Some(flag) = line.get(Choice::StartedFile) {
             let file = PathBuf::from(flag.text());
             files::make_directory(file.parent().unwrap_or(&ledger))?;
-            self.options.started_file = Some(file);
+            self.settings.started_file = Some(file);
         }
 
         let Some(flag) = line.get(Choice::TowerDirectory) else { return Ok(()) };
@@ -160,7 +168,7 @@ impl Translation {
 
         // Without a limit, Agave keeps every block.
         if settings.limit_ledger_size.is_none() && settings.ledger_slots.is_none() && settings.ledger_mib.is_none() {
-            (settings.ledger_slots, settings.ledger_mib) = (Some(u32::MAX.into()), Some(u32::MAX));
+            settings.ledger_mib = Some(u32::MAX);
         }
 
         // Agave's other interval says how recent the newest snapshot is, and that matters more to a joining node.

@@ -14,6 +14,7 @@ use std::{
     ops::Range,
 };
 use sundog_config::Settings;
+use sundog_storage::yellowstone::Plugins;
 
 const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 /// Agave's range without `--dynamic-port-range`, which is what firewalls open for it.
@@ -21,7 +22,7 @@ const DEFAULT_PORT_RANGE: Range<u16> = 8_000..10_000;
 
 impl Translation {
     /// Places the sockets that other nodes use.
-    pub(super) fn place_peer_sockets(&mut self, line: &Line<'_>, has_entrypoint_names: bool) -> anyhow::Result<()> {
+    pub(super) fn place_peer_sockets(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
         let settings = &mut self.settings;
         for (index, flag) in line.all(Choice::BindHost).enumerate() {
             ensure!(index == 0, "Sundog binds to one address; pass {flag} once");
@@ -41,7 +42,7 @@ impl Translation {
 
         // The first node has nobody to ask for its address. Agave then advertises loopback.
         let has_no_address = settings.bind_address().is_unspecified() && settings.public_address.is_none();
-        if has_no_address && settings.entrypoints().is_empty() && !has_entrypoint_names {
+        if has_no_address && settings.entrypoints().is_empty() {
             settings.public_address = Some(LOOPBACK);
             self.notices.push(format!(
                 "this node advertises {LOOPBACK}; for other machines to join, pass its address as --public-address"
@@ -51,8 +52,8 @@ impl Translation {
         let serves_others = line.get(Choice::RpcHost).filter(|flag| host(flag).is_ok_and(|ip| !ip.is_loopback()));
         self.notices.extend(loopback_notice(settings, serves_others.or(line.advertised_address())));
 
-        self.options.placement.port_range = line.get(Choice::PortRange).map(port_range).transpose()?;
-        self.options.placement.fallback_range = Some(DEFAULT_PORT_RANGE);
+        settings.port_range = line.get(Choice::PortRange).map(port_range).transpose()?;
+        settings.fallback_port_range = Some(DEFAULT_PORT_RANGE);
         Ok(())
     }
 
@@ -67,7 +68,7 @@ impl Translation {
         };
 
         // Agave has no RPC without a port. Our own commands need it, so we keep it out of everybody else's way.
-        self.options.hides_rpc = is_private || settings.rpc_port.is_none();
+        settings.hides_rpc = Some(is_private || settings.rpc_port.is_none());
         if settings.rpc_port.is_none() {
             address = LOOPBACK;
             self.notices.push("without --rpc-port, JSON-RPC is served on loopback only, at a free port".to_owned());
@@ -84,13 +85,28 @@ impl Translation {
                  `agave-validator --rpc-bind-address 0.0.0.0`"
             ));
         }
-        self.options.placement.rpc_address = Some(address);
+        settings.rpc_bind_address = Some(address);
 
         // Our default ports would take those that a script gives to its next node.
         let rpc_port = *settings.rpc_port.get_or_insert(0);
         settings.websocket_port.get_or_insert(if rpc_port == 0 { 0 } else { rpc_port.wrapping_add(1) });
-        self.options.placement.metrics_address = Some(if settings.metrics_port.is_some() { address } else { LOOPBACK });
+        settings.metrics_bind_address = Some(if settings.metrics_port.is_some() { address } else { LOOPBACK });
         settings.metrics_port.get_or_insert(0);
+        Ok(())
+    }
+
+    /// Serves gRPC where the Yellowstone plugin would, unless `--grpc-port` says otherwise.
+    pub(super) fn place_grpc(&mut self, line: &Line<'_>) -> anyhow::Result<()> {
+        let Some(flag) = line.get(Choice::PluginConfig) else { return Ok(()) };
+        if self.settings.grpc_port.is_some() {
+            self.notices.push(format!("{flag} has no effect with --grpc-port, because Sundog loads no plugins"));
+            return Ok(());
+        }
+
+        let plugins = Plugins::read(&Vec::from_iter(line.all(Choice::PluginConfig).map(|flag| flag.text().into())))?;
+        self.notices.extend(plugins.notices.iter().map(|notice| format!("{flag}{notice}")));
+        self.settings.grpc_port = plugins.grpc.map(|address| address.port());
+        self.settings.grpc_bind_address = plugins.grpc.map(|address| address.ip());
         Ok(())
     }
 
@@ -99,7 +115,7 @@ impl Translation {
         if self.settings.faucet.is_some() {
             self.notices.push(format!("{flag} has no effect with --faucet, whose key signs the airdrops"));
         } else {
-            self.options.faucet_address = Some(resolve(flag, flag.text(), "IP:PORT, such as 127.0.0.1:9900")?);
+            self.settings.faucet_address = Some(resolve(flag, flag.text(), "IP:PORT, such as 127.0.0.1:9900")?.into());
         }
         Ok(())
     }

@@ -35,6 +35,7 @@ pub(super) enum Effect {
 /// What an operator can choose with Agave's flags alone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Choice {
+    ArchiveDirectory,
     BindHost,
     BlockstoreSize,
     Faucet,
@@ -47,6 +48,7 @@ pub(super) enum Choice {
     NoGenesisFetch,
     NoVoting,
     OnlyKnownRpc,
+    PluginConfig,
     PortRange,
     PrivateRpc,
     RequireTower,
@@ -83,6 +85,7 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (Sets("fetch-snapshot", "false"), Zero, "no-snapshot-fetch"),
     (Sets("port-check", "false"), Zero, "no-port-check"),
     (Sets("snapshot-interval-slots", "0"), Zero, "no-snapshots"),
+    (Applied(ArchiveDirectory), One, "full-snapshot-archive-path incremental-snapshot-archive-path snapshots"),
     (Applied(BindHost), One, "bind-address"),
     (Applied(BlockstoreSize), Optional, "limit-blockstore-size"),
     (Applied(Faucet), One, "rpc-faucet-address"),
@@ -95,6 +98,7 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (Applied(NoGenesisFetch), Zero, "no-genesis-fetch"),
     (Applied(NoVoting), Zero, "no-voting"),
     (Applied(OnlyKnownRpc), Zero, "only-known-rpc no-untrusted-rpc"),
+    (Applied(PluginConfig), Many, "accountsdb-plugin-config geyser-plugin-config"),
     (Applied(PortRange), One, "dynamic-port-range"),
     (Applied(PrivateRpc), Zero, "private-rpc"),
     (Applied(RequireTower), Optional, "require-tower"),
@@ -189,10 +193,10 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (
         SNAPSHOTS,
         One,
-        "full-snapshot-archive-path incremental-snapshot-archive-path maximum-full-snapshots-to-retain \
+        "maximum-full-snapshots-to-retain \
          maximum-incremental-snapshots-to-retain maximum-local-snapshot-age maximum-snapshot-download-abort \
          maximum-snapshots-to-retain minimal-snapshot-download-speed snapshot-archive-format snapshot-compression \
-         snapshot-packager-niceness-adjustment snapshot-version snapshot-zstd-compression-level snapshots \
+         snapshot-packager-niceness-adjustment snapshot-version snapshot-zstd-compression-level \
          use-snapshot-archives-at-startup",
     ),
     (THREADS, Zero, "cuda replay-slots-concurrently"),
@@ -247,7 +251,6 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         "account-index-exclude-key account-index-include-key",
     ),
     (PLUGINS, Zero, "geyser-plugin-always-enabled"),
-    (PLUGINS, Many, "accountsdb-plugin-config geyser-plugin-config"),
     (BIGTABLE, Zero, "enable-bigtable-ledger-upload enable-rpc-bigtable-ledger-storage"),
     (
         BIGTABLE,

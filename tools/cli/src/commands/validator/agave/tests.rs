@@ -1,4 +1,4 @@
-//! Agave's command lines, from their words to the settings and options of a node.
+//! Agave's command lines, from their words to the settings of a node.
 
 use super::{Translation, genesis, rewritten, table};
 use crate::commands::validator::{ValidatorArgs, log::Destination};
@@ -11,7 +11,7 @@ use std::{
     net::{IpAddr, Ipv4Addr},
     time::Duration,
 };
-use sundog_config::{AllSettings, ExtraSettings, Settings};
+use sundog_config::Settings;
 use sundog_localnet::genesis::{Founder, GenesisPlan, InflationKind};
 use sundog_runtime::{Rules, rules::Support};
 use sundog_storage::files;
@@ -28,7 +28,7 @@ fn words(line: &str) -> Vec<String> {
 
 fn translate(line: &str) -> anyhow::Result<Translation> {
     let args: ValidatorArgs = sundog_terminal::invocation::parse(words(line))?;
-    Translation::new(&args.agave_flag, &args.settings.with(args.extra))
+    Translation::new(&args.agave_flag, args.flags.settings)
 }
 
 #[track_caller]
@@ -80,10 +80,10 @@ fn sundogs_own_flags_keep_their_meaning() {
 
 #[test]
 fn the_name_brings_agaves_defaults_without_any_flag_of_its_own() {
-    let Translation { settings, options, log, .. } = accepted("--bind-address 0.0.0.0");
+    let Translation { settings, log, .. } = accepted("--bind-address 0.0.0.0");
     assert_eq!((settings.ledger.clone(), log), (Some("ledger".into()), Destination::AgaveDefault));
-    assert_eq!((settings.public_address, options.placement.rpc_address), (Some(LOOPBACK), Some(LOOPBACK)));
-    assert_eq!(options.placement.fallback_range, Some(8_000..10_000));
+    assert_eq!((settings.public_address, settings.rpc_bind_address), (Some(LOOPBACK), Some(LOOPBACK)));
+    assert_eq!(settings.fallback_port_range, Some(8_000..10_000));
     assert_eq!((settings.health_distance_slots(), settings.ledger_mib()), (128, u32::MAX));
 
     assert_eq!(accepted("--log -").log, Destination::Stderr);
@@ -153,8 +153,8 @@ proptest! {
         let resolved = |added: &[String]| {
             let mut words = [&["-i a"], &effective[..]].concat();
             words.extend(added.iter().map(String::as_str));
-            let Translation { settings, options, log, .. } = accepted(&words.join(" "));
-            format!("{:?}", (settings, options, log))
+            let Translation { settings, log, .. } = accepted(&words.join(" "));
+            format!("{:?}", (settings, log))
         };
         prop_assert_eq!(resolved(&some), resolved(&[]));
         prop_assert_eq!(resolved(&flags_without_effect()), resolved(&[]));
@@ -166,12 +166,12 @@ fn agaves_spellings_reach_our_settings() {
     let line = "-i id.json -o - -n 127.0.0.1:8001 --vote-account v --no-voting --no-snapshot-fetch --no-port-check \
                 --limit-ledger-size --require-tower --health-check-slot-distance=5 --account-index a b \
                 --rpc-niceness-adjustment -5 --full-snapshot-interval-slots 200 --dynamic-port-range 8000-8020 run";
-    let Translation { settings, options, .. } = accepted(line);
+    let Translation { settings, .. } = accepted(line);
     assert_eq!((settings.identity, settings.ledger), (Some("id.json".into()), Some("ledger".into())));
     assert_eq!((settings.vote_account, settings.fetch_snapshot, settings.port_check), (None, Some(false), Some(false)));
     assert_eq!((settings.limit_ledger_size, settings.health_distance_slots), (Some(200_000_000), Some(5)));
-    assert_eq!((settings.snapshot_interval_slots, options.placement.port_range), (Some(200), Some(8_000..8_020)));
-    assert!(options.requires_tower_once_voted && settings.require_tower.is_none());
+    assert_eq!((settings.snapshot_interval_slots, settings.port_range), (Some(200), Some(8_000..8_020)));
+    assert!(settings.requires_tower_once_voted == Some(true) && settings.require_tower.is_none());
 
     assert_eq!(accepted("--limit-blockstore-size 100").settings.limit_ledger_size, Some(50));
 }
@@ -187,9 +187,9 @@ fn only_a_flag_takes_a_socket_beyond_loopback_and_the_metrics_stay_there() {
         ("--rpc-port 9000 --gossip-host 192.168.0.7", LAN, LAN, false),
         ("--rpc-port 9000 --bind-address localhost", LOOPBACK, LOOPBACK, false),
     ] {
-        let Translation { settings, options, .. } = accepted(line);
-        assert_eq!((settings.bind_address(), options.placement.rpc_address), (peers, Some(rpc)), "{line}");
-        assert_eq!((options.hides_rpc, options.placement.metrics_address), (is_hidden, Some(LOOPBACK)), "{line}");
+        let Translation { settings, .. } = accepted(line);
+        assert_eq!((settings.bind_address(), settings.rpc_bind_address), (peers, Some(rpc)), "{line}");
+        assert_eq!((settings.hides_rpc(), settings.metrics_bind_address), (is_hidden, Some(LOOPBACK)), "{line}");
     }
 
     let ports = |line| {
@@ -233,10 +233,7 @@ fn a_tower_in_another_directory_is_never_overlooked() {
     let directory = tempfile::tempdir().expect("a directory");
     let translate = |ledger: &str| {
         let settings = Settings { ledger: Some(directory.path().join(ledger)), ..Settings::default() };
-        Translation::new(
-            &[format!("tower={}", directory.path().display())],
-            &AllSettings::new(settings, ExtraSettings::default()),
-        )
+        Translation::new(&[format!("tower={}", directory.path().display())], settings)
     };
     assert!(translate("ledger").is_ok());
 
@@ -256,7 +253,7 @@ fn unsupported_gates_are_dropped_from_a_copy_and_expectations_follow_it() {
         hashes_per_tick: None,
         brought: Default::default(),
     };
-    let supported = plan.build().expect("a genesis");
+    let supported = plan.build(Default::default()).expect("a genesis");
     let mut original = supported.clone();
     let active = supported.accounts[&Rules::MARKER].clone();
     for gate in Rules::V4_4.gates() {

@@ -19,7 +19,7 @@ use std::{
 };
 use sundog_cheats::{ACCOUNT_BYTES_MAX, to_hex};
 use sundog_net::fork::{Fetched, Forked};
-use sundog_rpc::fork_source::{Scan, Selection};
+use sundog_rpc::fork::{Scan, Selection};
 use sundog_runtime::genesis::MAX_FIRST_SLOT;
 use sundog_storage::disk;
 
@@ -28,20 +28,22 @@ const LINE_BYTES_MAX: u64 = 16 << 20;
 /// Entries in a cache, about 200 MB of index, and its size. What does not fit is fetched each time that a node asks.
 const ENTRIES_MAX: usize = 1 << 20;
 const FILE_BYTES_MAX: u64 = 1 << 30;
+/// A larger file is refused. Users may concatenate full ones.
+const READ_BYTES_MAX: u64 = 4 * FILE_BYTES_MAX;
 /// How each kind of line begins.
 const ACCOUNT_PREFIX: &[u8] = br#"{"address":""#;
 const PREFIXES: [&[u8]; 3] = [ACCOUNT_PREFIX, br#"{"scan":""#, br#"{"source":{"#];
 
 /// What an entry is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Key {
+pub(crate) enum Key {
     Account(Address),
     /// The hash of a scan's call, in hex.
     Scan(String),
 }
 
 impl Key {
-    pub fn of_scan(scan: &Scan) -> Self {
+    pub(crate) fn of_scan(scan: &Scan) -> Self {
         Self::Scan(to_hex(Sha256::digest(json!(scan.to_call(Map::new())).to_string())))
     }
 }
@@ -49,7 +51,7 @@ impl Key {
 /// A line of the file.
 #[derive(Serialize, Deserialize)]
 #[serde(untagged)]
-pub enum Line {
+pub(crate) enum Line {
     /// An address that the source lacks has no account.
     Account {
         address: String,
@@ -67,11 +69,11 @@ pub enum Line {
 }
 
 impl Line {
-    pub fn account(address: &Address, fetched: &Fetched) -> Self {
+    pub(crate) fn account(address: &Address, fetched: &Fetched) -> Self {
         Self::Account { address: address.to_string(), account: fetched.account.clone(), slot: fetched.slot }
     }
 
-    pub fn scan(key: &Key, addresses: &[Address]) -> Self {
+    pub(crate) fn scan(key: &Key, addresses: &[Address]) -> Self {
         let Key::Scan(hash) = key else { unreachable!("only a scan has a list of addresses") };
         Self::Scan { scan: hash.clone(), addresses: addresses.iter().map(ToString::to_string).collect() }
     }
@@ -123,7 +125,7 @@ struct Entry {
     is_current: bool,
 }
 
-pub struct Cache {
+pub(crate) struct Cache {
     path: PathBuf,
     is_pinned: bool,
     file: Option<File>,
@@ -143,7 +145,7 @@ pub struct Cache {
 
 impl Cache {
     /// Indexes a file, which need not exist, and leaves it unchanged.
-    pub fn read(path: &Path, is_pinned: bool) -> anyhow::Result<Self> {
+    pub(crate) fn read(path: &Path, is_pinned: bool) -> anyhow::Result<Self> {
         let mut cache = Self::empty(path, is_pinned);
         match File::open(path) {
             Ok(file) => {
@@ -179,18 +181,22 @@ impl Cache {
     }
 
     fn index_lines(&mut self, file: &File) -> anyhow::Result<()> {
-        const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+        if file.metadata()?.len() > READ_BYTES_MAX {
+            bail!("it is larger than {} GiB", READ_BYTES_MAX >> 30);
+        }
+
         let mut reader = BufReader::new(file);
         let mut buffer = Vec::new();
         let mut number = 0;
         let mut is_ours = false;
         while (&mut reader).take(LINE_BYTES_MAX).read_until(b'\n', &mut buffer)? > 0 {
             number += 1;
-            let text = buffer.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&buffer);
-            let offset = self.bytes + (buffer.len() - text.len()) as u64;
+            // The index needs offsets in the file, so the line is not decoded.
+            let mark_bytes = encoding_rs::Encoding::for_bom(&buffer).map_or(0, |(_, length)| length);
+            let (text, offset) = (&buffer[mark_bytes..], self.bytes + mark_bytes as u64);
             self.is_torn = !buffer.ends_with(b"\n");
             self.bytes += buffer.len() as u64;
-            if self.is_torn {
+            if self.is_torn && (is_ours || begins_as_ours(text)) {
                 self.bytes += reader.skip_until(b'\n')? as u64;
             }
             match Line::parse(text) {
@@ -239,21 +245,21 @@ impl Cache {
         self.index.len() < self.entries_max
     }
 
-    pub fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    pub const fn is_pinned(&self) -> bool {
+    pub(crate) const fn is_pinned(&self) -> bool {
         self.is_pinned
     }
 
     /// Whether no earlier run has reached the source.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.index.is_empty() && self.damaged.is_empty() && self.source.is_none()
     }
 
     /// A notice about the first damaged line.
-    pub fn damage(&self) -> Option<String> {
+    pub(crate) fn damage(&self) -> Option<String> {
         self.damaged.values().copied().chain(self.illegible).min().map(|number| self.damaged_line(number))
     }
 
@@ -265,20 +271,20 @@ impl Cache {
     }
 
     /// The recorded source, at the newest slot of any cached account.
-    pub fn source(&self) -> SourceFacts {
+    pub(crate) fn source(&self) -> SourceFacts {
         let mut source = self.source.clone().unwrap_or_default();
         source.slot = source.slot.map(|slot| slot.max(self.newest_slot));
         source
     }
 
     /// Drops the entries of another cluster. The file is replaced when writing starts.
-    pub fn discard(&mut self) {
+    pub(crate) fn discard(&mut self) {
         assert!(!self.is_pinned, "a pinned cache belongs to the user");
         *self = Self::empty(&self.path, false);
     }
 
     /// Records the source, and accepts new entries from now on.
-    pub fn start_writing(&mut self, live: SourceFacts) -> anyhow::Result<()> {
+    pub(crate) fn start_writing(&mut self, live: SourceFacts) -> anyhow::Result<()> {
         self.open_to_append().with_context(|| self.unusable())?;
         let source = match self.source.clone() {
             Some(pinned) if self.is_pinned && pinned.genesis_hash.is_some() => pinned.completed_by(&live),
@@ -343,7 +349,7 @@ impl Cache {
     }
 
     /// Stores what the source has just returned. A pinned entry is never replaced.
-    pub fn put(&mut self, line: &Line) -> Result<(), String> {
+    pub(crate) fn put(&mut self, line: &Line) -> Result<(), String> {
         let key = line.key().expect("only accounts and scans are entries");
         let is_unchanged = self.get(&key).ok().flatten().is_some_and(|known| known.has_content_of(line));
         let may_write = match self.index.get_mut(&key) {
@@ -367,17 +373,17 @@ impl Cache {
         Ok(())
     }
 
-    pub fn has(&self, key: &Key) -> bool {
+    fn has(&self, key: &Key) -> bool {
         self.index.contains_key(key)
     }
 
-    pub fn is_current(&self, key: &Key) -> bool {
+    pub(crate) fn is_current(&self, key: &Key) -> bool {
         self.index.get(key).is_some_and(|entry| entry.is_current)
     }
 
     /// Makes the next request for these accounts ask the source. Selecting a program's accounts also renews scans and
     /// absent addresses, since the program may have created accounts.
-    pub fn outdate(&mut self, selection: Selection) {
+    pub(crate) fn outdate(&mut self, selection: Selection) {
         if let Some(entry) = self.index.get_mut(&Key::Account(selection.address)) {
             entry.is_current = false;
         }
@@ -389,29 +395,27 @@ impl Cache {
     }
 
     /// Treats every entry as a new run would.
-    pub fn start_over(&mut self) {
+    pub(crate) fn start_over(&mut self) {
         for entry in self.index.values_mut() {
             entry.is_current = self.is_pinned;
         }
     }
 
-    /// The cached account, which is absent if the cache does not know the address.
-    pub fn account(&self, address: &Address) -> Result<Fetched, String> {
+    /// What the source had at an address, if the cache knows that.
+    pub(crate) fn account(&self, address: &Address) -> Result<Option<Fetched>, String> {
         if let Some(number) = self.damaged.get(address) {
             return Err(format!("Account {address} cannot be imported: {}", self.damaged_line(*number)));
         }
         match self.get(&Key::Account(*address))? {
-            Some(Line::Account { account, slot, .. }) => Ok(Fetched::new(slot, account)),
-            _ => Ok(Fetched::default()),
+            Some(Line::Account { account, slot, .. }) => Ok(Some(Fetched::new(slot, account))),
+            _ => Ok(None),
         }
     }
 
-    /// The cached result of a scan, which is empty if the cache does not know the scan.
-    pub fn addresses(&self, key: &Key) -> Result<Vec<Address>, String> {
-        match self.get(key)? {
-            Some(Line::Scan { addresses, .. }) => Ok(addresses.iter().filter_map(|text| text.parse().ok()).collect()),
-            _ => Ok(Vec::new()),
-        }
+    /// The result of a scan, if the cache knows it.
+    pub(crate) fn addresses(&self, key: &Key) -> Result<Option<Vec<Address>>, String> {
+        let Some(Line::Scan { addresses, .. }) = self.get(key)? else { return Ok(None) };
+        Ok(Some(addresses.iter().filter_map(|text| text.parse().ok()).collect()))
     }
 
     fn get(&self, key: &Key) -> Result<Option<Line>, String> {
@@ -474,7 +478,7 @@ mod tests {
         put(&mut cache, 4, &holding(5));
         let cache = open(&path, true);
         assert_eq!([1, 2, 3, 4].map(|number| cache.has(&Key::Account(address(number)))), [true, true, true, false]);
-        assert_eq!([1, 3].map(|number| cache.account(&address(number))), [Ok(holding(5)), Ok(holding(5))]);
+        assert_eq!([1, 3].map(|number| cache.account(&address(number))), [Ok(Some(holding(5))), Ok(Some(holding(5)))]);
 
         let mut cache = Cache { bytes: FILE_BYTES_MAX, ..cache };
         put(&mut cache, 4, &holding(5));
@@ -499,9 +503,12 @@ mod tests {
         let mut cache = open(&path, true);
         assert!(cache.damage().is_some_and(|notice| notice.starts_with("line 1 of")));
         assert!(cache.account(&address(2)).is_err_and(|why| why.contains("line 2 of") && why.contains("damaged")));
-        assert_eq!(cache.account(&address(3)).map(|found| found.account), Ok(holding(5).account));
+        assert_eq!(
+            cache.account(&address(3)).map(|found| found.and_then(|found| found.account)),
+            Ok(holding(5).account)
+        );
         put(&mut cache, 1, &holding(6));
-        assert_eq!(Cache::read(&path, true).expect("a cache").account(&address(1)), Ok(holding(6)));
+        assert_eq!(Cache::read(&path, true).expect("a cache").account(&address(1)), Ok(Some(holding(6))));
     }
 
     #[test]
@@ -513,7 +520,7 @@ mod tests {
             put(&mut cache, 1, &holding(run.into()));
             put(&mut cache, run, &Fetched::default());
         }
-        assert_eq!(Cache::read(&path, false).expect("a cache").account(&address(1)), Ok(holding(29)));
+        assert_eq!(Cache::read(&path, false).expect("a cache").account(&address(1)), Ok(Some(holding(29))));
         assert_eq!(fs::read_to_string(&path).expect("text").lines().count(), 3);
     }
 }

@@ -7,12 +7,13 @@
 
 mod cache;
 mod gates;
-mod refusals;
+mod provider;
 mod source;
 mod survey;
 
 pub(crate) use gates::GateDoubt;
-pub use {source::Source, survey::SourceFacts};
+pub(crate) use source::Source;
+pub(crate) use survey::SourceFacts;
 
 use super::remote::{Connection, Progress, is_unreachable};
 use crate::{
@@ -21,9 +22,10 @@ use crate::{
     events::{Code, Problem},
     flags::cluster_url::resolved,
 };
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use cache::Cache;
 use clap::Args;
+use provider::Provider;
 use sha2::{Digest as _, Sha256};
 use std::{
     net::{Ipv4Addr, TcpListener},
@@ -36,12 +38,16 @@ use sundog_terminal::invocation::meant;
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// The value of `--fork` that makes the pinned cache the whole source.
+pub(crate) const CACHE_ONLY: &str = "cache";
+
 /// The flags of a fork.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Forking another cluster")]
-pub struct ForkArgs {
+pub(crate) struct ForkArgs {
     /// Fetch another cluster's accounts on demand. The chain continues from that cluster's current slot, with its feature
-    /// gates. Takes a URL, or a name as for --url. Implies --cheatcodes.
+    /// gates. Takes a URL, or a name as for --url. With `cache`, only the accounts in --fork-cache exist. Implies
+    /// --cheatcodes.
     #[arg(long, value_name = "URL")]
     pub(crate) fork: Option<String>,
     /// Pin the fetched accounts and feature gates in this file, so that later runs get the same data. Default: each run
@@ -52,8 +58,12 @@ pub struct ForkArgs {
 
 impl ForkArgs {
     /// Reads the cache and contacts the source. It changes no file.
-    pub fn open(&self, layout: &Layout, notify: &dyn Fn(&str)) -> anyhow::Result<Option<Fork>> {
+    pub(crate) fn open(&self, layout: &Layout, notify: &dyn Fn(&str)) -> anyhow::Result<Option<Fork>> {
         let Some(given) = &self.fork else { return Ok(None) };
+        if given.trim() == CACHE_ONLY {
+            return self.open_cache(notify).map(Some);
+        }
+
         let in_our_words = |why| anyhow!(reworded(&why));
         let url = resolved(given).map_err(in_our_words)?;
         let connection = Connection::new(&url, ATTEMPT_TIMEOUT).map_err(in_our_words)?;
@@ -64,14 +74,27 @@ impl ForkArgs {
         cache.damage().inspect(|damage| notify(damage));
         Fork::new(connection, cache, notify).map(Some)
     }
+
+    fn open_cache(&self, notify: &dyn Fn(&str)) -> anyhow::Result<Fork> {
+        let cache = self.fork_cache.as_deref().map(|path| Cache::read(&meant(path), true)).transpose()?;
+        let Some(cache) = cache.filter(|cache| !cache.is_empty()) else {
+            let cause = "--fork cache needs the cache of an earlier run; name it with ";
+            bail!(Problem::new(Code::InvalidArgument).text(cause).flag("--fork-cache").fixes_it());
+        };
+        cache.damage().inspect(|damage| notify(damage));
+        let start = cache.source();
+        Ok(Fork { connection: None, outage: None, genesis_hash: None, cache, start, verified: None })
+    }
 }
 
 /// A fork that is about to start.
 pub struct Fork {
-    /// `None` if the source is unreachable, and the cache serves the whole run.
+    /// `None` if the cache is the whole source.
     connection: Option<Connection>,
-    /// Whether the source responded during this start.
-    is_reachable: bool,
+    /// The failure of a source that did not respond during this start.
+    outage: Option<anyhow::Error>,
+    /// The cluster that the source is expected to serve.
+    genesis_hash: Option<String>,
     cache: Cache,
     /// Where a new chain starts.
     pub start: SourceFacts,
@@ -82,15 +105,17 @@ pub struct Fork {
 impl Fork {
     fn new(connection: Connection, mut cache: Cache, notify: &dyn Fn(&str)) -> anyhow::Result<Self> {
         let (live, failure) = survey::ask(&connection);
+        let connection = Some(connection);
         let recorded = cache.source();
         let is_reachable = !failure.as_ref().is_some_and(is_unreachable);
         if let Some(why) = failure.as_ref().filter(|_| !is_reachable && !cache.is_empty()) {
             notify(&format!(
-                "{}; running offline from {}, where any other account reads as absent",
+                "{}; running offline from {} until the source responds",
                 reworded(why),
                 cache.path().display()
             ));
-            return Ok(Self { connection: None, is_reachable, cache, start: recorded, verified: None });
+            let genesis_hash = recorded.genesis_hash.clone();
+            return Ok(Self { connection, outage: failure, genesis_hash, cache, start: recorded, verified: None });
         }
         if let Some((cached, found)) = recorded.genesis_hash.as_ref().zip(live.genesis_hash.as_ref())
             && cached != found
@@ -109,14 +134,16 @@ impl Fork {
         let recorded = cache.source();
         let live = live.completed_by(&recorded);
         let takes_recorded = recorded.first_slot().is_some() && (cache.is_pinned() || live.first_slot().is_none());
-        if let Some(why) = failure.filter(|_| live.first_slot().is_none() && !takes_recorded) {
-            notify(&format!("the source's slot is unknown, so a new fork starts at slot 0: {}", reworded(&why)));
+        if let Some(why) = failure.as_ref().filter(|_| live.first_slot().is_none() && !takes_recorded) {
+            notify(&format!("the source's slot is unknown, so a new fork starts at slot 0: {}", reworded(why)));
         }
         live.clock_notice().inspect(|line| notify(line));
         // A source that does not name its cluster must not add to the cache of a known one.
         let verified = (live.genesis_hash.is_some() || recorded.genesis_hash.is_none()).then(|| live.clone());
+        let genesis_hash = live.genesis_hash.clone();
+        let outage = failure.filter(is_unreachable);
         let start = if takes_recorded { recorded.completed_by(&live) } else { live };
-        Ok(Self { connection: Some(connection), is_reachable, cache, start, verified })
+        Ok(Self { connection, outage, genesis_hash, cache, start, verified })
     }
 
     /// Adds the source's feature gates to `start`, if a new chain or a new cache needs them. Returns what is in doubt.
@@ -126,7 +153,7 @@ impl Fork {
             return self.start.active_gates().is_none().then(|| GateDoubt::NotPinned(self.cache_path()));
         }
         let is_needed = is_new_chain || self.cache.is_empty();
-        let connection = self.connection.as_ref().filter(|_| self.is_reachable && is_needed)?;
+        let connection = self.connection.as_ref().filter(|_| self.outage.is_none() && is_needed)?;
 
         let (active, doubt) = gates::ask(connection);
         if let Some(active) = active {
@@ -144,11 +171,17 @@ impl Fork {
     }
 
     /// Opens the cache for writing. The localnet's directory must be claimed.
-    pub fn into_source(mut self) -> anyhow::Result<Source> {
+    pub(crate) fn into_source(mut self) -> anyhow::Result<Source> {
+        let awaits_source = self.outage.is_some() && self.verified.is_none();
         if let Some(live) = self.verified {
             self.cache.start_writing(live)?;
         }
-        Ok(Source::new(self.connection, self.cache))
+
+        let provider = self.connection.map(|connection| Provider::new(connection, self.genesis_hash));
+        if let (Some(provider), Some(error)) = (&provider, &self.outage) {
+            provider.note_outage(error);
+        }
+        Ok(Source::new(provider, self.cache, awaits_source))
     }
 
     /// Serves the fork until the process ends. Returns the URL for the nodes.

@@ -3,22 +3,25 @@
 use super::{
     Deadline,
     cache::{Cache, Key, Line},
-    refusals::Refusals,
+    provider::Provider,
     reworded,
 };
 use crate::genesis::accounts::{
     download::{BATCH_MAX, Download, context_slot, decode_remote},
-    remote::{Connection, Failure, Recovery, Remote, is_unreachable},
+    remote::{Failure, Recovery, Remote, is_unreachable},
 };
 use anyhow::{anyhow, bail, ensure};
 use serde_json::{Map, Value, json};
 use solana_account::Account;
 use solana_address::Address;
-use std::{collections::BTreeMap, sync::Mutex};
-use sundog_net::fork::{Fetched, Forked, Rule, Upstream};
-use sundog_platform::lock;
-use sundog_rpc::fork_source::Scan;
-use sundog_terminal::tell;
+use solana_rpc_client_types::config::RpcTokenAccountsFilter;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
+use sundog_net::fork::{Fetched, Forked, Lookup, Rule, Upstream};
+use sundog_rpc::fork::Scan;
+use sundog_types::lock;
 
 /// The most account data in one request: what a transaction can load.
 const REQUEST_BYTES_MAX: usize = 64 << 20;
@@ -28,74 +31,129 @@ const SCAN_BYTES_MAX: usize = 16 << 20;
 /// Addresses that are marked offline. Further ones are refused.
 const OFFLINE_MAX: usize = 65_536;
 
+/// Why the source gave no answer.
+enum Unanswered {
+    /// Nothing responded, for this reason. The cache may stand in for the source.
+    Down(String),
+    Failed(anyhow::Error),
+}
+
 /// The source of a running fork.
-pub struct Source {
-    /// `None` if the whole run is offline.
-    connection: Option<Connection>,
+pub(crate) struct Source {
+    /// `None` with `--fork cache`: the cache is then the whole source, and what it lacks does not exist.
+    provider: Option<Arc<Provider>>,
     cache: Mutex<Cache>,
+    /// Whether the cache is to be opened for writing once the source responds, because it was down at the start.
+    awaits_source: Mutex<bool>,
     /// The most addresses that the provider takes in one call. Held while the source is asked, so that nodes that need
     /// the same account cause one call. Cached accounts do not wait for it.
     batch_limit: Mutex<usize>,
     /// Whether each offline address includes the accounts that it owns.
     offline: Mutex<BTreeMap<Address, bool>>,
-    refusals: Mutex<Refusals>,
 }
 
 impl Source {
-    pub(super) const fn new(connection: Option<Connection>, cache: Cache) -> Self {
+    pub(super) const fn new(provider: Option<Arc<Provider>>, cache: Cache, awaits_source: bool) -> Self {
         Self {
-            connection,
+            provider,
             cache: Mutex::new(cache),
+            awaits_source: Mutex::new(awaits_source),
             batch_limit: Mutex::new(BATCH_MAX),
             offline: Mutex::new(BTreeMap::new()),
-            refusals: Mutex::new(Refusals::new()),
         }
     }
 
-    /// Asks the source, and keeps the batch limit that it turns out to have.
+    /// Sends requests to the source, and notes when it has gone down.
+    fn ask<T>(
+        &self,
+        provider: &Arc<Provider>,
+        send: impl FnOnce(Remote<'_>) -> anyhow::Result<T>,
+    ) -> Result<T, Unanswered> {
+        let connection = provider.connect().map_err(Unanswered::Down)?;
+        if std::mem::take(&mut *lock(&self.awaits_source)) {
+            let mut cache = lock(&self.cache);
+            let recorded = cache.source();
+            cache.start_writing(recorded).map_err(Unanswered::Failed)?;
+        }
+
+        match send(Remote::over(connection, &Deadline::from_now())) {
+            Ok(answer) => Ok(answer),
+            Err(error) if is_unreachable(&error) => Err(Unanswered::Down(provider.note_outage(&error))),
+            Err(error) => Err(Unanswered::Failed(error)),
+        }
+    }
+
+    /// Downloads accounts, and keeps the batch limit that the source turns out to have.
     fn download(
-        remote: Remote<'_>,
+        &self,
+        provider: &Arc<Provider>,
         batch_limit: &mut usize,
         addresses: &[Address],
-    ) -> anyhow::Result<BTreeMap<Address, Fetched>> {
-        let mut download = Download::new(remote, REQUEST_BYTES_MAX);
-        download.batch_limit = *batch_limit;
-        download.fetch(addresses)?;
-        *batch_limit = download.batch_limit;
-        let mut fetched = BTreeMap::new();
-        for (address, slot) in download.slots {
-            fetched.insert(address, Fetched::new(slot, download.accounts.remove(&address).as_ref().map(forked)));
-        }
-        Ok(fetched)
+    ) -> Result<BTreeMap<Address, Fetched>, Unanswered> {
+        self.ask(provider, |remote| {
+            let mut download = Download::new(remote, REQUEST_BYTES_MAX);
+            download.batch_limit = *batch_limit;
+            download.fetch(addresses)?;
+            *batch_limit = download.batch_limit;
+
+            let mut fetched = BTreeMap::new();
+            for (address, slot) in download.slots {
+                fetched.insert(address, Fetched::new(slot, download.accounts.remove(&address).as_ref().map(forked)));
+            }
+            Ok(fetched)
+        })
     }
 
     /// Fetches the addresses that the cache has no current entry for.
-    fn refresh(&self, addresses: &[Address]) -> Result<BTreeMap<Address, Fetched>, String> {
+    fn refresh(&self, addresses: &[Address]) -> Result<BTreeMap<Address, Fetched>, Unanswered> {
         let outdated = || {
             let cache = lock(&self.cache);
             Vec::from_iter(addresses.iter().copied().filter(|address| !cache.is_current(&Key::Account(*address))))
         };
-        let Some(connection) = self.connection.as_ref().filter(|_| !outdated().is_empty()) else {
+        let Some(provider) = self.provider.as_ref().filter(|_| !outdated().is_empty()) else {
             return Ok(BTreeMap::new());
         };
-        let deadline = Deadline::from_now();
+
         let mut batch_limit = lock(&self.batch_limit);
-        let wanted = outdated();
-        let result = Self::download(Remote::over(connection, &deadline), &mut batch_limit, &wanted);
+        let fetched = self.download(provider, &mut batch_limit, &outdated())?;
         let mut cache = lock(&self.cache);
-        match result {
-            Ok(fetched) => {
-                for (address, found) in &fetched {
-                    cache.put(&Line::account(address, found))?;
-                }
-                Ok(fetched)
-            }
-            // The source went away during this run. A guess that an unknown account is absent could hide a real one.
-            Err(why) if is_unreachable(&why) && wanted.iter().all(|address| cache.has(&Key::Account(*address))) => {
-                Ok(BTreeMap::new())
-            }
-            Err(why) => Err(format!("An account could not be fetched from the fork's source: {}", reworded(&why))),
+        for (address, found) in &fetched {
+            cache.put(&Line::account(address, found)).map_err(|why| Unanswered::Failed(anyhow!(why)))?;
         }
+        Ok(fetched)
+    }
+
+    /// What the source or the cache has at each address, whether or not it is marked offline.
+    fn look_up(&self, addresses: &[Address]) -> Result<BTreeMap<Address, Lookup>, String> {
+        let (fetched, uncached) = match self.refresh(addresses) {
+            Ok(fetched) if self.provider.is_none() => (fetched, Lookup::Fetched(Fetched::default())),
+            Ok(fetched) => (fetched, Lookup::NotFetched("the cache was reset during the request".to_owned())),
+            Err(Unanswered::Down(reason)) => (BTreeMap::new(), Lookup::NotFetched(reason)),
+            Err(Unanswered::Failed(why)) => {
+                return Err(format!("An account could not be fetched from the fork's source: {}", reworded(&why)));
+            }
+        };
+
+        let mut found = BTreeMap::new();
+        let mut bytes = 0;
+        for address in addresses {
+            let entry = match fetched.get(address) {
+                Some(entry) => Some(entry.clone()),
+                None => lock(&self.cache).account(address)?,
+            };
+            let account = entry.as_ref().and_then(|entry| entry.account.as_ref());
+            bytes += account.map_or(0, |account| account.data.len() / 4 * 3);
+            if bytes > REQUEST_BYTES_MAX {
+                return Err(format!("One call imports at most {} MiB; name fewer accounts", REQUEST_BYTES_MAX >> 20));
+            }
+            found.insert(*address, entry.map_or_else(|| uncached.clone(), Lookup::Fetched));
+        }
+        Ok(found)
+    }
+
+    /// Whether the source is known to have no account at an address.
+    fn lacks(&self, address: Address) -> Result<bool, String> {
+        Ok(matches!(self.look_up(&[address])?.get(&address), Some(Lookup::Fetched(Fetched { account: None, .. }))))
     }
 
     fn online(&self, addresses: &[Address]) -> Vec<Address> {
@@ -103,12 +161,20 @@ impl Source {
         addresses.iter().copied().filter(|address| !offline.contains_key(address)).collect()
     }
 
-    /// What to tell a node about an account, given the offline marks.
-    fn unless_offline(&self, address: &Address, fetched: Fetched) -> Fetched {
-        let owner = fetched.account.as_ref().and_then(|account| account.owner.parse::<Address>().ok());
+    /// What to tell a node about each address, given the offline marks. Only offline addresses are missing from `found`.
+    fn unless_offline(&self, addresses: &[Address], found: &BTreeMap<Address, Lookup>) -> Vec<Lookup> {
         let offline = lock(&self.offline);
-        let is_offline = offline.contains_key(address) || owner.is_some_and(|owner| offline.get(&owner) == Some(&true));
-        if is_offline { Fetched::default() } else { fetched }
+        let has_offline_owner = |lookup: &Lookup| {
+            let Lookup::Fetched(Fetched { account: Some(account), .. }) = lookup else { return false };
+            account.owner.parse::<Address>().is_ok_and(|owner| offline.get(&owner) == Some(&true))
+        };
+
+        let mut lookups = Vec::new();
+        for address in addresses {
+            let lookup = found.get(address).filter(|lookup| !has_offline_owner(lookup));
+            lookups.push(lookup.cloned().unwrap_or(Lookup::Fetched(Fetched::default())));
+        }
+        lookups
     }
 
     /// Whether a scan can find nothing at the source, so that asking would only spend quota.
@@ -117,34 +183,43 @@ impl Source {
             // Its accounts describe this chain, and the supervisor scans them regularly.
             Scan::ProgramAccounts { program, .. } if *program == sundog_cheats::PROGRAM => true,
             Scan::ProgramAccounts { program, .. } => lock(&self.offline).get(program) == Some(&true),
-            Scan::TokenLargestAccounts { mint } => self.accounts(&[*mint])?[0].account.is_none(),
+            Scan::TokenLargestAccounts { mint } => lock(&self.offline).contains_key(mint) || self.lacks(*mint)?,
             _ => false,
         })
     }
 
     /// Runs a scan at the source, and caches what it finds.
-    fn search(&self, connection: &Connection, scan: &Scan, key: &Key) -> Result<Vec<Address>, String> {
-        let deadline = Deadline::from_now();
-        let remote = Remote::over(connection, &deadline);
+    fn search(&self, provider: &Arc<Provider>, scan: &Scan, key: &Key) -> Result<Vec<Address>, String> {
         let config = [("encoding", "base64+zstd"), ("commitment", "confirmed")];
         let (method, params) = scan.to_call(Map::from_iter(config.map(|(key, value)| (key.to_owned(), json!(value)))));
+        let answer = self.ask(provider, |remote| {
+            parse_rows(remote.call(method, &params)?).map_err(|why| anyhow!(remote.quote(&why.to_string())))
+        });
         let failed = |why: &anyhow::Error| format!("The fork's source could not serve {method}: {}", reworded(why));
-        let rows = match remote.call(method, &params) {
-            Ok(result) => parse_rows(result).map_err(|why| remote.quote(&why.to_string())),
-            Err(why) => match why.downcast_ref::<Failure>() {
-                Some(failure) if failure.recovery == Recovery::SmallerBatch => Err(too_large().to_string()),
+
+        let rows = match answer {
+            Ok(rows) => rows,
+            Err(Unanswered::Down(reason)) => {
+                let cached = lock(&self.cache).addresses(key)?;
+                let error = format!("This {method} call is not in the fork's cache, and {reason}");
+                return cached.map_or_else(|| self.empty_if_local(scan, error), Ok);
+            }
+            Err(Unanswered::Failed(why)) => match why.downcast_ref::<Failure>() {
+                Some(failure) if failure.recovery == Recovery::SmallerBatch => return Err(failed(&too_large())),
                 // The source does not know a mint that was created here.
-                Some(failure) if failure.lacks_token() => Ok(Vec::new()),
+                Some(failure) if failure.lacks_token() => Vec::new(),
                 // A refusal says nothing about the accounts, so it is not cached.
                 Some(failure) if failure.refuses_scan() => {
-                    lock(&self.refusals).warning(scan, &failure.reason()).into_iter().for_each(tell);
-                    return lock(&self.cache).addresses(key);
+                    let error = format!(
+                        "The fork's source refuses this {method} call ({}); narrow the scan, or fork from another provider",
+                        failure.reason()
+                    );
+                    return self.empty_if_local(scan, error);
                 }
-                _ if is_unreachable(&why) && lock(&self.cache).has(key) => return lock(&self.cache).addresses(key),
                 _ => return Err(failed(&why)),
             },
         };
-        let rows = rows.map_err(|why| failed(&anyhow!(why)))?;
+
         let addresses: Vec<Address> = rows.iter().map(|(address, _)| *address).collect();
         let mut cache = lock(&self.cache);
         for (address, fetched) in rows.iter().filter(|(_, fetched)| fetched.account.is_some()) {
@@ -153,42 +228,41 @@ impl Source {
         cache.put(&Line::scan(key, &addresses))?;
         Ok(addresses)
     }
+
+    /// The result of a scan that the source has not served: nothing if its program or mint exists only on this chain,
+    /// and otherwise the error.
+    fn empty_if_local(&self, scan: &Scan, error: String) -> Result<Vec<Address>, String> {
+        let subject = match scan {
+            Scan::ProgramAccounts { program, .. } => Some(*program),
+            Scan::TokenAccountsByOwner { filter: RpcTokenAccountsFilter::Mint(mint), .. }
+            | Scan::TokenAccountsByDelegate { filter: RpcTokenAccountsFilter::Mint(mint), .. } => mint.parse().ok(),
+            _ => None,
+        };
+        if subject.is_some_and(|subject| self.lacks(subject) == Ok(true)) { Ok(Vec::new()) } else { Err(error) }
+    }
 }
 
 impl Upstream for Source {
-    fn accounts(&self, addresses: &[Address]) -> Result<Vec<Fetched>, String> {
-        let online = self.online(addresses);
-        let fetched = self.refresh(&online)?;
-        let mut found = Vec::new();
-        let mut bytes = 0;
-        for address in addresses {
-            let entry = match fetched.get(address) {
-                Some(entry) => entry.clone(),
-                None if online.contains(address) => lock(&self.cache).account(address)?,
-                None => Fetched::default(),
-            };
-            bytes += entry.account.as_ref().map_or(0, |account| account.data.len() / 4 * 3);
-            if bytes > REQUEST_BYTES_MAX {
-                return Err(format!("One call imports at most {} MiB; name fewer accounts", REQUEST_BYTES_MAX >> 20));
-            }
-            found.push(self.unless_offline(address, entry));
-        }
-        Ok(found)
+    fn accounts(&self, addresses: &[Address]) -> Result<Vec<Lookup>, String> {
+        Ok(self.unless_offline(addresses, &self.look_up(&self.online(addresses))?))
     }
 
-    fn latest(&self, addresses: &[Address]) -> Result<Vec<Fetched>, String> {
-        let mut fetched = BTreeMap::new();
-        if let Some(connection) = &self.connection {
-            let deadline = Deadline::from_now();
-            let online = self.online(addresses);
-            match Self::download(Remote::over(connection, &deadline), &mut lock(&self.batch_limit), &online) {
-                Ok(found) => fetched = found,
-                Err(why) if is_unreachable(&why) => {}
-                Err(why) => return Err(format!("A streamed account could not be refreshed: {}", reworded(&why))),
+    fn latest(&self, addresses: &[Address]) -> Result<Vec<Lookup>, String> {
+        let not_fetched = |reason: String| Ok(vec![Lookup::NotFetched(reason); addresses.len()]);
+        let Some(provider) = &self.provider else { return not_fetched("the fork has only its cache".to_owned()) };
+
+        let online = self.online(addresses);
+        let downloaded = self.download(provider, &mut lock(&self.batch_limit), &online);
+        match downloaded {
+            Ok(fetched) => {
+                let found = fetched.into_iter().map(|(address, fetched)| (address, Lookup::Fetched(fetched)));
+                Ok(self.unless_offline(addresses, &found.collect()))
+            }
+            Err(Unanswered::Down(reason)) => not_fetched(reason),
+            Err(Unanswered::Failed(why)) => {
+                Err(format!("A streamed account could not be refreshed: {}", reworded(&why)))
             }
         }
-        let entry = |address| self.unless_offline(address, fetched.remove(address).unwrap_or_default());
-        Ok(addresses.iter().map(entry).collect())
     }
 
     fn scan(&self, scan: &Scan) -> Result<Vec<Address>, String> {
@@ -197,9 +271,9 @@ impl Upstream for Source {
         }
         let key = Key::of_scan(scan);
         let is_current = lock(&self.cache).is_current(&key);
-        match &self.connection {
-            Some(connection) if !is_current => self.search(connection, scan, &key),
-            _ => lock(&self.cache).addresses(&key),
+        match &self.provider {
+            Some(provider) if !is_current => self.search(provider, scan, &key),
+            _ => Ok(lock(&self.cache).addresses(&key)?.unwrap_or_default()),
         }
     }
 

@@ -44,7 +44,7 @@ pub struct SourceFacts {
 
 impl SourceFacts {
     /// The source's slot, if a chain can start there.
-    pub fn first_slot(&self) -> Option<u64> {
+    pub(crate) fn first_slot(&self) -> Option<u64> {
         self.slot.filter(|slot| *slot <= MAX_FIRST_SLOT)
     }
 
@@ -54,7 +54,7 @@ impl SourceFacts {
     }
 
     /// The source's rent, if a localnet can have it.
-    pub fn lamports_per_byte(&self) -> Option<u64> {
+    pub(crate) fn lamports_per_byte(&self) -> Option<u64> {
         self.lamports_per_byte.filter(|lamports| LAMPORTS_PER_BYTE.contains(lamports))
     }
 
@@ -94,7 +94,7 @@ impl SourceFacts {
 }
 
 /// Asks the source about itself. Also returns the first failure.
-pub fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error>) {
+pub(crate) fn ask(connection: &Connection) -> (SourceFacts, Option<anyhow::Error>) {
     let deadline = Deadline::from_now();
     let remote = Remote::over(connection, &deadline);
     let (hash, mut failure) = match remote.first_call("getGenesisHash", &json!([])) {

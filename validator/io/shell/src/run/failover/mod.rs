@@ -91,7 +91,7 @@ pub(crate) struct Failover {
 
 impl Failover {
     /// Also returns the queue for requests, which holds one.
-    pub fn new(
+    pub(crate) fn new(
         startup: &Startup<'_>,
         template: BootTemplate,
         tower_file: TowerFile,
@@ -116,12 +116,12 @@ impl Failover {
     }
 
     /// Sets the entrypoints that a successor starts with.
-    pub fn set_entrypoints(&mut self, addresses: Vec<SocketAddr>) {
-        self.template.settings.entrypoints = Some(addresses);
+    pub(crate) fn set_entrypoints(&mut self, addresses: Vec<SocketAddr>) {
+        self.template.settings.set_entrypoint_addresses(addresses);
     }
 
     /// Replaces the node if that is due, and returns the successor's first effects. After an error, no node may run.
-    pub fn poll(&mut self, now: Now, mut seat: Seat<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
+    pub(crate) fn poll(&mut self, now: Now, mut seat: Seat<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
         if let Some((respond, report)) = self.unanswered.take() {
             let _ = respond.send(Ok(report));
         }
@@ -267,7 +267,8 @@ impl Failover {
             port.set_identity(&credentials)?;
         }
 
-        let (mut node, effects) = boot.start(world.shell.clock.now())?;
+        let signer = boot.signer();
+        let (mut node, effects) = boot.start(signer, world.shell.clock.now())?;
         node.inherit_bundles(&mut seat.driven.node);
         for shreds in stored(node.ledger())? {
             let _ = world.shell.lanes.answer(Input::Stored { shreds });

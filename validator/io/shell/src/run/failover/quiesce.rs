@@ -20,13 +20,13 @@ pub(super) struct Pipeline<'a> {
 
 impl Pipeline<'_> {
     /// Returns once this batch and all earlier writes are stored.
-    pub fn write(&self, batch: Batch) -> anyhow::Result<()> {
+    pub(crate) fn write(&self, batch: Batch) -> anyhow::Result<()> {
         let _ = self.world.storage.send(Order::Ledger { batch, durable: Some(BARRIER) });
         self.wait_until(|| self.ends.discard_answers(|input| matches!(input, Input::Durable { id: BARRIER })))
     }
 
     /// Lets all work end, and drops its results, which a successor would mistake for its own.
-    pub fn discard_work(&self, last_write: Batch, pace: RecorderConfig) -> anyhow::Result<()> {
+    pub(crate) fn discard_work(&self, last_write: Batch, pace: RecorderConfig) -> anyhow::Result<()> {
         let World { recorder, workers, .. } = self.world;
         // Once the recorder has taken the second command, it has carried out the first.
         let _ = recorder.send(RecorderInput::Sleep);

@@ -1,6 +1,6 @@
 //! Finding, weighing and remembering peers.
 
 pub(crate) mod entrypoints;
-pub mod peer_keeper;
-pub mod peer_stake;
-pub mod registry;
+pub(crate) mod peer_keeper;
+pub(crate) mod peer_stake;
+pub(crate) mod registry;

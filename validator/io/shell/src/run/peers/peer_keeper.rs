@@ -11,14 +11,14 @@ use tokio::{sync::oneshot, task::JoinHandle};
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Keeps a running node's file up to date.
-pub struct Keeper {
+pub(crate) struct Keeper {
     end: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
 
 impl Keeper {
     /// Reads the node's peers once a second, and writes the file when it is due.
-    pub fn start(mut known: KnownPeers, me: Pubkey, view: Arc<ArcSwapOption<View>>) -> Self {
+    pub(crate) fn start(mut known: KnownPeers, me: Pubkey, view: Arc<ArcSwapOption<View>>) -> Self {
         let (end, mut ended) = oneshot::channel();
         let task = tokio::spawn(async move {
             let mut look = tokio::time::interval(LOOK_EVERY);
@@ -41,7 +41,7 @@ impl Keeper {
     }
 
     /// Writes the file a last time if anything changed, and ends.
-    pub async fn end(self) {
+    pub(crate) async fn end(self) {
         let _ = self.end.send(());
         let _ = self.task.await;
     }

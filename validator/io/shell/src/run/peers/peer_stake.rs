@@ -24,7 +24,7 @@ impl Index {
 
 /// Looks up stakes in the newest view.
 #[must_use]
-pub fn of_view(view: Arc<ArcSwapOption<View>>) -> Arc<PeerStakeOf> {
+pub(crate) fn of_view(view: Arc<ArcSwapOption<View>>) -> Arc<PeerStakeOf> {
     let index = ArcSwap::<Index>::default();
     Arc::new(move |identity| {
         let mut known = index.load_full();

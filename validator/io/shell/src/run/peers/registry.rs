@@ -14,7 +14,7 @@ const TICK: Duration = Duration::from_millis(200);
 const TICKS_PER_VOTE_SCAN: usize = 5;
 
 /// Runs until the runtime ends.
-pub async fn follow(registry: Arc<PeerRegistry>, view: Arc<ArcSwapOption<View>>) {
+pub(crate) async fn follow(registry: Arc<PeerRegistry>, view: Arc<ArcSwapOption<View>>) {
     let mut interval = tokio::time::interval(TICK);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut listed = Arc::default();
@@ -24,7 +24,7 @@ pub async fn follow(registry: Arc<PeerRegistry>, view: Arc<ArcSwapOption<View>>)
         let Some(view) = view.load_full() else { continue };
         if !Arc::ptr_eq(&listed, &view.peers) {
             listed = Arc::clone(&view.peers);
-            registry.set_peers(&listed, &view.identity());
+            registry.set_peers(&listed, &view.identity);
         }
         registry.choose_peers(registry.now());
 

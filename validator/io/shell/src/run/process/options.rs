@@ -1,45 +1,34 @@
 //! What the program around a validator chooses, as opposed to its operator's settings.
 
+use crate::recording::Build;
 use std::{net::SocketAddr, path::PathBuf};
 use sundog_bootstrap::entrypoints::Entrypoints;
-use sundog_config::ExtraSettings;
-use sundog_net::sockets::Placement;
 
-/// The options of [`run_with`](super::validator::run_with).
+/// The options of [`run`](super::validator::run).
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Options {
+    /// The program's version, which recordings name.
+    pub build: Build,
     /// What the node does once its peers have purged the blocks that it needs.
     pub when_stranded: WhenStranded,
     /// Replace the ledger with a recent state before starting, from the peers at these gossip addresses.
     pub rejoin_via: Vec<SocketAddr>,
     /// The file that a supervisor creates before it resumes the node, so that the node misses the slots of its pause.
     pub pause_file: Option<PathBuf>,
+    /// The file that a supervisor removes once its cluster is ready. Until then, JSON-RPC answers no app.
+    pub starting_file: Option<PathBuf>,
     /// Serve confirmed state at `processed`, so that apps never see a block that is later abandoned.
     pub hides_forks: bool,
     /// Also serve JSON-RPC on the metrics port, so that a supervisor needs no connection to the RPC port.
     pub has_supervisor_rpc: bool,
-    /// The operator's settings that the released `Settings` has no field for.
-    pub extra: ExtraSettings,
     /// The entrypoints with their host names, if any has one. The settings have their addresses as of the start.
     pub entrypoints: Entrypoints,
-    /// Where sockets are bound, beyond what the settings say.
-    pub placement: Placement,
-    /// Leave the JSON-RPC and WebSocket addresses out of gossip.
-    pub hides_rpc: bool,
-    /// Have the faucet at this address sign airdrops, unless the settings have a faucet's key.
-    pub faucet_address: Option<SocketAddr>,
     /// Sign airdrops of any amount, so that one which the faucet cannot pay fails on chain.
     pub signs_any_airdrop: bool,
-    /// Refuse to start without a tower file if the vote account has voted.
-    pub requires_tower_once_voted: bool,
-    /// Create this file once the node serves clients.
-    pub started_file: Option<PathBuf>,
 }
 
 /// A node can replace its ledger only between two runs.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub enum WhenStranded {
     /// Keep serving the old state.
     #[default]
@@ -52,7 +41,6 @@ pub enum WhenStranded {
 
 /// Why a validator ended without an error.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Ending {
     /// A signal or its supervisor asked it to.
     Requested,

@@ -21,18 +21,17 @@ pub(super) struct RemoteControl {
 impl RemoteControl {
     /// Starts serving the operator port, if there is to be one.
     pub(super) fn open(startup: &Startup<'_>, shell: &Shell, bound: Bound) -> anyhow::Result<Self> {
-        let Startup { settings, options, .. } = *startup;
+        let settings = startup.settings;
         let mut chain = ChainReport::of(&startup.genesis, &startup.chain.genesis);
-        chain.ledger_slots = Some(settings.ledger_slots()).filter(|slots| *slots < u64::from(u32::MAX));
+        chain.ledger_slots = settings.ledger_slots;
         chain.ledger_mib = Some(settings.ledger_mib()).filter(|mib| *mib < u32::MAX);
         chain.ledger_shreds = settings.limit_ledger_size;
         let mut report = NodeReport::new(bound, chain, startup.voter.is_some());
 
-        let operators = options.extra.operators.iter().flatten().map(|operator| operator.0);
-        let operators = Vec::from_iter(operators);
+        let operators = Vec::from_iter(settings.operators().iter().map(|operator| operator.0));
         if operators.is_empty() {
             // Scripts set every port to 0, to run several nodes on one machine.
-            if options.extra.operator_port.is_some_and(|port| port != 0) {
+            if settings.operator_port.is_some_and(|port| port != 0) {
                 tracing::warn!("--operator-port has no effect without --operator");
             }
             return Ok(Self { report, port: None });
@@ -43,7 +42,7 @@ impl RemoteControl {
         );
 
         let at = |port| bind_exclusively(SocketAddr::new(settings.bind_address(), port));
-        let listener = match options.extra.operator_port {
+        let listener = match settings.operator_port {
             Some(port) => at(port),
             // As for the other default ports, a busy one is replaced. The console reads it from the report.
             None => at(operator::DEFAULT_PORT).or_else(|_| at(0)),

@@ -5,10 +5,10 @@ use anyhow::{Context as _, bail};
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
 use std::{path::Path, sync::Arc};
+use sundog_backend::chain::Chain;
 use sundog_bootstrap::{
     fetch::{self, FetchError},
-    joining::{self, Chain},
-    reachability, rejoin,
+    joining, reachability, rejoin,
 };
 use sundog_config::{Settings, limits::packet_limits};
 use sundog_ledger::Ledger;
@@ -18,13 +18,14 @@ use sundog_storage::{
     files,
     identity_files::IdentityFiles,
     latency::Disk,
+    ledger_files,
     store::{FjallStore, OpenError},
     tower_file::TowerFile,
 };
 use sundog_types::{Pubkey, Slot, peer::Addresses};
 
 /// A validator's keys, chain and store.
-pub struct Startup<'a> {
+pub(crate) struct Startup<'a> {
     pub settings: &'a Settings,
     pub options: &'a Options,
     pub ledger_path: &'a Path,
@@ -40,13 +41,17 @@ pub struct Startup<'a> {
 
 impl<'a> Startup<'a> {
     /// Reads the keys, fetches the genesis if necessary, opens the store, and checks that the chain is the expected one.
-    pub fn open(settings: &'a Settings, options: &'a Options) -> anyhow::Result<Self> {
+    pub(crate) fn open(settings: &'a Settings, options: &'a Options) -> anyhow::Result<Self> {
         let ledger_path = settings.ledger.as_deref().context("no ledger")?;
         reachability::check(settings)?;
         files::make_directory(ledger_path)?;
+        // Taking the lock marks the directory as a ledger, unless it has somebody else's files under a ledger's names.
+        ledger_files::hold(ledger_path).map_err(|problem| OpenError::new(ledger_path, problem))?;
         let identity = Arc::new(files::read_keypair(settings.identity.as_deref().context("no identity")?)?);
         IdentityFiles::new(ledger_path, identity.pubkey()).check_start()?;
-        let genesis = match tokio::task::block_in_place(|| fetch::prepare(settings, ledger_path)) {
+        let genesis = match tokio::task::block_in_place(|| {
+            fetch::prepare(settings, ledger_path, &settings.archive_directories())
+        }) {
             // Its message already has its cause, which would be printed twice.
             Err(FetchError::Gossip(error)) => bail!("{error}"),
             prepared => Arc::new(prepared?),
@@ -66,9 +71,9 @@ impl<'a> Startup<'a> {
         Ok(Self { settings, options, ledger_path, identity, voter, faucet, genesis, chain, store, disk, restart })
     }
 
-    /// Refuses a voter that has lost its tower file, if the options ask for that. A restart makes old votes void.
-    pub fn check_tower(&self, has_tower: bool, root: &Bank) -> Result<(), BootError> {
-        let is_required = self.options.requires_tower_once_voted && !self.chain.restarting;
+    /// Refuses a voter that has lost its tower file, if the settings ask for that. A restart makes old votes void.
+    pub(crate) fn check_tower(&self, has_tower: bool, root: &Bank) -> Result<(), BootError> {
+        let is_required = self.settings.requires_tower_once_voted() && !self.chain.restarting;
         let Some(voter) = self.voter.as_ref().filter(|_| is_required && !has_tower) else { return Ok(()) };
 
         let identity = self.identity.pubkey();
@@ -81,8 +86,8 @@ impl<'a> Startup<'a> {
         Ok(())
     }
 
-    pub fn template(&self, mut addresses: Addresses) -> BootTemplate {
-        if self.options.hides_rpc {
+    pub(crate) fn template(&self, mut addresses: Addresses) -> BootTemplate {
+        if self.settings.hides_rpc() {
             (addresses.rpc, addresses.rpc_pubsub) = (None, None);
         }
         let (genesis, store) = (Arc::clone(&self.genesis), Arc::clone(&self.store));
@@ -91,7 +96,7 @@ impl<'a> Startup<'a> {
 }
 
 /// What a node of this process starts from, whatever its identity.
-pub struct BootTemplate {
+pub(crate) struct BootTemplate {
     pub settings: Settings,
     genesis: Arc<GenesisConfig>,
     store: Arc<FjallStore>,
@@ -101,7 +106,7 @@ pub struct BootTemplate {
 
 impl BootTemplate {
     /// The caller adds the known peers and the start time in gossip.
-    pub fn boot(&self, identity: Arc<Keypair>, voter: Option<Voter>, tower: Option<Vec<u8>>) -> Boot {
+    pub(crate) fn boot(&self, identity: Arc<Keypair>, voter: Option<Voter>, tower: Option<Vec<u8>>) -> Boot {
         let settings = &self.settings;
         Boot {
             genesis: Arc::clone(&self.genesis),
@@ -115,7 +120,7 @@ impl BootTemplate {
             },
             restart: self.restart.clone(),
             addresses: self.addresses,
-            entrypoints: settings.entrypoints(),
+            entrypoints: settings.entrypoint_addresses(),
             allow_private: settings.allow_private_addresses(),
             fanout: settings.turbine_fanout,
             gossip: GossipSettings {
@@ -154,7 +159,7 @@ fn voter_of(settings: &Settings, identity: &Arc<Keypair>) -> anyhow::Result<Opti
 }
 
 /// The tower's file and its content. Warns a voter for whom there is only another identity's file.
-pub fn tower_of(ledger: &Path, identity: &Pubkey, votes: bool) -> anyhow::Result<(TowerFile, Option<Vec<u8>>)> {
+pub(crate) fn tower_of(ledger: &Path, identity: &Pubkey, votes: bool) -> anyhow::Result<(TowerFile, Option<Vec<u8>>)> {
     let file = TowerFile::new(ledger, identity);
     let tower = file.load()?;
     let neighbours = file.neighbours();
@@ -190,11 +195,11 @@ fn seed() -> [u8; 32] {
 
 fn retention(settings: &Settings) -> Retention {
     let bytes = Some(u64::from(settings.ledger_mib()) << 20);
-    Retention { slots: settings.ledger_slots(), shreds: settings.limit_ledger_size, bytes }
+    Retention { slots: settings.ledger_slots.unwrap_or(u64::MAX), shreds: settings.limit_ledger_size, bytes }
 }
 
 /// What other nodes may do on the links of bulk sync.
-pub fn sync_bounds(settings: &Settings) -> SyncBounds {
+pub(crate) fn sync_bounds(settings: &Settings) -> SyncBounds {
     SyncBounds {
         frame_bytes_max: settings.sync_frame_bytes_max(),
         messages_per_second: settings.sync_messages_per_second(),

@@ -26,7 +26,7 @@ pub(super) async fn wait(settings: &Settings, options: &Options, shell: &Shell, 
             WhenStranded::Report(file) => drop(File::create(file)),
             WhenStranded::End => {
                 // A restart would undo `set-identity`.
-                let is_allowed = settings.fetch_snapshot != Some(false) && view.identity() == identity;
+                let is_allowed = settings.fetch_snapshot != Some(false) && view.identity == identity;
                 let peers = best_peers(&view);
                 if is_allowed && Instant::now() >= not_before && !peers.is_empty() {
                     tracing::warn!("restarting to fetch a recent state; --fetch-snapshot false prevents this");
@@ -38,7 +38,7 @@ pub(super) async fn wait(settings: &Settings, options: &Options, shell: &Shell, 
 }
 
 fn best_peers(view: &View) -> Vec<SocketAddr> {
-    let mut peers = Vec::from_iter(view.peers.iter().filter(|peer| peer.identity != view.identity()));
+    let mut peers = Vec::from_iter(view.peers.iter().filter(|peer| peer.identity != view.identity));
     peers.compact_sort_by_key(|peer| Reverse(peer.stake));
     peers.iter().filter_map(|peer| peer.addresses.gossip).take(PEERS_MAX).collect()
 }

@@ -5,7 +5,7 @@ use std::{
     num::NonZeroU64,
     time::{Duration, Instant},
 };
-use sundog_config::ExtraSettings;
+use sundog_config::Settings;
 use sundog_node::Timing;
 use sundog_poh::Chain;
 use sundog_runtime::{Bank, rules::SlotTime};
@@ -16,9 +16,8 @@ const SAMPLE_HASHES: u32 = 2_000;
 /// The fastest counts. A node that started on a busy machine would otherwise keep its slots long for good.
 const SAMPLES: usize = 8;
 
-pub(super) fn measure(settings: &ExtraSettings, root: &Bank) -> Timing {
-    let mut timing = Timing::default();
-    timing.shares_machine = settings.shared_machine.unwrap_or(false);
+pub(super) fn measure(settings: &Settings, root: &Bank) -> Timing {
+    let mut timing = Timing { shares_machine: settings.shared_machine(), ..Timing::default() };
     if root.hashes_per_tick().is_none() || root.consensus().has_certificates() {
         return timing;
     }

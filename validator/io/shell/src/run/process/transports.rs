@@ -3,9 +3,10 @@
 use crate::run::peers::{peer_stake, registry};
 use solana_keypair::Keypair;
 use std::{io, net::UdpSocket, sync::Arc};
+use sundog_faults::Flow;
 use sundog_handles::shell::Shell;
 use sundog_net::{
-    faults::{Flow, QuicSocket},
+    faults::QuicSocket,
     quic::{Acceptor, Dialer, Port, Protocol, QuicLimits},
     registry::PeerRegistry,
     sockets::Sockets,
@@ -13,10 +14,10 @@ use sundog_net::{
     tls::Credentials,
     udp::{Arrival, Outgoing, receive},
 };
-use sundog_node::Socket;
+use sundog_types::peer::Socket;
 
 /// What a node sends with. Whatever arrives goes into its lanes.
-pub struct Transports {
+pub(crate) struct Transports {
     pub udp: Outgoing<Shell>,
     pub turbine: Arc<Dialer>,
     pub tpu: Arc<Dialer>,
@@ -27,22 +28,23 @@ pub struct Transports {
 }
 
 /// What limits a node's connections.
-pub struct Limits {
+pub(crate) struct Limits {
     pub sync: SyncLimits,
     /// Enforces `max-peers`.
     pub registry: Arc<PeerRegistry>,
+    pub shreds_over_udp: bool,
 }
 
 impl Transports {
     /// Starts receiving. With `direct_votes`, the port for vote transactions carries consensus messages over QUIC.
-    pub fn open(
+    pub(crate) fn open(
         shell: &Shell,
         identity: &Keypair,
         sockets: &Sockets,
         direct_votes: bool,
         limits: Limits,
     ) -> anyhow::Result<Self> {
-        let Limits { sync: sync_limits, registry } = limits;
+        let Limits { sync: sync_limits, registry, shreds_over_udp } = limits;
         tokio::spawn(registry::follow(Arc::clone(&registry), Arc::clone(&shell.view)));
 
         let credentials = Credentials::new(identity)?;
@@ -72,6 +74,7 @@ impl Transports {
             repair: Arc::new(sockets.repair.try_clone()?),
             serve_repair: Arc::new(sockets.serve_repair.try_clone()?),
             votes: Arc::new(sockets.tpu_vote.try_clone()?),
+            shreds_over_udp,
             shell: shell.clone(),
         };
         let sync = SyncNet::start(sockets.sync.try_clone()?, &credentials, shell.owner(), sync_limits)?;

@@ -24,36 +24,46 @@ use crate::{
         },
         telemetry::metrics,
         threads::{
-            driver::{Driver, World},
+            driver::Begun,
             readers::{self, ClientConnections, Listeners, Readers},
             recorder,
             snapshot_taker::Taker,
             storage_thread,
             workers::{self, Workers},
+            world::World,
         },
     },
 };
 use anyhow::{Context as _, bail};
 use solana_signer::Signer as _;
-use std::{net::SocketAddr, path::PathBuf, sync::Arc, thread::JoinHandle, time::Duration};
-use sundog_backend::{NodeChain, NodeHandle, chain::evidence};
+use std::{path::Path, sync::Arc, thread::JoinHandle, time::Duration};
+use sundog_backend::{
+    NodeChain, NodeHandle,
+    chain::{evidence, tpu},
+};
 use sundog_bootstrap::joining::{self, ChainChecks};
 use sundog_config::Settings;
-use sundog_handles::lanes::{Ends, Lane, Lanes};
-use sundog_handles::{feed::Feed, policies::Policies, shell::Shell};
+use sundog_faults::Rules;
+use sundog_handles::{
+    feed::Feed,
+    lanes::{Lane, Lanes},
+    policies::Policies,
+    shell::Shell,
+};
 use sundog_ledger::Ledger;
 use sundog_net::{
     admin::{AdminPort, RpcService},
-    faults::{Faults, Rules},
+    bound::Bound,
+    faults::Faults,
     ip_echo,
     node_report::NodeReport,
-    quic::{Dialer, Port},
+    quic::Port,
     registry::PeerRegistry,
     served::Served,
     sockets::Sockets,
     sync::SyncLimits,
 };
-use sundog_node::{Effect, Input, Node, SyncBounds, Timing, failover::Incumbent, stored};
+use sundog_node::{Input, SyncBounds, failover::Incumbent, stored};
 use sundog_platform::{
     clock::Clock,
     cores::Cores,
@@ -61,7 +71,14 @@ use sundog_platform::{
     systemd::{self, Notification},
 };
 use sundog_poh::Recorder;
-use sundog_storage::{known_peers::KnownPeers, ledger_files::dirty, snapshots, store::FjallStore, unflushed};
+use sundog_storage::{
+    files::{self, FileError},
+    known_peers::KnownPeers,
+    ledger_files::dirty,
+    snapshots,
+    store::FjallStore,
+    unflushed,
+};
 use sundog_types::sign::Verifier;
 use tokio::{
     runtime::{Handle, Runtime},
@@ -81,15 +98,7 @@ const GIVEN_BACK_EVERY: Duration = Duration::from_secs(20);
 ///
 /// # Errors
 /// If something that it needs is not available, or it must end for its own safety.
-pub fn run(settings: &Settings, supervision: &Supervision) -> anyhow::Result<()> {
-    run_with(settings, supervision, &Options::default()).map(drop)
-}
-
-/// Like [`run`], with the options of the program around it.
-///
-/// # Errors
-/// As for [`run`].
-pub fn run_with(settings: &Settings, supervision: &Supervision, options: &Options) -> anyhow::Result<Ending> {
+pub fn run(settings: &Settings, supervision: &Supervision, options: &Options) -> anyhow::Result<Ending> {
     crate::log_to_stderr(crate::logging::VALIDATOR_FILTER);
     workers::start_shared_pool(settings.workers.unwrap_or(0))?;
     let network_threads = Cores::detect().network_threads();
@@ -118,10 +127,10 @@ async fn live(
     let identity = startup.identity.pubkey();
 
     let preferred = &settings.clone().with_preferred_ports();
-    let sockets = Sockets::bind_placed(settings.into(), preferred.into(), settings.bind_address(), &options.placement)?;
+    let sockets = Sockets::bind(settings.into(), preferred.into(), settings.bind_address(), &settings.into())?;
     let bound = sockets.bound()?;
     let find_address = || options.entrypoints.clone().public_address(settings);
-    let public = joining::introduce_with(settings, &sockets, startup.chain.shred_version, find_address).await?;
+    let public = joining::introduce(settings, &sockets, startup.chain.shred_version, find_address).await?;
 
     let (tower_file, tower) = tower_of(ledger_path, &identity, startup.voter.is_some())?;
     let has_tower = tower.is_some();
@@ -133,31 +142,31 @@ async fn live(
     boot.gossip.outset_us = Some(known_peers.outset_us());
     let recorder = Recorder::new(boot.recorder());
     let now = clock.now();
-    let recording = Writer::begin(ledger_path, settings.record_mib(), &mut boot, now)?;
-    let (node, effects) = boot.start(now)?;
+    let recording = Writer::begin(ledger_path, settings.record_mib(), &options.build, &mut boot, now)?;
+    let signer = boot.signer();
+    let (node, effects) = boot.start(signer, now)?;
     startup.check_tower(has_tower, node.slots().root_bank())?;
     let role = if Incumbent(&node).votes() { "voting" } else { "following" };
     tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
 
-    let readers = readers.insert(readers::runtime_for(Policies::of(node.slots().root_bank()))?).handle();
+    let readers = readers.insert(readers::runtime(Policies::of(node.slots().root_bank()))?).handle();
     let (lanes, ends) = Lanes::new();
     let verifier = Verifier::default().with_cheat_authority(node.slots().root_bank().cheat_authority());
     let shell = Shell { verifier: Arc::new(verifier), ..Shell::new(clock, lanes, faults) };
     let RemoteControl { report, port } = RemoteControl::open(&startup, &shell, bound.clone())?;
     let (failover, requests) = Failover::new(&startup, template, tower_file, port);
     let service = RpcService::new(bound.rpc, startup.genesis.slot_duration());
-    let admin = AdminPort::open_with(ledger_path, Some(service), requests).await;
+    let admin = AdminPort::open(ledger_path, service, requests).await;
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
-    let registry = Arc::new(PeerRegistry::new(clock, options.extra.max_peers, settings.entrypoints()));
-    let timing = timing::measure(&options.extra, node.slots().root_bank());
-    let pause_file = options.pause_file.clone();
-    let node = Begun { node, effects, ends, recording, failover, registry, pause_file, timing };
-    let parts = Parts { node, known_peers, recorder, report };
+    let registry = Arc::new(PeerRegistry::new(clock, settings.max_peers, settings.entrypoint_addresses()));
+    let timing = timing::measure(settings, node.slots().root_bank());
+    let node = Begun { node, effects, ends, recording, failover, timing };
+    let parts = Parts { node, registry, known_peers, recorder, report };
     let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
-    if let Some(Err(error)) = ledger_path.parent().map(|at| unflushed::write_json(&at.join("addresses.json"), &bound)) {
+    if let Some(Err(error)) = ledger_path.parent().map(|directory| publish_addresses(directory, &bound)) {
         tracing::warn!(%error, "the addresses are only available in this log");
     }
-    if let Some(Err(error)) = options.started_file.as_deref().map(|file| unflushed::write_whole(file, &[])) {
+    if let Some(Err(error)) = settings.started_file.as_deref().map(|file| unflushed::write_whole(file, &[])) {
         tracing::error!(%error, "cannot create the file that tells a script that this node has started");
     }
     let ended = tokio::select! {
@@ -175,6 +184,13 @@ async fn live(
         bail!("the last writes did not reach the disk; see the log, and check the ledger directory's disk");
     }
     ended
+}
+
+/// Writes `addresses.json` beside the ledger. That directory is the user's, and may have another file of that name.
+fn publish_addresses(directory: &Path, bound: &Bound) -> Result<(), FileError> {
+    let path = directory.join("addresses.json");
+    files::check_replaceable(std::slice::from_ref(&path), r#""serve_repair":"#)?;
+    unflushed::write_json(&path, bound)
 }
 
 /// The node's fault point: off unless the settings say otherwise.
@@ -199,46 +215,10 @@ async fn wait_for_end(supervisor: Ended, stop: &mut mpsc::Receiver<String>, mut 
     }
 }
 
-/// What the node's thread is made from.
-struct Begun {
-    node: Node,
-    /// The node's first effects.
-    effects: Vec<Effect>,
-    ends: Ends,
-    recording: Writer,
-    failover: Failover,
-    registry: Arc<PeerRegistry>,
-    pause_file: Option<PathBuf>,
-    timing: Timing,
-}
-
-impl Begun {
-    fn run(
-        self,
-        world: World,
-        votes: Option<Arc<Dialer>>,
-        entrypoints: watch::Receiver<Vec<SocketAddr>>,
-        watch: Watch,
-    ) -> std::io::Result<JoinHandle<()>> {
-        std::thread::Builder::new().name("node".into()).spawn(move || {
-            let driver = Driver {
-                world: &world,
-                votes: votes.as_ref(),
-                registry: Some(&self.registry),
-                failover: Some(self.failover),
-                pause_file: self.pause_file,
-                entrypoints: Some(entrypoints),
-                timing: self.timing,
-            };
-            driver.run(self.node, self.recording, &self.ends, self.effects);
-            drop(watch);
-        })
-    }
-}
-
 /// What the threads of the process are made from.
 struct Parts {
     node: Begun,
+    registry: Arc<PeerRegistry>,
     known_peers: KnownPeers,
     recorder: Recorder,
     report: NodeReport,
@@ -297,20 +277,23 @@ impl Parts {
 
         let (disk, tower_file) = (startup.disk.clone(), Arc::clone(&self.node.failover.tower_file));
         let (writes, storage) =
-            storage_thread::start_shared(Arc::clone(&store), tower_file, shell.clone(), disk, watch("storage"))?;
+            storage_thread::start(Arc::clone(&store), tower_file, shell.clone(), disk, watch("storage"))?;
         let direct_votes = startup.genesis.consensus().sends_votes_directly();
-        let limits = Limits { sync: sync_limits(settings), registry: Arc::clone(&self.node.registry) };
+        let limits = transport_limits(settings, &self.registry);
+        // A fork's TPU is diverted before it listens, so that no packet gets past.
+        let diverted_tpu = settings.fork_source.is_some().then(|| lanes.divert_tpu());
         let Transports { udp, turbine, tpu, votes, sync, quic } =
             Transports::open(&shell, &startup.identity, &sockets, direct_votes, limits)?;
         self.node.failover.quic.clone_from(&quic);
         let workers = Workers::start(settings.workers.unwrap_or(0), &shell, || watch("work"))?;
-        let recorder = recorder::start_with_faults(
+        let recorder = recorder::start(
             self.recorder,
             shell.clock,
             lanes.clone(),
             watch("Proof of History"),
             shell.faults.clone(),
         )?;
+        let (addresses, new_addresses) = watch::channel(settings.entrypoint_addresses());
         let world = World {
             shell: shell.clone(),
             workers,
@@ -319,49 +302,56 @@ impl Parts {
             udp,
             turbine,
             tpu,
+            votes,
             sync,
+            registry: Arc::clone(&self.registry),
             feed: feed.clone(),
             stop,
+            pause_file: options.pause_file.clone(),
+            entrypoints: new_addresses,
         };
         let ledger = Ledger::new(Arc::<FjallStore>::clone(&store));
         feed_stored(&ledger, &lanes)?;
         end_on_failure(&store, fail.clone());
 
         // The streams subscribe before the node runs, so that they miss no event.
-        let node_chain = open_chain(&mut startup, &shell, ledger, &feed).with_registry(Arc::clone(&self.node.registry));
+        let node_chain = open_chain(&mut startup, &shell, ledger, &feed).with_registry(Arc::clone(&self.registry));
         let served = api(startup, &shell, node_chain, &feed, readers);
-        let (addresses, new_addresses) = watch::channel(settings.entrypoints());
-        let registry = Arc::clone(&self.node.registry);
-        let node = self.node.run(world, votes, new_addresses, watch("node"))?;
+        diverted_tpu.map(|arrivals| tpu::start(&served.chain, arrivals)).transpose()?;
+        let node = spawn_node(world, self.node, watch("node"))?;
 
-        let chain_checks = ChainChecks::start(&settings.entrypoints(), chain, &fail, &shell.faults);
-        let followers = Followers { node: addresses, registry, chain_checks };
+        let chain_checks = ChainChecks::start(&settings.entrypoint_addresses(), chain, &fail, &shell.faults);
+        let followers = Followers { node: addresses, registry: self.registry, chain_checks };
         tokio::spawn(entrypoints::follow(options.entrypoints.clone(), shell.clone(), followers));
         let known_peers = Keeper::start(self.known_peers, feed.identity, Arc::clone(&shell.view));
         let echo = tokio::net::TcpListener::from_std(sockets.ip_echo)?;
         guard(&fail, "IP echo", ip_echo::serve(echo, chain.shred_version, Arc::clone(&shell.traffic)));
         let served = Readers { grpc: sockets.grpc, ..served };
         let Sockets { rpc, websocket, metrics, .. } = sockets;
-        let (websocket_alias, has_supervisor_rpc) = (settings.websocket_alias(), options.has_supervisor_rpc);
-        let listeners =
-            Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc, report: Some(self.report) };
+        let has_supervisor_rpc = options.has_supervisor_rpc;
+        let (starting_file, report) = (options.starting_file.clone(), Some(self.report));
+        let listeners = Listeners { rpc, websocket, metrics, has_supervisor_rpc, starting_file, report };
         let clients = served.start(settings, listeners, readers, &fail)?;
         Ok((Running { stop: stopped, store, feed, lanes, quic, node, storage, known_peers, clients }, failed))
     }
 }
 
+fn spawn_node(world: World, node: Begun, watch: Watch) -> std::io::Result<JoinHandle<()>> {
+    std::thread::Builder::new().name("node".into()).spawn(move || {
+        world.drive(node);
+        drop(watch);
+    })
+}
+
 /// The node as RPC clients see it. It takes the faucet's key.
 fn open_chain(startup: &mut Startup<'_>, shell: &Shell, ledger: Ledger, feed: &Feed) -> NodeChain {
     let node = NodeHandle::new(shell, feed.new_view());
-    let Options { faucet_address, extra, .. } = startup.options;
-    let remote_faucet =
-        faucet_address.map(|address| address.to_string()).or(extra.faucet_address.clone().map(String::from));
     NodeChain::open(node, startup.chain, feed.identity, ledger, startup.faucet.take())
         .with_snapshots(snapshots::directory(startup.ledger_path))
         .with_genesis(&startup.genesis)
         .with_feed(feed)
         .hiding_forks(startup.options.hides_forks)
-        .with_remote_faucet_at(remote_faucet)
+        .with_remote_faucet(startup.settings.faucet_address.clone().map(String::from))
         .signing_any_airdrop(startup.options.signs_any_airdrop)
         .with_fork(startup.settings.fork_source.clone())
 }
@@ -395,6 +385,10 @@ fn feed_stored(ledger: &Ledger, lanes: &Lanes) -> anyhow::Result<()> {
         lanes.offer(Lane::Consensus, Input::Stored { shreds });
     }
     Ok(())
+}
+
+fn transport_limits(settings: &Settings, registry: &Arc<PeerRegistry>) -> Limits {
+    Limits { sync: sync_limits(settings), registry: Arc::clone(registry), shreds_over_udp: settings.shreds_over_udp() }
 }
 
 /// The part of these bounds that the links enforce.

@@ -5,7 +5,7 @@ use tokio::sync::mpsc;
 
 /// Held by a thread while it runs. If it is dropped before the node is told to end, by a panic or a failure, it ends
 /// the process with an error: a node that only answers queries would look alive but be dead.
-pub struct Watch {
+pub(crate) struct Watch {
     what: &'static str,
     feed: Feed,
     fail: mpsc::Sender<anyhow::Error>,
@@ -13,12 +13,12 @@ pub struct Watch {
 
 impl Watch {
     /// A watch over the thread that does `what`.
-    pub const fn new(what: &'static str, feed: Feed, fail: mpsc::Sender<anyhow::Error>) -> Self {
+    pub(crate) const fn new(what: &'static str, feed: Feed, fail: mpsc::Sender<anyhow::Error>) -> Self {
         Self { what, feed, fail }
     }
 
     /// Ends the process for this reason.
-    pub fn fail(&self, why: &str) {
+    pub(crate) fn fail(&self, why: &str) {
         let _ = self.fail.try_send(anyhow::anyhow!("{}: {why}", self.what));
     }
 }

@@ -19,7 +19,7 @@ pub(super) struct Delta {
 }
 
 impl Delta {
-    pub fn new(data: &[u8], similar: Option<&Self>) -> Self {
+    pub(crate) fn new(data: &[u8], similar: Option<&Self>) -> Self {
         if let Some(similar) = similar {
             for shift in [similar.shift, similar.shift + ENTRY_BYTES] {
                 if let Some(shared) = Self::on_base(data, &similar.base, shift) {
@@ -48,7 +48,7 @@ impl Delta {
         Some(Self { base: Arc::clone(base), shift, changes })
     }
 
-    pub fn to_vec(&self) -> Vec<u8> {
+    pub(crate) fn to_vec(&self) -> Vec<u8> {
         let mut data = [&vec![0; self.shift][..], &self.base[..]].concat();
         data.truncate(self.base.len());
         for (offset, chunk) in &self.changes {
@@ -58,7 +58,7 @@ impl Delta {
     }
 
     /// Includes its share of the base.
-    pub fn memory_bytes(&self) -> usize {
+    pub(crate) fn memory_bytes(&self) -> usize {
         self.base.len() / Arc::strong_count(&self.base) + self.changes.len() * CHUNK_BYTES
     }
 }

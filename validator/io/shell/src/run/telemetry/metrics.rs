@@ -23,14 +23,12 @@ use sundog_net::{
 };
 use sundog_node::View;
 use sundog_platform::usage;
-use sundog_rpc::{
-    Budget,
-    budget::BUDGET_BYTES,
-    chain::{Health, Readiness},
-};
+use sundog_rpc::{Budget, budget::BUDGET_BYTES};
 use sundog_storage::latency::Disk;
 use sundog_types::{
     compact::CompactCollect,
+    health::{Health, Readiness},
+    lock,
     metrics::{Family, Value},
     reasons::Reason,
     stages::{BOUNDS_US, Histogram, Stage},
@@ -38,7 +36,7 @@ use sundog_types::{
 
 /// Where the metrics come from.
 #[derive(Clone)]
-pub struct Sources {
+pub(crate) struct Sources {
     /// The node's view.
     pub view: Arc<ArcSwapOption<View>>,
     /// The sockets.
@@ -64,43 +62,8 @@ impl fmt::Debug for Sources {
     }
 }
 
-/// Names that an earlier release had, and what to use instead. They stay on the page.
-const ALIASES: [(&str, &str); 20] = [
-    ("block_propagation_count", "block_replay_seconds"),
-    ("block_propagation_ms_sum", "block_replay_seconds"),
-    ("bytes", "transport_bytes_total"),
-    ("disk_slowest_ms", "disk_slowest_seconds"),
-    ("gossip_held", "gossip_held_items"),
-    ("gossip_sent", "transport_bytes_total"),
-    ("messages", "transport_messages_total"),
-    ("slot_clock", "slot"),
-    ("slot_confirmed", "slot"),
-    ("slot_finalized", "slot"),
-    ("slot_processed", "slot"),
-    ("slot_rooted", "slot"),
-    ("sync_links_accepted", "sync_open_links"),
-    ("sync_links_dialed", "sync_open_links"),
-    ("sync_milli_slots_per_second", "sync_remaining_slots"),
-    ("sync_seconds_left", "sync_remaining_seconds"),
-    ("sync_slots_to_go", "sync_remaining_slots"),
-    ("sync_stranded_below", "sync_stranded_slot"),
-    ("turbine_held", "turbine_held_items"),
-    ("turbine_under_way", "turbine_jobs"),
-];
-
-/// What machines keep among their counters although it rises and falls. Under its newer name it is a gauge.
-const LEVELS: [&str; 6] = [
-    "gossip_held",
-    "sync_seconds_left",
-    "sync_slots_to_go",
-    "sync_stranded_below",
-    "turbine_held",
-    "turbine_under_way",
-];
-
-fn newer(name: &str) -> Option<&'static str> {
-    ALIASES.iter().find(|(old, _)| *old == name).map(|(_, new)| *new)
-}
+/// What machines keep among their counters although it rises and falls.
+const GAUGES: [&str; 2] = ["turbine_held_items", "turbine_jobs"];
 
 /// A page that is being written.
 struct Page<'a, 'e>(&'a mut DescriptorEncoder<'e>);
@@ -113,16 +76,10 @@ impl Page<'_, '_> {
         kind: MetricType,
         values: impl FnOnce(MetricEncoder<'_>) -> fmt::Result,
     ) -> fmt::Result {
-        let help = newer(name).map_or_else(|| format!("{help}."), |new| format!("Deprecated: use {PREFIX}_{new}."));
-        values(self.0.encode_descriptor(name, &help, None, kind)?)
+        values(self.0.encode_descriptor(name, &format!("{help}."), None, kind)?)
     }
 
     fn counters(&mut self, Family { name, help, values }: Family) -> fmt::Result {
-        if let Some(name) = newer(name).filter(|_| LEVELS.contains(&name)) {
-            // Bytes have metrics of their own.
-            let items = values.iter().filter(|value| !value.labels.iter().any(|(_, what)| what.ends_with("bytes")));
-            self.gauges(Family { name, help, values: items.cloned().collect() })?;
-        }
         self.write(name, help, MetricType::Counter, |mut metric| {
             values
                 .iter()
@@ -197,23 +154,30 @@ impl Collector for Sources {
         encode_readiness(&view, readiness::of(&view, &self.lanes), &mut page)?;
         page.gauges(self.memory(&view))?;
         page.times(&view)?;
+        encode_catching_up(&view, &mut page)?;
+        encode_gossip(&view, &mut page)?;
         let machines = [
             view.turbine.families(),
             view.sync.families(),
-            catching_up(&view),
-            gossip_families(&view),
             view.gulfstream.families(),
-            view.activity().families(),
+            view.activity.families(),
             view.counters.families(),
         ];
-        machines.into_iter().flatten().try_for_each(|family| page.counters(family))
+        for family in machines.into_iter().flatten() {
+            if GAUGES.contains(&family.name) {
+                page.gauges(family)?;
+            } else {
+                page.counters(family)?;
+            }
+        }
+        Ok(())
     }
 }
 
 impl Sources {
     /// The sources of a node whose ledger is in this directory.
     #[must_use]
-    pub fn new(shell: Shell, ledger: Ledger, disk: Disk, directory: PathBuf) -> Self {
+    pub(crate) fn new(shell: Shell, ledger: Ledger, disk: Disk, directory: PathBuf) -> Self {
         let Shell { lanes, view, traffic, faults, notes, .. } = shell;
         let (budget, written) = (Budget::new(BUDGET_BYTES), Arc::default());
         Self { view, traffic, lanes, ledger, faults, disk, budget, written, notes, directory }
@@ -224,7 +188,7 @@ impl Sources {
     /// # Panics
     /// Never: writing to memory does not fail.
     #[must_use]
-    pub fn page(&self) -> String {
+    pub(crate) fn page(&self) -> String {
         let mut registry = Registry::with_prefix(PREFIX);
         registry.register_collector(Box::new(self.clone()));
         let mut text = String::new();
@@ -240,17 +204,12 @@ impl Sources {
                 let labels = vec![("protocol", protocol), ("transport", transport), ("direction", direction)];
                 Value { labels, count: pick(traffic.counted(*way)) }
             };
-            let labels = vec![("protocol", "tpu"), ("transport", "udp"), ("direction", "out")];
-            TrafficKind::ALL.iter().map(value).chain([Value { labels, count: pick(traffic.tpu_udp_out()) }]).collect()
+            TrafficKind::ALL.iter().map(value).collect()
         };
         let help = "Messages by protocol, transport and direction";
-        for name in ["transport_messages", "messages"] {
-            page.counters(Family { name, help, values: counted(|(messages, _)| messages) })?;
-        }
+        page.counters(Family { name: "transport_messages", help, values: counted(|(messages, _)| messages) })?;
         let help = "Bytes by protocol, transport and direction";
-        for name in ["transport_bytes", "bytes"] {
-            page.counters(Family { name, help, values: counted(|(_, bytes)| bytes) })?;
-        }
+        page.counters(Family { name: "transport_bytes", help, values: counted(|(_, bytes)| bytes) })?;
         let help = "Inputs dropped because their input queue was full";
         let dropped = Lane::ALL.iter().map(|lane| (lane.name(), self.lanes.dropped(*lane)));
         page.counters(by("lane_dropped", help, "lane", dropped))?;
@@ -264,7 +223,6 @@ impl Sources {
         let (help, links) =
             ("Open bulk sync connections", [("accepted", sync.accepted() as u64), ("dialed", sync.dialed() as u64)]);
         page.gauges(by("sync_open_links", help, "kind", links))?;
-        links.into_iter().try_for_each(|(kind, count)| page.gauge(&format!("sync_links_{kind}"), help, count))?;
         page.gauge("sync_queued_bytes", "Bulk sync bytes queued for sending", sync.queued() as u64)?;
         let help = "Bulk sync connections refused, failed or abandoned, by reason";
         page.counters(why("sync_faults", help, "why", |fault| sync.faults(fault)))
@@ -295,16 +253,14 @@ impl Sources {
 
     fn memory(&self, view: &View) -> Family {
         let mut owners = sundog_runtime::bank::memory::by_every_owner(&view.processed);
-        let traces = sundog_platform::lock(&self.notes).marks.len() * size_of::<sundog_gulfstream::Mark>();
+        let traces = lock(&self.notes).marks.len() * size_of::<sundog_gulfstream::Mark>();
         owners.extend([("recent_writes", self.written.memory_bytes() as u64), ("traces", traces as u64)]);
         by("memory_bytes", "Estimated memory of the largest caches and buffers, by owner", "owner", owners)
     }
 
     fn encode_disk(&self, page: &mut Page<'_, '_>) -> fmt::Result {
-        let slowest = u64::try_from(self.disk.slowest().as_millis()).unwrap_or(u64::MAX);
         let help = "Longest disk wait in the last minute, including one in progress; 0 if none exceeded a second";
         page.gauge("disk_slowest_seconds", help, self.disk.slowest().as_secs_f64())?;
-        page.gauge("disk_slowest_ms", help, slowest)?;
         page.counters(one("disk_slow", "Disk operations that took over a second", self.disk.slow_answers()))
     }
 }
@@ -319,10 +275,9 @@ fn encode_chain(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
         ("finalized", view.finalized.slot()),
     ];
     page.gauges(by("slot", help, "level", slots.map(|(level, slot)| (level, slot.get()))))?;
-    slots.into_iter().try_for_each(|(level, slot)| page.gauge(&format!("slot_{level}"), help, slot.get()))?;
     page.gauge("gossip_table_bytes", "Memory used by the gossip table (CRDS)", view.gossip_now.table_bytes as u64)?;
     page.gauge("gulfstream_waiting", "Transactions accepted over RPC that are waiting to land", view.backlog.waiting)?;
-    page.gauge("peers", "Other nodes heard from through gossip in the last 15 seconds", view.online_peers() as u64)
+    page.gauge("peers", "Other nodes heard from through gossip in the last 15 seconds", view.online_peers as u64)
 }
 
 fn encode_readiness(view: &View, readiness: Readiness, page: &mut Page<'_, '_>) -> fmt::Result {
@@ -334,39 +289,39 @@ fn encode_readiness(view: &View, readiness: Readiness, page: &mut Page<'_, '_>) 
     page.gauges(by("readiness", "1 for the state that `/ready` reports, and 0 for the others", "state", states))
 }
 
-/// How far the node has got, while it catches up.
-fn catching_up(view: &View) -> Vec<Family> {
-    let mut families = Vec::new();
+/// Writes how far the node has got, while it catches up.
+fn encode_catching_up(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
     if let Some(lowest) = view.stranded {
         let help = "Lowest slot available from any peer, reported while this node needs an older one";
-        families.push(one("sync_stranded_below", help, lowest.get()));
+        page.gauge("sync_stranded_slot", help, lowest.get())?;
     }
-    if let Some(progress) = view.catching_up {
-        families.push(one("sync_slots_to_go", "Slots remaining while the node catches up", progress.slots_left()));
-        let (name, help) = ("sync_milli_slots_per_second", "Catch-up rate, in thousandths of a slot per second");
-        families.push(one(name, help, progress.milli_slots_per_second));
-        let help = "Time until the node catches up at its current rate";
-        families.extend(progress.left.map(|left| one("sync_seconds_left", help, left.as_secs())));
-    }
-    families
+
+    let Some(progress) = view.catching_up else { return Ok(()) };
+    page.gauge("sync_remaining_slots", "Slots remaining while the node catches up", progress.slots_left())?;
+    let rate = progress.milli_slots_per_second as f64 / 1_000.0;
+    page.gauge("sync_slots_per_second", "Rate at which the node catches up", rate)?;
+
+    let Some(left) = progress.left else { return Ok(()) };
+    page.gauge("sync_remaining_seconds", "Time until the node catches up at its current rate", left.as_secs())
 }
 
-/// What gossip counted, and what it holds.
-pub(crate) fn gossip_families(view: &View) -> Vec<Family> {
-    let now = &view.gossip_now;
-    let pushed_to = now.pushed_to.iter().map(|(_, peer, _)| peer).collect_set();
-    let held = [
-        ("nodes", now.nodes),
-        ("values", now.values),
-        ("table_bytes", now.table_bytes),
-        ("waiting", now.waiting),
-        ("peers_pushed_to", pushed_to.len()),
-    ];
+fn encode_gossip(view: &View, page: &mut Page<'_, '_>) -> fmt::Result {
     let help =
         "Current size of the gossip table, of the contact infos awaiting a ping check, and of the push active set";
-    let mut families = view.gossip.families();
-    families.push(by("gossip_held", help, "what", held.map(|(what, count)| (what, count as u64))));
-    families
+    page.gauges(by("gossip_held_items", help, "what", gossip_held(view)))?;
+
+    // `sundog gossip` shows what was sent. On this page, the transport's counters have it.
+    let mut families = view.gossip.families().into_iter().filter(|family| family.name != "gossip_sent");
+    families.try_for_each(|family| page.counters(family))
+}
+
+/// How many items of each kind gossip holds.
+pub(crate) fn gossip_held(view: &View) -> [(&'static str, u64); 4] {
+    let now = &view.gossip_now;
+    let pushed_to = now.pushed_to.iter().map(|(_, peer, _)| peer).collect_set();
+    let held =
+        [("nodes", now.nodes), ("values", now.values), ("waiting", now.waiting), ("peers_pushed_to", pushed_to.len())];
+    held.map(|(what, count)| (what, count as u64))
 }
 
 #[cfg(test)]
@@ -374,9 +329,15 @@ pub(crate) mod tests {
     use super::*;
     use crate::run::telemetry::pages::serve;
     use std::{fs, path::Path, time::Duration};
-    use sundog_explorer::mechanisms::shreds::{ArrivedBy, ShredKind, SlotShreds};
+    use sundog_explorer::mechanisms::shreds::{ArrivedBy, SlotShreds};
+    use sundog_faults::Rules;
     use sundog_ledger::{MemoryStore, SlotMeta, put_duplicate, put_meta, put_timeline, set_root};
-    use sundog_net::{catching_up::CatchingUp, client::Client, faults::Rules, scrape::value};
+    use sundog_net::{
+        catching_up::CatchingUp,
+        client::Client,
+        scrape::{number, value},
+    };
+    use sundog_queries::shreds::ShredKind;
     use sundog_sim::{World, WorldConfig};
     use sundog_turbine::{
         Sender,
@@ -420,7 +381,7 @@ pub(crate) mod tests {
     }
 
     /// The sources of a node of which only the view is known.
-    pub fn sources(view: Option<Arc<View>>, faults: Faults) -> Sources {
+    pub(crate) fn sources(view: Option<Arc<View>>, faults: Faults) -> Sources {
         let view = Arc::new(ArcSwapOption::new(view));
         Sources {
             view,
@@ -437,8 +398,12 @@ pub(crate) mod tests {
     }
 
     /// The page of a node that has every metric.
-    pub fn whole_page() -> String {
-        let view = World::new(WorldConfig::default()).hosts[0].view.clone().expect("a node has a view from its start");
+    pub(crate) fn whole_page() -> String {
+        let view = World::new(WorldConfig::default()).hosts[0]
+            .observed
+            .view
+            .clone()
+            .expect("a node has a view from its start");
         let progress =
             Progress { at: Slot::ZERO, target: Slot::ZERO, milli_slots_per_second: 1, left: Some(Duration::ZERO) };
         let counters = Arc::new(sundog_node::Counters { abstained: [("switch", 1)].into(), ..Default::default() });
@@ -466,7 +431,7 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn the_manual_lists_the_metrics_as_they_are_defined() {
         let mut rows: Vec<String> = whole_page().split("# HELP ").skip(1).map(row).collect();
-        rows.sort_by_key(|row| (row.contains("Deprecated"), row.clone()));
+        rows.sort();
         let table = format!("name,type,labels,help\n{}", rows.concat());
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../docs/reference/metrics.csv");
         if std::env::var_os("SUNDOG_WRITE_DOCS").is_some() {
@@ -477,14 +442,14 @@ pub(crate) mod tests {
     }
 
     #[tokio::test]
-    async fn every_metric_that_a_release_had_or_the_documentation_names_is_on_the_page() {
+    async fn every_metric_that_the_documentation_names_is_on_the_page() {
         let page = whole_page();
         let repository = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
         let folders = ["docs/guides", "docs/reference"].map(|folder| fs::read_dir(repository.join(folder)));
         let pages = folders.into_iter().flat_map(|folder| folder.expect("a directory"));
         let pages = pages.map(|entry| entry.expect("it").path());
         let pages = pages.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
-        let others = ["deploy/alerts.yml", "deploy/grafana.json", "tests/fixtures/released/66ceb08/answers.json"];
+        let others = ["deploy/alerts.yml", "deploy/grafana.json"];
         for path in pages.chain(others.map(|path| repository.join(path))) {
             let text = fs::read_to_string(&path).expect("a text");
             // The Python package, and the crates that follow `RUST_LOG=`, begin as metrics do.
@@ -502,8 +467,8 @@ pub(crate) mod tests {
     #[tokio::test]
     async fn the_metrics_that_the_command_line_reads_are_on_the_page_that_a_node_writes() {
         let off = sources(None, Faults::off()).page();
-        assert_eq!((value(&off, "fault_order"), value(&off, "sync_links_accepted")), (None, Some(0)));
-        assert_eq!(value(&off, "disk_slowest_ms"), Some(0));
+        assert_eq!(value(&off, "fault_order"), None);
+        assert_eq!(number(&off, "disk_slowest_seconds"), Some(0.0));
         let rules = Rules { order: 7, peers: Vec::new(), ..Rules::default() };
         let on = sources(None, Faults::on(&rules).expect("no rules are fine"));
         assert_eq!(value(&on.page(), "fault_order"), Some(7));
@@ -513,7 +478,8 @@ pub(crate) mod tests {
         let listener = tokio::net::TcpListener::bind(("127.0.0.1", 0)).await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         let capped = sundog_net::capped::Capped::new(listener, 4, Duration::from_secs(9), Arc::default());
-        tokio::spawn(serve(capped, sources(None, Faults::off())));
+        let sources = sources(None, Faults::off());
+        tokio::spawn(serve(capped, sources.clone(), Arc::new(sources), None, None));
         format!("http://{address}")
     }
 
@@ -571,8 +537,8 @@ pub(crate) mod tests {
     #[test]
     fn progress_is_read_from_the_page_that_a_node_writes_and_a_node_that_keeps_up_has_none() {
         let mut world = World::new(WorldConfig { stakes: vec![1], ..WorldConfig::default() });
-        assert!(world.run_until(Duration::from_secs(60), |world| world.hosts[0].view.is_some()));
-        let view = world.hosts[0].view.clone().expect("it has published");
+        assert!(world.run_until(Duration::from_secs(60), |world| world.hosts[0].observed.view.is_some()));
+        let view = world.hosts[0].observed.view.clone().expect("it has published");
         let read = |view: View| CatchingUp::read(&sources(Some(Arc::new(view)), Faults::off()).page());
         assert_eq!(read((*view).clone()), None);
 

@@ -2,7 +2,7 @@
 
 mod delta;
 pub(crate) mod exposition;
-pub mod metrics;
-pub mod pages;
+pub(crate) mod metrics;
+pub(crate) mod pages;
 pub mod pushes;
 pub mod written;

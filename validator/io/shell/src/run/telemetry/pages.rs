@@ -19,26 +19,22 @@ use sundog_net::{
     node_report::{self, NodeReport},
     page::{self, Site},
 };
-use sundog_platform::{clock::unix_ms, lock};
-use sundog_queries::{Gathered, Unanswered};
+use sundog_platform::clock::unix_ms;
+use sundog_queries::{Answer, Gathered, NodeId, Numbering, Question, Unanswered};
 use sundog_rpc::rest::{Page, READY_PATH};
-use sundog_telemetry::{Answer, Batch, Member, NodeId, Note, NoteKind, Numbering, Question};
-use sundog_types::{Signature, Slot};
+use sundog_telemetry::{Batch, Member, Note, NoteKind};
+use sundog_types::{Signature, Slot, lock};
 
 /// The most steps of one transaction that are looked at, the first.
 const STEPS_MAX: usize = 1_024;
 
 /// Serves the page at `/`, the metrics at `/metrics`, how a slot's shreds arrived at `/shreds/SLOT`, which accounts it
-/// wrote at `/accounts/SLOT`, and the peers that gossip pushes to at `/gossip`, until the runtime ends.
+/// wrote at `/accounts/SLOT`, and the peers that gossip pushes to at `/gossip`, until the runtime ends. `site` answers
+/// the dashboard, `supervisor_rpc` a localnet's supervisor, and `report` a console.
 ///
 /// # Errors
 /// If the listener fails.
-pub async fn serve(listener: Capped, sources: Sources) -> std::io::Result<()> {
-    serve_site(listener, sources.clone(), Arc::new(sources), None, None).await
-}
-
-/// The same, with the dashboard answered by `site`, JSON-RPC for a localnet's supervisor, and a console's `report`.
-pub(crate) async fn serve_site(
+pub(crate) async fn serve(
     listener: Capped,
     sources: Sources,
     site: Arc<dyn Site>,
@@ -147,11 +143,7 @@ impl Site for Sources {
         self.view.load_full().map(|view| numbers::numbering(&view)).unwrap_or_default()
     }
 
-    fn ask(&self, question: Question) -> Vec<Answer> {
-        self.try_ask(question).unwrap_or_default().answers
-    }
-
-    fn try_ask(&self, question: Question) -> Result<Gathered, Unanswered> {
+    fn ask(&self, question: Question) -> Result<Gathered, Unanswered> {
         let view = self.view.load_full().ok_or_else(|| Unanswered::by_this_node("is starting"))?;
         let failures = lock(&self.notes).failures.clone();
         let marks = |signature: &Signature| {

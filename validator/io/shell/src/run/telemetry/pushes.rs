@@ -1,6 +1,6 @@
 //! The peers that a node pushes to in gossip, as its metrics server reports them.
 
-use crate::run::telemetry::metrics::gossip_families;
+use crate::run::telemetry::metrics::gossip_held;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use sundog_node::View;
@@ -56,13 +56,15 @@ fn by_peer(pushed_to: &[(usize, Pubkey, u64)]) -> Vec<PushedTo> {
 
 fn counters(view: &View) -> BTreeMap<String, u64> {
     let mut counters = BTreeMap::new();
-    for Family { name, values, .. } in gossip_families(view) {
+    for Family { name, values, .. } in view.gossip.families() {
         let name = name.trim_start_matches("gossip_");
         for Value { labels, count } in values {
             let labels: String = labels.iter().map(|(_, label)| format!(".{label}")).collect();
             counters.insert(format!("{name}{labels}"), count);
         }
     }
+    counters.extend(gossip_held(view).map(|(what, count)| (format!("held.{what}"), count)));
+    counters.insert("held.table_bytes".to_owned(), view.gossip_now.table_bytes as u64);
     counters
 }
 

@@ -13,9 +13,8 @@ use std::{
 };
 use sundog_handles::policies::Policies;
 use sundog_node::View;
-use sundog_platform::lock;
 use sundog_runtime::Bank;
-use sundog_types::{Hash, Pubkey, block::ROLLING_SYSVARS, kernel::sha256::Kernel};
+use sundog_types::{Hash, Pubkey, block::ROLLING_SYSVARS, kernel::sha256::Kernel, lock};
 
 /// Blocks that are remembered: some minutes. When there are more, the oldest is forgotten.
 const BLOCKS_MAX: usize = 512;
@@ -249,9 +248,9 @@ mod tests {
     fn the_last_blocks_are_remembered_with_what_they_wrote_and_the_oldest_goes() {
         let mut world = World::new(WorldConfig::default());
         world.run_until(Duration::from_secs(20), |world| {
-            world.hosts[0].view.as_ref().is_some_and(|view| view.processed.slot().get() > 5)
+            world.hosts[0].observed.view.as_ref().is_some_and(|view| view.processed.slot().get() > 5)
         });
-        let view = world.hosts[0].view.clone().expect("a node has a view");
+        let view = world.hosts[0].observed.view.clone().expect("a node has a view");
         let recent = Recent::default();
         recent.learn(&view.processed);
         let newest = view.processed.slot().get();

@@ -4,7 +4,7 @@ mod http;
 mod websocket;
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
-use sundog_backend::{NodeChain, chain::Chain};
+use sundog_backend::{NodeChain, NodeHandle, chain::Chain};
 use sundog_handles::{feed::Feed, lanes::Lanes, shell::Shell};
 use sundog_ledger::{Ledger, MemoryStore};
 use sundog_net::{capped::Capped, faults::Faults};
@@ -17,7 +17,13 @@ use sundog_types::{Hash, Pubkey};
 fn idle_chain(identity: Pubkey) -> NodeChain {
     let chain = Chain { genesis: Hash::default(), shred_version: 1, rules: Rules::V4_4, restarting: false };
     let shell = Shell::new(Clock::start(), Lanes::new().0, Faults::off());
-    NodeChain::new(shell, chain, identity, Ledger::new(Arc::new(MemoryStore::new())), None)
+    NodeChain::open(
+        NodeHandle::new(&shell, Arc::default()),
+        chain,
+        identity,
+        Ledger::new(Arc::new(MemoryStore::new())),
+        None,
+    )
 }
 
 async fn listen(places: usize) -> (Capped, SocketAddr) {

@@ -5,8 +5,9 @@
 //! their checks while a few inputs wait. Once it falls behind, everything goes to the pool.
 
 use std::sync::Arc;
+use sundog_gossip::ValueCache;
 use sundog_handles::lanes::Ends;
-use sundog_node::{Input, Job, ValueCache};
+use sundog_node::{Input, Job};
 use sundog_types::sign::Verifier;
 
 /// Checks of one round go to the pool in batches of this size, about a millisecond of work each. So no thread is woken
@@ -30,12 +31,12 @@ pub(super) struct Dispatch {
 
 impl Dispatch {
     /// `values` is the cache of the pool.
-    pub fn new(values: Arc<ValueCache>) -> Self {
+    pub(crate) fn new(values: Arc<ValueCache>) -> Self {
         Self { jobs: Vec::new(), avoids_inline: false, values }
     }
 
     /// Holds a job until the end of the round, or returns it if a worker should start on it now.
-    pub fn hold(&mut self, job: Job) -> Option<Job> {
+    pub(crate) fn hold(&mut self, job: Job) -> Option<Job> {
         if !job.is_check() && !job.is_short() {
             return Some(job);
         }
@@ -44,14 +45,14 @@ impl Dispatch {
     }
 
     /// Runs the held jobs, or passes them to `pool`.
-    pub fn flush(&mut self, ends: &Ends, verifier: &Verifier, mut pool: impl FnMut(Vec<Job>)) {
+    pub(crate) fn flush(&mut self, ends: &Ends, verifier: &Verifier, mut pool: impl FnMut(Vec<Job>)) {
         if self.jobs.is_empty() {
             return;
         }
 
         let mut jobs = std::mem::take(&mut self.jobs);
         if !self.avoids_inline {
-            for done in Job::run_all_cached(take_inline(&mut jobs, ends.waiting()), verifier, &self.values) {
+            for done in Job::run_all(take_inline(&mut jobs, ends.waiting()), verifier, &self.values) {
                 ends.answer(Input::Done(done));
             }
         }

@@ -1,41 +1,36 @@
 //! The node's thread: takes inputs from the lanes and carries out effects, and decides nothing itself.
 
-use super::outgoing_shreds::{OutgoingShred, OutgoingShreds};
+pub use super::dispatch::CHECKS_AT_ONCE;
+use super::outgoing_shreds::OutgoingShreds;
 use super::round::{Driven, Round};
-pub use super::{dispatch::CHECKS_AT_ONCE, world::World};
+use super::world::World;
 use super::{dispatch::Dispatch, storage_thread::Order};
-pub use crate::compat::run;
 use crate::recording::Writer;
 use crate::run::failover::{Failover, Seat};
 use bytes::Bytes;
-use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_faults::Fault;
 use sundog_handles::{lanes::Ends, notes::NoteWriter};
-use sundog_net::{quic::Dialer, registry::PeerRegistry};
+use sundog_net::udp::OutgoingShred;
 use sundog_node::{Effect, Event, Node, Timing};
 use sundog_runtime::bank::retained;
 use sundog_turbine::sync;
 use sundog_types::Pubkey;
-use tokio::sync::watch;
 
 /// The longest sleep of the node's thread.
 const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// A round that comes less late than this follows no pause that matters.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
-const NO_VOTE_PORT: &str = "`driver::run` has no port for Alpenglow's votes; use `validator::run`";
+const NO_VOTE_PORT: &str = "this node has no port for Alpenglow's votes, because its genesis is for Tower BFT";
 
-/// Runs a node in a [`World`], with the connections that the released struct has no field for.
-pub(crate) struct Driver<'a> {
-    pub world: &'a World,
-    /// Sends votes over QUIC, under a protocol that has no vote transactions.
-    pub votes: Option<&'a Arc<Dialer>>,
-    /// Knows which peers `max-peers` leaves without a connection.
-    pub registry: Option<&'a PeerRegistry>,
-    pub failover: Option<Failover>,
-    /// The file that a supervisor creates before it resumes the node from a pause.
-    pub pause_file: Option<PathBuf>,
-    /// The entrypoints' addresses, which change when their names resolve to others.
-    pub entrypoints: Option<watch::Receiver<Vec<SocketAddr>>>,
+/// A node that has started, with what only its thread uses.
+pub(crate) struct Begun {
+    pub node: Node,
+    /// The node's first effects.
+    pub effects: Vec<Effect>,
+    pub ends: Ends,
+    pub recording: Writer,
+    pub failover: Failover,
     pub timing: Timing,
 }
 
@@ -47,27 +42,25 @@ struct Held {
     confirmations: Vec<Event>,
 }
 
-impl Driver<'_> {
+impl World {
     /// Runs a node until nobody can send it input any more, or its feed is closed.
-    pub fn run(mut self, node: Node, mut recording: Writer, ends: &Ends, mut effects: Vec<Effect>) {
-        let World { shell, workers, feed, .. } = self.world;
+    pub(crate) fn drive(mut self, Begun { node, mut effects, ends, mut recording, mut failover, timing }: Begun) {
+        let (shell, ends) = (self.shell.clone(), &ends);
         if let Err(error) = node.require_real_signatures(&shell.verifier) {
             return self.carry_out(Effect::Stop { why: error.to_string() });
         }
 
         let mut held = Held {
-            jobs: Dispatch::new(workers.values()),
+            jobs: Dispatch::new(self.workers.values()),
             shreds: OutgoingShreds::default(),
             confirmations: Vec::new(),
         };
         let mut note_writer = NoteWriter::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
-        recording.set_timing(&mut driven, self.timing, &mut effects);
+        recording.set_timing(&mut driven, timing, &mut effects);
         let mut round = Round { now: shell.clock.now(), ..Round::default() };
         loop {
-            if let Some(failover) = &mut self.failover {
-                effects.retain_mut(|effect| failover.continuity.admit(effect));
-            }
+            effects.retain_mut(|effect| failover.continuity.admit(effect));
             for effect in effects.drain(..) {
                 note_writer.see(round.now.unix_ms, &effect);
                 self.hold_or_carry_out(effect, &mut held, &mut recording);
@@ -75,17 +68,17 @@ impl Driver<'_> {
             held.jobs.avoids_inline = driven.saboteur.conduct().cpu_factor().is_some();
             self.release(&mut held, ends);
 
-            let seat = Seat { world: self.world, ends, driven: &mut driven, recording: &mut recording };
-            match self.failover.as_mut().map_or(Ok(None), |failover| failover.poll(round.now, seat)) {
+            let seat = Seat { world: &self, ends, driven: &mut driven, recording: &mut recording };
+            match failover.poll(round.now, seat) {
                 Ok(None) => {}
                 Ok(Some(first)) => {
                     effects = first;
-                    recording.set_timing(&mut driven, self.timing, &mut effects);
+                    recording.set_timing(&mut driven, timing, &mut effects);
                     note_writer = NoteWriter::new(&driven.node.identity(), Arc::clone(&shell.notes));
                     continue;
                 }
                 Err(error) => {
-                    feed.close();
+                    self.feed.close();
                     return self.carry_out(Effect::Stop { why: format!("{error:#}") });
                 }
             }
@@ -93,7 +86,7 @@ impl Driver<'_> {
             let (now, Driven { node, saboteur }) = (shell.clock.now(), &driven);
             ends.set_client_interval(node.client_interval());
             let wait = saboteur.poll_wakeup(node).map_or(SLEEP_MAX, |due| due.since(now)).min(SLEEP_MAX);
-            if !ends.take(wait, &mut round.inputs) || feed.closed() {
+            if !ends.take(wait, &mut round.inputs) || self.feed.closed() {
                 node.shut_down(&mut effects);
                 effects.drain(..).for_each(|effect| self.carry_out(effect));
                 return;
@@ -104,6 +97,8 @@ impl Driver<'_> {
                 recording.note_pause(&mut driven);
             }
             if let Some(addresses) = self.take_new_entrypoints() {
+                // A node that follows a change of identity gets them too.
+                failover.set_entrypoints(addresses.clone());
                 recording.set_entrypoints(&mut driven, addresses);
             }
             driven.node.expect_shreds(ends.prehashed());
@@ -121,8 +116,8 @@ impl Driver<'_> {
                     self.carry_out(Effect::Run(long));
                 }
             }
-            Effect::SendShred { to, addresses: route, shred: bytes } => {
-                held.shreds.push(OutgoingShred { to, route, bytes });
+            Effect::SendShred { to, addresses: route, shred: bytes, priority } => {
+                held.shreds.push(OutgoingShred { to, route, bytes, priority });
             }
             Effect::Event(event @ Event::Confirmed { .. }) => held.confirmations.push(event),
             effect => self.carry_out(effect),
@@ -130,9 +125,9 @@ impl Driver<'_> {
     }
 
     fn release(&self, held: &mut Held, ends: &Ends) {
-        let World { shell, workers, udp, turbine, feed, .. } = self.world;
-        for OutgoingShred { to, route, bytes } in held.shreds.drain() {
-            udp.send_shred(turbine, to, route, bytes);
+        let Self { shell, workers, udp, turbine, feed, .. } = self;
+        for shred in held.shreds.drain() {
+            udp.send_shred(turbine, shred);
         }
         for event in held.confirmations.drain(..) {
             feed.event(event);
@@ -140,14 +135,9 @@ impl Driver<'_> {
         held.jobs.flush(ends, &shell.verifier, |batch| workers.run(batch));
     }
 
-    /// The entrypoints' addresses, if they have changed. A node that follows a change of identity gets them too.
+    /// The entrypoints' addresses, if they have changed.
     fn take_new_entrypoints(&mut self) -> Option<Vec<SocketAddr>> {
-        let entrypoints = self.entrypoints.as_mut().filter(|entrypoints| entrypoints.has_changed().unwrap_or(false))?;
-        let addresses = entrypoints.borrow_and_update().clone();
-        if let Some(failover) = &mut self.failover {
-            failover.set_entrypoints(addresses.clone());
-        }
-        Some(addresses)
+        self.entrypoints.has_changed().unwrap_or(false).then(|| self.entrypoints.borrow_and_update().clone())
     }
 
     /// A pause and a stall look alike from inside the process, so the supervisor leaves word.
@@ -156,12 +146,14 @@ impl Driver<'_> {
     }
 
     fn carry_out(&self, effect: Effect) {
-        let World { shell, workers, recorder, storage, udp, turbine, tpu, feed, stop, .. } = self.world;
+        let Self { shell, workers, recorder, storage, udp, turbine, tpu, feed, stop, .. } = self;
         match effect {
             Effect::SendUdp { socket, to, bytes } => udp.send(socket, to, &bytes),
-            Effect::SendShred { to, addresses, shred } => udp.send_shred(turbine, to, addresses, shred),
+            Effect::SendShred { to, addresses: route, shred: bytes, priority } => {
+                udp.send_shred(turbine, OutgoingShred { to, route, bytes, priority })
+            }
             Effect::SendTransactions { to, address, transactions } => self.send_transactions(to, address, transactions),
-            Effect::SendVote { to, address, bytes } => match self.votes {
+            Effect::SendVote { to, address, bytes } => match &self.votes {
                 Some(votes) => votes.send(address, Some(to), bytes),
                 None => self.carry_out(Effect::Stop { why: NO_VOTE_PORT.to_owned() }),
             },
@@ -174,15 +166,15 @@ impl Driver<'_> {
                 let _ = storage.send(Order::Ledger { batch, durable });
             }
             Effect::WriteTransactions(block) => {
-                let ticket = shell.queued.ticket_for(Arc::downgrade(&block));
+                let ticket = shell.queued.ticket(Arc::downgrade(&block));
                 let _ = storage.send(Order::Transactions { block, ticket });
             }
             Effect::SaveTower { id, bytes } => {
                 let _ = storage.send(Order::Tower { id, bytes });
             }
             Effect::Publish(view) => {
-                turbine.keep_warm(&view.peers, &view.identity());
-                tpu.keep_warm(&view.peers, &view.identity());
+                turbine.keep_warm(&view.peers, &view.identity);
+                tpu.keep_warm(&view.peers, &view.identity);
                 // Not only at start-up, because a change of identity boots a node with new banks.
                 retained::of(&view.processed).enable();
                 // In this order: subscribers read the view when they hear that it moved.
@@ -200,18 +192,18 @@ impl Driver<'_> {
     }
 
     fn send_transactions(&self, to: Pubkey, quic: SocketAddr, mut transactions: Vec<Bytes>) {
-        if let Some(udp) = self.registry.and_then(|registry| registry.udp_tpu_of(&to)) {
-            transactions = self.world.udp.send_transactions(udp, transactions);
+        if let Some(udp) = self.registry.udp_tpu_of(&to) {
+            transactions = self.udp.send_transactions(udp, transactions);
         }
-        self.world.tpu.send_all(quic, Some(to), transactions);
+        self.tpu.send_all(quic, Some(to), transactions);
     }
 
     /// Carries out what bulk sync asks of its links. The node itself handles all other effects of bulk sync.
     fn carry_out_sync(&self, order: sync::Effect) {
         match order {
-            sync::Effect::Dial { peer, address } => self.world.sync.dial(peer, address),
-            sync::Effect::Send { link, frame } => self.world.sync.send(link, frame),
-            sync::Effect::Close { link } => self.world.sync.close(link),
+            sync::Effect::Dial { peer, address } => self.sync.dial(peer, address),
+            sync::Effect::Send { link, frame } => self.sync.send(link, frame),
+            sync::Effect::Close { link } => self.sync.close(link),
             _ => {}
         }
     }
@@ -228,6 +220,7 @@ mod tests {
     use sundog_handles::{feed::Feed, lanes::Lanes, shell::Shell};
     use sundog_net::{
         faults::Faults,
+        registry::PeerRegistry,
         sockets::{Ports, Sockets},
         sync::SyncLimits,
     };
@@ -236,10 +229,11 @@ mod tests {
     #[tokio::test]
     async fn a_vote_without_a_port_stops_the_node_with_a_reason() {
         let shell = Shell::new(Clock::start(), Lanes::new().0, Faults::off());
-        let sockets = Sockets::bind(Ports::default(), [127, 0, 0, 1].into()).unwrap();
+        let sockets =
+            Sockets::bind(Ports::default(), Ports::default(), [127, 0, 0, 1].into(), &Default::default()).unwrap();
         let identity = solana_keypair::Keypair::new();
         let registry = Arc::new(PeerRegistry::new(shell.clock, None, Vec::new()));
-        let limits = Limits { sync: SyncLimits::default(), registry };
+        let limits = Limits { sync: SyncLimits::default(), registry: Arc::clone(&registry), shreds_over_udp: false };
         let Transports { udp, turbine, tpu, votes, sync, .. } =
             Transports::open(&shell, &identity, &sockets, false, limits).unwrap();
         let feed = Feed::new(Pubkey::default());
@@ -247,20 +241,26 @@ mod tests {
         let workers = Workers::start(1, &shell, || Watch::new("work", feed.clone(), fail.clone())).unwrap();
         let (stop, mut stopped) = tokio::sync::mpsc::channel(1);
         let (recorder, storage) = (flume::bounded(1).0, flume::bounded(1).0);
-        let world = World { shell, workers, recorder, storage, udp, turbine, tpu, sync, feed, stop };
+        let entrypoints = tokio::sync::watch::channel(Vec::new()).1;
+        let world = World {
+            shell,
+            workers,
+            recorder,
+            storage,
+            udp,
+            turbine,
+            tpu,
+            votes,
+            sync,
+            registry,
+            feed,
+            stop,
+            pause_file: None,
+            entrypoints,
+        };
 
         let address = sockets.tpu_vote.local_addr().unwrap();
-        let vote = Effect::SendVote { to: Pubkey::default(), address, bytes: Default::default() };
-        Driver {
-            world: &world,
-            votes: votes.as_ref(),
-            registry: None,
-            failover: None,
-            pause_file: None,
-            timing: Timing::default(),
-            entrypoints: None,
-        }
-        .carry_out(vote);
+        world.carry_out(Effect::SendVote { to: Pubkey::default(), address, bytes: Default::default() });
         assert_eq!(stopped.try_recv().as_deref(), Ok(NO_VOTE_PORT));
     }
 }

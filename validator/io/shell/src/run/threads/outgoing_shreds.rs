@@ -3,32 +3,24 @@
 //! Turbine emits each shred for all of its children before the next shred. Sent in that order, a peer's datagrams would
 //! reach its connection one at a time, and each would cost a system call on both sides and an acknowledgment.
 
-use bytes::Bytes;
 use std::cmp::Reverse;
-use sundog_turbine::Route;
-use sundog_types::Pubkey;
+use sundog_net::udp::OutgoingShred;
 
 /// So few shreds for one peer go longest first, since one system call can carry only packets that do not grow. Longer
 /// runs keep their data shreds in front, which spares the peer a recovery.
 const LONGEST_FIRST_MAX: usize = 4;
-
-pub(super) struct OutgoingShred {
-    pub to: Pubkey,
-    pub route: Route,
-    pub bytes: Bytes,
-}
 
 /// The shreds that a round has sent. It is emptied after each, so the lanes' inputs per round bound it.
 #[derive(Default)]
 pub(super) struct OutgoingShreds(Vec<OutgoingShred>);
 
 impl OutgoingShreds {
-    pub fn push(&mut self, shred: OutgoingShred) {
+    pub(crate) fn push(&mut self, shred: OutgoingShred) {
         self.0.push(shred);
     }
 
     /// Takes all shreds, with those for one peer next to each other.
-    pub fn drain(&mut self) -> impl Iterator<Item = OutgoingShred> {
+    pub(crate) fn drain(&mut self) -> impl Iterator<Item = OutgoingShred> {
         self.0.sort_by_key(|shred| shred.to);
         for of_peer in self.0.chunk_by_mut(|one, next| one.to == next.to) {
             if of_peer.len() <= LONGEST_FIRST_MAX {
@@ -42,13 +34,19 @@ impl OutgoingShreds {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sundog_turbine::{Route, backlog::Priority};
 
     #[test]
     fn a_peers_shreds_leave_together_and_only_a_few_are_reordered() {
         let mut shreds = OutgoingShreds::default();
         for (peer, length) in [(2, 3), (1, 3), (2, 4), (1, 4), (2, 5), (2, 6), (2, 7)] {
             let route = Route { tvu: None, tvu_quic: None };
-            shreds.push(OutgoingShred { to: [peer; 32].into(), route, bytes: vec![0; length].into() });
+            shreds.push(OutgoingShred {
+                to: [peer; 32].into(),
+                route,
+                bytes: vec![0; length].into(),
+                priority: Priority::Normal,
+            });
         }
         let sent = Vec::from_iter(shreds.drain().map(|shred| (shred.to.as_array()[0], shred.bytes.len())));
         assert_eq!(sent, [(1, 4), (1, 3), (2, 3), (2, 4), (2, 5), (2, 6), (2, 7)]);

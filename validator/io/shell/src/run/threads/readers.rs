@@ -4,7 +4,7 @@
 use crate::run::process::watch::guard;
 use crate::run::telemetry::{metrics, pages};
 use socket2::SockRef;
-use std::{io, net::TcpListener, sync::Arc, time::Duration};
+use std::{io, net::TcpListener, path::PathBuf, sync::Arc, time::Duration};
 use sundog_backend::{NodeChain, chain::streams};
 use sundog_config::Settings;
 use sundog_explorer::{Explorer, failures};
@@ -20,7 +20,7 @@ use sundog_platform::{
 use sundog_rpc::{Budget, Chain, Rpc};
 use tokio::{
     runtime::{Builder, Handle, Runtime},
-    sync::mpsc,
+    sync::{mpsc, watch},
 };
 
 /// File handles that are kept for sockets and the ledger.
@@ -37,14 +37,11 @@ const HTTP_IDLE_MAX: Duration = Duration::from_secs(60);
 const WEBSOCKET_IDLE_MAX: Duration = Duration::from_secs(3_600);
 /// How long a shutdown waits for clients to take their last responses.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often a starting localnet's node checks whether it may answer apps.
+const STARTING_POLL: Duration = Duration::from_millis(5);
 
-/// Starts the threads that serve readers.
-pub fn runtime() -> io::Result<Runtime> {
-    runtime_for(Policies::STANDARD)
-}
-
-/// The same under a chain's policies.
-pub(crate) fn runtime_for(policies: Policies) -> io::Result<Runtime> {
+/// Starts the threads that serve readers under a chain's policies.
+pub(crate) fn runtime(policies: Policies) -> io::Result<Runtime> {
     let cores = Cores::detect();
     Builder::new_multi_thread()
         .worker_threads(cores.rpc_io_threads())
@@ -61,7 +58,7 @@ pub(crate) fn runtime_for(policies: Policies) -> io::Result<Runtime> {
 }
 
 /// Everything that readers are served from.
-pub struct Readers {
+pub(crate) struct Readers {
     /// The node as the RPC sees it.
     pub chain: Arc<NodeChain>,
     /// What other nodes fetch when they join.
@@ -75,29 +72,17 @@ pub struct Readers {
 pub(crate) struct Listeners {
     pub rpc: TcpListener,
     pub websocket: TcpListener,
-    pub websocket_alias: Option<TcpListener>,
     pub metrics: TcpListener,
     pub has_supervisor_rpc: bool,
+    /// JSON-RPC answers no app while this file exists.
+    pub starting_file: Option<PathBuf>,
     /// What the metrics port tells a console.
     pub report: Option<NodeReport>,
 }
 
 impl Readers {
     /// Serves JSON-RPC, subscriptions and metrics, each with a capacity, on the threads of `runtime`.
-    pub fn serve(
-        self,
-        settings: &Settings,
-        listeners: [TcpListener; 3],
-        runtime: &Handle,
-        fail: &mpsc::Sender<anyhow::Error>,
-    ) -> io::Result<()> {
-        let [rpc, websocket, metrics] = listeners;
-        let listeners =
-            Listeners { rpc, websocket, websocket_alias: None, metrics, has_supervisor_rpc: false, report: None };
-        self.start(settings, listeners, runtime, fail).map(drop)
-    }
-
-    /// The same, and returns the connections that are to be closed at shutdown.
+    /// Returns the connections that are to be closed at shutdown.
     pub(crate) fn start(
         self,
         settings: &Settings,
@@ -113,7 +98,7 @@ impl Readers {
         let calls = settings.rpc_connections_max().min(connections);
 
         let Self { chain, files, grpc, feed, sources } = self;
-        let Listeners { rpc, websocket, websocket_alias, metrics, has_supervisor_rpc, report } = listeners;
+        let Listeners { rpc, websocket, metrics, has_supervisor_rpc, starting_file, report } = listeners;
         chain.set_dashboard(metrics.local_addr()?.port(), failures::rejection);
 
         let mut limits = Vec::new();
@@ -121,7 +106,7 @@ impl Readers {
             let spare = 2 * connections - websockets - calls;
             let grpc = capped(grpc, calls.min(spare).max(GRPC_CONNECTIONS_MIN), WEBSOCKET_IDLE_MAX, &sources.traffic)?;
             limits.push(grpc.connection_limit());
-            guard(fail, "gRPC", streams::serve_within(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
+            guard(fail, "gRPC", streams::serve(grpc, Arc::clone(&chain), Arc::clone(&sources.budget)));
         }
         let grpc_clients = limits.first().cloned();
         tokio::spawn(streams::journal_feed(Arc::clone(&chain), grpc_clients));
@@ -131,13 +116,16 @@ impl Readers {
 
         let rpc = capped(rpc, calls, HTTP_IDLE_MAX, &sources.traffic)?;
         let websocket = capped(websocket, websockets, WEBSOCKET_IDLE_MAX, &sources.traffic)?;
-        let websocket = websocket.with_alias(websocket_alias.map(tokio::net::TcpListener::from_std).transpose()?);
         let metrics = capped(metrics, METRICS_CONNECTIONS_MAX, HTTP_IDLE_MAX, &sources.traffic)?;
         limits.extend([rpc.connection_limit(), websocket.connection_limit()]);
 
         let budget: Arc<Budget> = Arc::clone(&sources.budget);
         let routes = http::Routes::new(Arc::new(Rpc::new()), Arc::clone(&chain), files, &budget);
         let supervisor_rpc = has_supervisor_rpc.then(|| routes.clone());
+        let routes = match starting_file.filter(|file| file.exists()) {
+            Some(file) => routes.held_until(removal_of(file)),
+            None => routes,
+        };
         let serving = routes.serve(rpc);
         let closing = feed.clone().closing();
         guard(fail, "JSON-RPC", async {
@@ -149,9 +137,21 @@ impl Readers {
             }
         });
         guard(fail, "WebSocket", websocket::serve(websocket, chain, budget, feed, websockets));
-        guard(fail, "metrics", pages::serve_site(metrics, sources, explorer, supervisor_rpc, report));
+        guard(fail, "metrics", pages::serve(metrics, sources, explorer, supervisor_rpc, report));
         Ok(ClientConnections(limits))
     }
+}
+
+/// Turns true once a file is gone.
+fn removal_of(file: PathBuf) -> watch::Receiver<bool> {
+    let (sender, is_removed) = watch::channel(false);
+    tokio::spawn(async move {
+        while file.exists() {
+            tokio::time::sleep(STARTING_POLL).await;
+        }
+        sender.send_replace(true);
+    });
+    is_removed
 }
 
 /// The JSON-RPC, WebSocket and gRPC connections of a node.

@@ -17,13 +17,8 @@ const COMMANDS_MAX: usize = 1_024;
 /// How long the thread waits for a command when no tick is due. It wakes at once when one comes, or when the node ends.
 const ASLEEP: Duration = Duration::from_secs(3_600);
 
-/// Starts the thread; it ends when the returned sender is dropped.
-pub fn start(recorder: Recorder, clock: Clock, lanes: Lanes, watch: Watch) -> std::io::Result<Sender<RecorderInput>> {
-    start_with_faults(recorder, clock, lanes, watch, Faults::off())
-}
-
-/// Like [`start`], for a node whose hashing `slow-cpu` can slow.
-pub(crate) fn start_with_faults(
+/// Starts the thread; it ends when the returned sender is dropped. Under `slow-cpu`, `faults` slows its hashing.
+pub(crate) fn start(
     mut recorder: Recorder,
     clock: Clock,
     lanes: Lanes,

@@ -24,6 +24,8 @@ use sundog_types::{Epoch, Hash, Slot};
 
 /// Slots from one look to the next. A block stays above the root for 32.
 const LOOK_EVERY_SLOTS: u32 = 4;
+/// A ledger of this size holds over 100,000 idle blocks.
+const ROOMY_LEDGER_MIB: u32 = 1_024;
 /// Archives that are kept: the newest, and those that somebody has just heard of or still fetches.
 const KEPT: usize = 3;
 /// The time between snapshots for each of their parts, so that taking them costs about a fiftieth of a core.
@@ -80,7 +82,7 @@ impl Position {
 }
 
 /// Takes snapshots.
-pub struct Taker {
+pub(crate) struct Taker {
     directory: PathBuf,
     interval: u64,
     shell: Shell,
@@ -98,21 +100,22 @@ pub struct Taker {
 
 impl Taker {
     /// Takes a snapshot every `interval` slots into a directory.
-    pub fn new(directory: PathBuf, interval: u64, shell: Shell, blocks: Arc<dyn Blocks + Send + Sync>) -> Self {
+    pub(crate) fn new(directory: PathBuf, interval: u64, shell: Shell, blocks: Arc<dyn Blocks + Send + Sync>) -> Self {
         let (last, parts, waiting, race, taken) = Default::default();
         Self { directory, interval, shell, blocks, last, parts, waiting, race, rests_when_idle: false, taken }
     }
 
-    /// Skips most snapshots of an idle chain, unless the operator chose the interval or the size of the ledger. Blocks
-    /// are kept from the oldest snapshot on, so fewer snapshots could exceed that size.
+    /// Skips most snapshots of an idle chain, unless the operator chose the interval or a small ledger. Blocks are
+    /// kept from the oldest snapshot on, so fewer snapshots could exceed its limit.
     pub(crate) fn resting_when_idle(self, settings: &Settings) -> Self {
-        let choices =
-            |of: &Settings| (of.snapshot_interval_slots(), of.ledger_slots(), of.ledger_mib(), of.limit_ledger_size);
-        Self { rests_when_idle: choices(settings) == choices(&Settings::defaults()), ..self }
+        let has_usual_interval = settings.snapshot_interval_slots() == Settings::defaults().snapshot_interval_slots();
+        let has_other_limit = settings.ledger_slots.or(settings.limit_ledger_size).is_some();
+        let has_room = !has_other_limit && settings.ledger_mib() >= ROOMY_LEDGER_MIB;
+        Self { rests_when_idle: has_usual_interval && has_room, ..self }
     }
 
     /// Runs until the runtime ends. With an interval of 0 it does nothing.
-    pub async fn run(mut self) {
+    pub(crate) async fn run(mut self) {
         while self.interval > 0 {
             let slot = self.shell.view.load_full().map_or(Duration::from_millis(20), |view| slot_time(&view));
             tokio::time::sleep(slot * LOOK_EVERY_SLOTS).await;
@@ -184,7 +187,7 @@ impl Taker {
     fn is_covered(&self, bank: &Bank, view: &View) -> bool {
         let Some(taken) = self.taken.filter(|_| self.rests_when_idle) else { return false };
         let root = Root::new(&self.directory, taken.slot);
-        taken.covers(Position::of(bank), view.vote_view.last_busy_slot(), self.interval)
+        taken.covers(Position::of(bank), view.last_busy_slot, self.interval)
             && (root.offer().exists() || root.draft().exists())
     }
 

@@ -7,10 +7,9 @@ use flume::{Receiver, Sender, bounded};
 use std::sync::Arc;
 use sundog_faults::Fault;
 use sundog_handles::shell::Shell;
-use sundog_ledger::Ledger;
+use sundog_ledger::{FrozenBlock, Ledger};
 use sundog_node::Input;
-use sundog_rpc::subscriptions::FrozenBlock;
-use sundog_storage::{latency::Disk, queued::Ticket, store::FjallStore, tower_file::TowerFile};
+use sundog_storage::{durability::Durability, latency::Disk, queued::Ticket, store::FjallStore, tower_file::TowerFile};
 use sundog_types::store::{Batch, Space, Store as _, Write};
 
 /// Writes that may wait. When the disk does not keep up, the node's thread waits here: a slow node is better than one
@@ -24,7 +23,7 @@ const MERGE_AFTER_BLOCKS: usize = 32;
 const MERGE_AFTER_TRANSACTIONS: usize = 4_096;
 
 /// A write.
-pub enum Order {
+pub(crate) enum Order {
     /// Change the ledger.
     Ledger {
         batch: Batch,
@@ -38,19 +37,8 @@ pub enum Order {
 }
 
 /// Starts the thread. It ends after the last write once the returned sender is dropped, or when a write fails.
-pub fn start(
-    store: Arc<FjallStore>,
-    tower: TowerFile,
-    shell: Shell,
-    disk: Disk,
-    watch: Watch,
-) -> std::io::Result<(Sender<Order>, std::thread::JoinHandle<()>)> {
-    let tower = Arc::new(ArcSwap::from_pointee(tower));
-    start_shared(store, tower, shell, disk, watch)
-}
-
-/// The same with a tower file that `set-identity` can replace.
-pub(crate) fn start_shared(
+/// `set-identity` can replace the tower file.
+pub(crate) fn start(
     store: Arc<FjallStore>,
     tower: Arc<ArcSwap<TowerFile>>,
     shell: Shell,
@@ -61,7 +49,7 @@ pub(crate) fn start_shared(
     tower.rcu(|file| TowerFile::clone(file).with_durability(store.durability()));
     // Only one thread waits for the disk: the storage thread, or, if promises need not be on disk, one that nobody
     // waits for.
-    let (flusher, disk) = if store.is_left_to_system() {
+    let (flusher, disk) = if store.durability() == Durability::ProcessCrash {
         (Some(Flusher::start(Arc::clone(&store), Arc::clone(&tower), disk)?), Disk::default())
     } else {
         (None, disk)

@@ -9,9 +9,10 @@ use std::{
         atomic::{AtomicUsize, Ordering},
     },
 };
+use sundog_gossip::ValueCache;
 use sundog_handles::shell::Shell;
-use sundog_node::{Input, Job, ValueCache};
-use sundog_platform::lock;
+use sundog_node::{Input, Job};
+use sundog_types::lock;
 
 /// How many batches of each kind may wait for a thread. The node keeps at most a tenth of this under way, so that it
 /// never waits here while its answers wait for it.
@@ -25,7 +26,7 @@ const DEFERRED_EVERY: u64 = 4;
 /// Threads that wait for a job sleep at once. (Those of a pool for divided work first spin for a while, which suits
 /// work that comes in thousands of small pieces, but took a tenth of all the processor time of a localnet.) Work that a
 /// job divides itself goes to rayon's pool, which sleeps until then.
-pub struct Workers {
+pub(crate) struct Workers {
     queue: Arc<Queue>,
 }
 
@@ -114,7 +115,7 @@ pub(crate) fn start_shared_pool(threads: usize) -> std::io::Result<usize> {
 
 impl Workers {
     /// Starts `threads` of them, or as many as there are processors if that is 0. They end when this is dropped.
-    pub fn start(threads: usize, shell: &Shell, watch: impl Fn() -> Watch) -> std::io::Result<Self> {
+    pub(crate) fn start(threads: usize, shell: &Shell, watch: impl Fn() -> Watch) -> std::io::Result<Self> {
         let threads = start_shared_pool(threads)?;
         let queue = Arc::<Queue>::default();
         for number in 0..threads {
@@ -124,7 +125,7 @@ impl Workers {
                 let _watch = watch;
                 while let Some(jobs) = queue.take() {
                     let answer = |done| lanes.answer(Input::Done(done));
-                    let mut results = Job::run_all_cached(jobs, &verifier, &queue.values);
+                    let mut results = Job::run_all(jobs, &verifier, &queue.values);
                     let is_heard = if throttle.is_on() {
                         throttle.run_undivided(|| Vec::from_iter(results)).into_iter().all(answer)
                     } else {
@@ -141,7 +142,7 @@ impl Workers {
     }
 
     /// Runs jobs one after the other. Their answers come through the consensus lane.
-    pub fn run(&self, jobs: Vec<Job>) {
+    pub(crate) fn run(&self, jobs: Vec<Job>) {
         self.queue.unfinished.fetch_add(1, Ordering::Relaxed);
         // If the threads are gone, they have ended the process.
         self.queue.push(jobs);

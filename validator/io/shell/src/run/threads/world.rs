@@ -2,13 +2,14 @@
 
 use super::{storage_thread::Order, workers::Workers};
 use flume::Sender;
-use std::sync::Arc;
+use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 use sundog_handles::{feed::Feed, shell::Shell};
-use sundog_net::{quic::Dialer, sync::SyncNet, udp::Outgoing};
+use sundog_net::{quic::Dialer, registry::PeerRegistry, sync::SyncNet, udp::Outgoing};
 use sundog_poh::RecorderInput;
+use tokio::sync::watch;
 
-/// Everything that carries out a node's effects.
-pub struct World {
+/// Everything that carries out a node's effects, and what tells it about its process.
+pub(crate) struct World {
     /// What the rest of the process shares with the node.
     pub shell: Shell,
     pub workers: Workers,
@@ -20,9 +21,17 @@ pub struct World {
     pub turbine: Arc<Dialer>,
     /// Sends transactions over QUIC.
     pub tpu: Arc<Dialer>,
+    /// Sends votes over QUIC, under a protocol that has no vote transactions.
+    pub votes: Option<Arc<Dialer>>,
     pub sync: Arc<SyncNet>,
+    /// Knows which peers `max-peers` leaves without a connection.
+    pub registry: Arc<PeerRegistry>,
     /// Tells subscribers and the log.
     pub feed: Feed,
     /// Takes the reason why the node must end.
     pub stop: tokio::sync::mpsc::Sender<String>,
+    /// The file that a supervisor creates before it resumes the node from a pause.
+    pub pause_file: Option<PathBuf>,
+    /// The entrypoints' addresses, which change when their names resolve to others.
+    pub entrypoints: watch::Receiver<Vec<SocketAddr>>,
 }

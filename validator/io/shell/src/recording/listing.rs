@@ -1,0 +1,133 @@
+//! Describes the inputs of a recording without running a node.
+
+use super::{
+    format::{
+        Record,
+        inputs::{Input, PohOutput, Sender, Source},
+        start::Start,
+    },
+    header::Build,
+    reader::Reader,
+};
+use anyhow::bail;
+use bytes::Bytes;
+use std::{path::Path, time::Duration};
+use sundog_faults::{Diversion, NodeFaults};
+
+/// One input of a node, or one change of its surroundings.
+#[derive(Debug)]
+pub struct Listed {
+    /// The time since the node started.
+    pub elapsed: Duration,
+    pub kind: &'static str,
+    pub details: String,
+    /// The bytes that arrived, if any did.
+    pub packets: Vec<Bytes>,
+}
+
+/// A [`Listed`] without its time.
+struct Description(&'static str, String, Vec<Bytes>);
+
+/// Calls `show` with everything that happened to the recorded node, in order.
+///
+/// # Errors
+/// If the file is not a recording, or is damaged.
+pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
+    let mut reader = Reader::open(path)?;
+    let Some(start) = reader.read_start(|_| Ok(()))? else { return Ok(()) };
+    let mut show = |elapsed, Description(kind, details, packets)| show(Listed { elapsed, kind, details, packets });
+
+    let mut elapsed = Duration::ZERO;
+    show(elapsed, describe_start(&start, &reader.build));
+    while let Some(record) = reader.read()? {
+        match record {
+            Record::Round { now, faults, inputs } => {
+                elapsed = Duration::from_micros(now.mono_us.saturating_sub(start.now.mono_us));
+                if let Some(faults) = faults {
+                    show(elapsed, plain("faults", serde_json::to_string(&NodeFaults::from(faults).faults)?));
+                }
+                for input in inputs {
+                    show(elapsed, describe(input));
+                }
+            }
+            Record::Diversion(diversion) => {
+                let Diversion { signature, step } = diversion.into();
+                show(elapsed, plain("diversion", format!("{} {signature}", serde_json::to_string(&step)?)));
+            }
+            Record::Pause => show(elapsed, plain("pause", "the user paused the node".to_owned())),
+            Record::Entrypoints(addresses) => show(elapsed, plain("entrypoints", format!("{addresses:?}"))),
+            Record::Timing(timing) => {
+                let machine = if timing.shares_machine { "a shared machine" } else { "its own machine" };
+                let rate = timing.hashes_per_second.map(|rate| format!(", {rate} hashes per second"));
+                show(elapsed, plain("timing", format!("{machine}{}", rate.unwrap_or_default())));
+            }
+            Record::Full => show(elapsed, plain("full", "the recording reached its limit".to_owned())),
+            Record::Outcome { .. } => {}
+            Record::Row(..) | Record::Start(_) => bail!("it is damaged"),
+        }
+    }
+    Ok(())
+}
+
+const fn plain(kind: &'static str, details: String) -> Description {
+    Description(kind, details, Vec::new())
+}
+
+fn describe_start(start: &Start, build: &Build) -> Description {
+    plain("start", format!("{}, recorded by Sundog {build} at Unix time {} ms", start.identity(), start.now.unix_ms))
+}
+
+fn describe(input: Input) -> Description {
+    match input {
+        Input::Done(job) => plain("job", format!("result of job {job}")),
+        Input::Poh(output) => plain("poh", describe_poh(&output)),
+        Input::Durable { id } => plain("durable", format!("write {id}")),
+        Input::Snapshot { slot, hash } => plain("snapshot", format!("slot {slot}, {hash}")),
+        Input::Serves { oldest } => plain("serves", format!("from slot {oldest}")),
+
+        Input::Gossip { from, bytes } => Description("gossip", format!("from {from}"), vec![bytes]),
+        Input::Shred { from: Sender::Peer(from), bytes } => Description("shred", format!("from {from}"), vec![bytes]),
+        Input::Shred { from: Sender::Address(from), bytes } => {
+            Description("shred", format!("from {from}"), vec![bytes])
+        }
+        Input::RepairResponse { from, bytes } => Description("repair-response", format!("from {from}"), vec![bytes]),
+        Input::RepairRequest { from, bytes } => Description("repair-request", format!("from {from}"), vec![bytes]),
+        Input::Vote { from, bytes } => Description("vote", format!("from {from}"), vec![bytes]),
+        Input::Stored { shreds } => Description("stored", "shreds from the ledger".to_owned(), shreds),
+        Input::Transactions { source, packets } => Description("transactions", describe_source(source), packets),
+        Input::Submit { packet, last_valid_block_height, retries_max } => {
+            let height = last_valid_block_height.map(|height| format!(", valid through height {height}"));
+            let retries = retries_max.map(|retries| format!(", at most {retries} retries"));
+            let details = format!("from RPC{}{}", height.unwrap_or_default(), retries.unwrap_or_default());
+            Description("submit", details, vec![packet])
+        }
+
+        Input::Opened { link, peer, address, dialed } => {
+            let direction = if dialed { "to" } else { "from" };
+            plain("sync-opened", format!("link {link} {direction} {peer} at {address}"))
+        }
+        Input::DialFailed { peer, address } => plain("sync-dial-failed", format!("{peer} at {address}")),
+        Input::Frame { link, bytes } => Description("sync-frame", format!("link {link}"), vec![bytes]),
+        Input::Oversized { link, bytes } => plain("sync-oversized", format!("link {link}, {bytes} bytes")),
+        Input::Closed { link } => plain("sync-closed", format!("link {link}")),
+    }
+}
+
+fn describe_poh(output: &PohOutput) -> String {
+    match output {
+        PohOutput::Tick { height, hash, .. } => format!("tick {height}, {hash}"),
+        PohOutput::Recorded { id, entries, .. } => format!("record {id} made {} entries", entries.len()),
+        PohOutput::Refused { id, why, .. } => {
+            format!("record {id} was refused: {}", sundog_poh::Refusal::from(*why).name())
+        }
+    }
+}
+
+fn describe_source(source: Source) -> String {
+    match source {
+        Source::Client(None) => "from a client".to_owned(),
+        Source::Client(Some(client)) => format!("from client {client}"),
+        Source::Forwarded(peer) => format!("forwarded by {peer}"),
+        Source::Vote => "on the vote port".to_owned(),
+    }
+}

@@ -1,3 +1,0 @@
-//! The released names of renamed types.
-
-pub use crate::{NodeId as Who, NoteKind as What};

@@ -33,6 +33,8 @@ pub struct Block {
     pub leader: Pubkey,
     /// Whether this node produced it.
     pub mine: bool,
+    /// Whether this bank gives our vote account to another identity. We then follow the block without voting for it.
+    pub is_hot_spare: bool,
     /// Every vote account with stake in the block's epoch, as recorded in this bank, and this node's own account even
     /// without stake in that epoch.
     pub votes: Vec<VoterState>,

@@ -96,6 +96,13 @@ impl History {
         [&MAGIC[..], &Sha256::digest(&content), &content].concat()
     }
 
+    /// The file of a history that was just [read](Self::decode), for another identity of the same vote account.
+    #[must_use]
+    pub fn encode_for(mut self, identity: &Pubkey) -> Vec<u8> {
+        let certificates = self.take_certificates();
+        self.encode(identity, certificates.iter())
+    }
+
     /// Reads the file of an identity.
     ///
     /// # Errors

@@ -119,7 +119,7 @@ fn a_hot_spare_has_the_authorized_voter_but_never_votes() {
     world.start(SPARE);
     run_to_root(&mut world, 4);
     assert!(world.hosts[SPARE].observed.voted.is_empty() && world.hosts[SPARE].tower.is_none());
-    assert!([PRIMARY, SPARE].into_iter().all(|host| !node(&world, host).has_wrong_role(&voter(&world))));
+    assert_eq!([PRIMARY, SPARE].map(|host| node(&world, host).votes()), [true, false]);
     holds(&world);
 }
 

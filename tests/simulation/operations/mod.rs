@@ -3,4 +3,5 @@
 mod diagnosis;
 mod failover;
 mod feature_gates;
+mod key_rotation;
 mod readiness;

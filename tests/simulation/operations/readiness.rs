@@ -90,3 +90,28 @@ fn a_node_that_gets_nothing_but_gossip_does_not_take_that_for_a_halt() {
         assert!(!view(&world, 3).readiness.is_ready(), "{:?}", states(&world));
     }
 }
+
+#[test]
+fn under_alpenglow_a_minority_of_over_a_third_is_cut_off_and_not_halted() {
+    let setup = Setup::alpenglow(Scheme::StandIn);
+    let mut world =
+        World::new(WorldConfig { seed: 44, stakes: vec![1_300, 400, 300], setup, ..WorldConfig::default() });
+    assert!(world.run_until(PATIENCE, |world| states(world) == ["following"; 3]));
+    world.part(&[&[0]]);
+    run_for(&mut world, Duration::from_secs(25));
+    assert_eq!(states(&world), ["following", "cut-off", "cut-off"]);
+}
+
+#[test]
+fn an_overloaded_node_that_verifies_no_votes_knows_from_the_blocks_that_it_is_behind() {
+    let setup = Setup { separate_hosts: true, ..Setup::default() };
+    let mut world = four(45, setup);
+    let blocked = LinkOrder::one_way(None, Some(3), LinkFaults { block: true, ..LinkFaults::default() });
+    world.act(&FaultCommand::Link(LinkOrder { protocols: vec![Flow::Gossip], ..blocked })).expect("a link");
+    world.slow_down(3, 10_000);
+
+    let behind = |world: &World| view(world, 0).confirmed.slot().get() - view(world, 3).confirmed.slot().get();
+    assert!(world.run_until(PATIENCE, |world| world.hosts[0].root() > world.hosts[3].root()
+        && behind(world) > 3 * DISTANCE_SLOTS));
+    assert!(matches!(view(&world, 3).health(), Health::Behind(_)) && !view(&world, 3).readiness.is_ready());
+}

@@ -57,7 +57,7 @@ impl Consensus {
             self.metrics.evicted += 1;
         }
 
-        self.progress.insert(now, block, self.voting.vote_account());
+        self.progress.insert(now, block, self.our_account_in(block));
         self.metrics.blocks += 1;
         self.set_epoch_stakes(block.slot, &block.epoch_stakes);
 
@@ -68,10 +68,14 @@ impl Consensus {
         Ok(())
     }
 
+    fn our_account_in(&self, block: &Block) -> Option<Pubkey> {
+        if block.is_hot_spare { None } else { self.voting.vote_account() }
+    }
+
     /// Counts the votes for a new bank, and the votes in it: Agave's `compute_bank_stats`.
     fn count_votes(&mut self, block: &Block, out: &mut Effects<Effect>) {
         let Block { slot, hash, .. } = *block;
-        let our_account = self.voting.vote_account();
+        let our_account = self.our_account_in(block);
 
         // Faster validators voted for this block while we were still replaying it.
         for (voter, _) in self.commitment.voters(slot, hash) {

@@ -56,6 +56,7 @@ pub(super) fn block(number: u64, parent: u64) -> Block {
         block_id: hash,
         leader: Pubkey::default(),
         mine: false,
+        is_hot_spare: false,
         votes: (0..).map(account).zip(STAKES).map(voter).collect(),
         total_stake: 100,
         epoch_stakes: stakes(),

@@ -168,6 +168,7 @@ impl Cluster {
             block_id: hash_of(slot),
             leader: Default::default(),
             mine: false,
+            is_hot_spare: false,
             votes: voters.collect(),
             total_stake: self.stakes.total(),
             epoch_stakes: Arc::clone(&self.stakes),

@@ -178,6 +178,7 @@ pub(crate) fn block(slot: u64, parent: u64, towers: &[&[(u64, u32)]]) -> Block {
         block_id: hash_of(slot + 1_000),
         leader: Default::default(),
         mine: false,
+        is_hot_spare: false,
         votes: voters.collect(),
         total_stake: 2_000,
         epoch_stakes: stakes,

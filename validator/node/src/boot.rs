@@ -4,8 +4,9 @@ use crate::{
     boot_error::{BootError, RestartError},
     checks::Checks,
     cluster::Cluster,
-    config::{Config, Voter, is_hot_spare},
+    config::{Config, Voter},
     consensus::{Consensus, alpenglow::Alpenglow, chain_view::Origin, tower::TowerBft},
+    failover::inheritance::{Heir, SavedVotes},
     job::{
         load::last_shred,
         replay::{Tally, meta_of},
@@ -45,7 +46,7 @@ use sundog_turbine::{
     sync::{BulkSync, Role, SyncConfig},
 };
 use sundog_types::{
-    ConsensusKind, HardForks, Hash, Now, ShredIndex, Slot,
+    ConsensusKind, HardForks, Hash, Now, Pubkey, ShredIndex, Slot,
     alpenglow::{BlockRef, Outline, Scheme},
     peer::{Addresses, CLIENT_ID, Version},
     sign::{Identity, Sign},
@@ -167,12 +168,11 @@ impl Boot {
     }
 
     /// Assembles a node that has made no decision yet.
-    fn build(mut self, signer: Arc<dyn Sign>, now: Now) -> Result<Node, BootError> {
+    fn build(self, signer: Arc<dyn Sign>, now: Now) -> Result<Node, BootError> {
         let ledger = Ledger::new(Arc::clone(&self.store));
         let genesis_hash = self.genesis.hash();
         ledger.claim(&genesis_hash)?;
         let (root, restarts, restarted) = self.restarted_root(&ledger, signer.scheme())?;
-        self.stand_by_if_spare(&*signer, &root);
         let wait = self.wait(&ledger, &root)?;
         let config = self.config(signer, &root, restarts.forks.shred_version(&genesis_hash), now);
         let Config { identity, shred_version: version, ref signer, .. } = config;
@@ -236,11 +236,24 @@ impl Boot {
         })
     }
 
-    fn stand_by_if_spare(&mut self, signer: &dyn Sign, root: &Bank) {
-        if let Some(Voter { account, .. }) = self.voter.take_if(|voter| is_hot_spare(&signer.identity(), voter, root)) {
-            tracing::info!(%account, "not voting: the vote account names another identity, so this node is a hot spare; \
-                to vote and lead, give it that identity with --identity or set-identity");
+    /// Takes over the tower of an earlier identity of our vote account, if one of `others` is newer than ours. Returns
+    /// that identity.
+    ///
+    /// # Errors
+    /// If the ledger cannot be read.
+    pub fn inherit_tower(&mut self, others: &[SavedVotes]) -> Result<Option<Pubkey>, BootError> {
+        let ledger = Ledger::new(Arc::clone(&self.store));
+        let Some(voter) = &self.voter else { return Ok(None) };
+        if others.is_empty() || ledger.root()?.is_none() {
+            return Ok(None);
         }
+
+        let restarts = ledger.restarts()?;
+        let root = self.root(&ledger, &restarts.forks)?;
+        let heir = Heir { identity: &self.identity, vote_account: voter.account, tower: self.tower.as_deref() };
+        let Some(inherited) = heir.inherit(others, &root, &restarts) else { return Ok(None) };
+        self.tower = Some(inherited.bytes);
+        Ok(Some(inherited.identity))
     }
 
     /// Restores the chain's consensus protocol. Also returns the slot of the last saved vote.
@@ -249,7 +262,8 @@ impl Boot {
         origin: &Origin<'_>,
         ledger: &Ledger,
     ) -> Result<(Consensus, Option<Slot>), BootError> {
-        if self.tower_policy.require && self.voter.is_some() && origin.saved.is_none() && !origin.are_votes_void {
+        let votes = origin.config.active_vote_account(origin.root).is_some();
+        if self.tower_policy.require && votes && origin.saved.is_none() && !origin.are_votes_void {
             return Err(BootError::NoTower(origin.config.identity));
         }
         let slot_time = self.genesis.slot_duration();
@@ -282,6 +296,7 @@ impl Boot {
             policies: Policies::of(root),
             timing: Timing::default(),
             health_distance_slots: self.health_distance_slots,
+            leads_without_vote: false,
         }
     }
 

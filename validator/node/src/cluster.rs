@@ -1,6 +1,6 @@
 //! The peers in gossip, and whether enough of their stake is online for the chain to run.
 
-use crate::{config::Config, ports::Event, waiting::Wait};
+use crate::{begun_blocks::BegunBlocks, config::Config, ports::Event, waiting::Wait};
 use std::{sync::Arc, time::Duration};
 use sundog_types::{Now, Pubkey, Slot, health::Leaderless, peer::Peer, stakes::EpochStakes};
 
@@ -13,6 +13,7 @@ pub(crate) struct Cluster {
     pub(crate) peers: Arc<Vec<Peer>>,
     /// The highest slot for which a shred has arrived.
     pub(crate) highest_shred: Slot,
+    pub(crate) begun_blocks: BegunBlocks,
     /// Whether more than two thirds of the stake have been online at once since this node started.
     pub(crate) saw_supermajority: bool,
     /// Set after a hard fork, while too little of the stake is online.

@@ -27,11 +27,23 @@ pub(crate) struct Config {
     pub(crate) timing: Timing,
     /// The node reports that it is behind once its confirmed slot trails the cluster's by more than this.
     pub(crate) health_distance_slots: u64,
+    /// Whether the node leads even if none of its votes has landed.
+    pub(crate) leads_without_vote: bool,
 }
 
 impl Config {
     pub(crate) fn vote_account(&self) -> Option<Pubkey> {
         self.voter.as_ref().map(|voter| voter.account)
+    }
+
+    /// Whether this bank gives our vote account to another validator.
+    pub(crate) fn is_hot_spare(&self, bank: &Bank) -> bool {
+        self.voter.as_ref().is_some_and(|voter| is_hot_spare(&self.identity, voter, bank))
+    }
+
+    /// The account that this node votes with on this bank.
+    pub(crate) fn active_vote_account(&self, bank: &Bank) -> Option<Pubkey> {
+        if self.is_hot_spare(bank) { None } else { self.vote_account() }
     }
 }
 
@@ -56,6 +68,5 @@ pub(crate) fn is_hot_spare(identity: &Pubkey, voter: &Voter, bank: &Bank) -> boo
     // After a vote account changes its validator, the old one keeps its duties for the epochs that are already fixed.
     let stakes = bank.current_epoch_stakes();
     let is_on_duty = stakes.by_vote_account.get(&voter.account).is_some_and(|staked| staked.node == *identity);
-    !is_on_duty
-        && bank.vote_accounts().iter().any(|account| account.pubkey == voter.account && account.node != *identity)
+    !is_on_duty && bank.validator_identity(&voter.account).is_some_and(|named| named != *identity)
 }

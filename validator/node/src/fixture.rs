@@ -89,7 +89,7 @@ pub(crate) struct Fixture {
     pub(crate) schedules: Schedules,
     pub(crate) turbine: Turbine,
     pub(crate) ledger: Ledger,
-    cluster: Cluster,
+    pub(crate) cluster: Cluster,
     gossip: Table,
     producer: BlockProducer,
 }

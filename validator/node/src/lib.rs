@@ -26,11 +26,13 @@
 //! Any protocol's rules: they live in the machines that it composes. Nor sockets, threads, clocks and files.
 
 mod activity;
+mod begun_blocks;
 mod block_work;
 mod boot;
 mod boot_error;
 mod checks;
 mod cluster;
+mod cluster_slot;
 mod config;
 mod consensus;
 mod event;
@@ -66,6 +68,7 @@ mod waiting;
 pub use activity::{Activity, Forwards};
 pub use boot::{Boot, GossipSettings, SyncBounds, TowerPolicy, stored, version};
 pub use boot_error::BootError;
+pub use cluster_slot::ClusterSlot;
 pub use config::Voter;
 pub use consensus::tower::{
     report::{fork_blocks, votes_of},

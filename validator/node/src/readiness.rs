@@ -1,10 +1,11 @@
 //! Decides whether this node follows its cluster (protocol/rpc.md#readiness).
 //!
 //! A node that confirms nothing is either cut off, or part of a cluster that has halted. The stake that it hears from in
-//! gossip tells the two apart: if that is a third or more, the rest cannot confirm a block without it.
+//! gossip tells the two apart: the cluster has halted only if the rest is no quorum.
 
+use crate::{cluster_slot::ClusterSlot, replay::slots::Slots};
 use std::time::Duration;
-use sundog_types::{Now, Pubkey, Slot, health::Readiness, peer::Peer};
+use sundog_types::{ConsensusKind, Now, Pubkey, Slot, health::Readiness, peer::Peer};
 
 /// A peer counts as online for this long after its last gossip value. It publishes twice in that time.
 pub(crate) const HEARD_WITHIN: Duration = Duration::from_secs(15);
@@ -21,17 +22,32 @@ pub(crate) struct Reach {
     own_stake: u128,
     peer_stake: u128,
     total_stake: u128,
+    consensus: ConsensusKind,
 }
 
 impl Reach {
-    pub(crate) fn new(now: Now, identity: Pubkey, peers: &[Peer], total_stake: u128) -> Self {
-        let mut reach = Self { total_stake, ..Self::default() };
-        for peer in peers {
-            if peer.identity == identity {
-                reach.own_stake = peer.stake.into();
-            } else if now.since(peer.last_seen) <= HEARD_WITHIN {
-                reach.peers += 1;
-                reach.peer_stake += u128::from(peer.stake);
+    /// `peers` are sorted by identity.
+    pub(crate) fn new(now: Now, identity: Pubkey, peers: &[Peer], forks: &Slots) -> Self {
+        let is_online = |peer: &Peer| peer.identity != identity && now.since(peer.last_seen) <= HEARD_WITHIN;
+        let is_heard = |node: &Pubkey| {
+            peers.binary_search_by_key(node, |peer| peer.identity).is_ok_and(|index| is_online(&peers[index]))
+        };
+
+        let stakes = forks.root_bank().current_epoch_stakes();
+        let mut reach = Self {
+            peers: peers.iter().filter(|peer| is_online(peer)).count(),
+            total_stake: stakes.total().into(),
+            consensus: forks.root_bank().consensus(),
+            ..Self::default()
+        };
+        let newest = forks.newest_bank();
+        for (account, validator) in &stakes.by_vote_account {
+            // After a key rotation, the votes come from the old identity or from the new one.
+            let nodes = [validator.node, newest.validator_identity(account).unwrap_or(validator.node)];
+            if nodes.contains(&identity) {
+                reach.own_stake += u128::from(validator.stake);
+            } else if nodes.iter().any(is_heard) {
+                reach.peer_stake += u128::from(validator.stake);
             }
         }
         reach
@@ -42,11 +58,11 @@ impl Reach {
     }
 
     fn is_isolated(self) -> bool {
+        let quorum = self.consensus.quorum();
         if self.peer_stake == 0 {
-            let confirms_alone = self.own_stake * 3 > self.total_stake * 2;
-            return !confirms_alone;
+            return !quorum.is_met(self.own_stake, self.total_stake);
         }
-        (self.own_stake + self.peer_stake) * 3 < self.total_stake
+        quorum.is_met(self.total_stake - self.own_stake - self.peer_stake, self.total_stake)
     }
 
     fn percent(self) -> u64 {
@@ -61,8 +77,7 @@ pub(crate) struct Observation {
     pub(crate) confirmed: Slot,
     /// The highest slot that this node has replayed.
     pub(crate) replayed: Slot,
-    /// The highest slot that two thirds of the stake have voted for or beyond.
-    pub(crate) cluster_voted: Slot,
+    pub(crate) cluster_slot: ClusterSlot,
     /// The highest slot of any shred or vote.
     pub(crate) highest_seen: Slot,
     /// How many slots the node may be behind the cluster.
@@ -105,7 +120,7 @@ impl ReadinessTracker {
             }
 
             // Peers that have just returned need time to confirm a block again.
-            if has_confirmed || seen.cluster_voted > last.cluster_voted || last.reach.is_isolated() {
+            if has_confirmed || seen.cluster_slot.voted > last.cluster_slot.voted || last.reach.is_isolated() {
                 self.progressed_at = Some(now);
             }
         } else if !seen.is_replaying_ledger && !seen.reach.is_isolated() {
@@ -141,15 +156,17 @@ impl ReadinessTracker {
         // The last votes of a halted cluster may be far beyond its confirmed slot. Having their blocks is enough then.
         let halted_after = HALTED_AFTER.max(seen.slot_time * HALTED_AFTER_SLOTS);
         let is_halted = self.progressed_at.is_some_and(|at| now.since(at) >= halted_after);
-        if is_halted && seen.cluster_voted <= seen.replayed.saturating_add(seen.distance_slots) {
+        if is_halted && seen.cluster_slot.slots_behind(seen.replayed) <= seen.distance_slots {
             return Readiness::Halted { online_percent };
         }
 
         // A node that was just cut off knows only the old votes in the blocks that it replays, but it gets new shreds. One
         // leader can sign those for any slot, so they count only until gossip has had time.
         let has_just_returned = self.cut_off_at.is_some_and(|at| now.since(at) <= HEARD_WITHIN);
-        let tip = if has_just_returned { seen.cluster_voted.max(seen.highest_seen) } else { seen.cluster_voted };
-        let slots = tip.get().saturating_sub(seen.confirmed.get());
+        let mut slots = seen.cluster_slot.slots_behind(seen.confirmed);
+        if has_just_returned {
+            slots = slots.max(seen.highest_seen.get().saturating_sub(seen.confirmed.get()));
+        }
         if slots > seen.distance_slots {
             return Readiness::Behind { slots };
         }
@@ -162,7 +179,11 @@ mod tests {
     use super::*;
 
     const fn reach(own_stake: u128, peer_stake: u128) -> Reach {
-        Reach { peers: 1, own_stake, peer_stake, total_stake: 100 }
+        Reach { peers: 1, own_stake, peer_stake, total_stake: 100, consensus: ConsensusKind::Tower }
+    }
+
+    const fn voted(slot: u64) -> ClusterSlot {
+        ClusterSlot { voted: Some(Slot::new(slot)), unreplayed_slots: 0 }
     }
 
     /// A node with a quarter of the stake that hears everyone, and has confirmed the cluster's newest slot.
@@ -172,7 +193,7 @@ mod tests {
             reach: reach(25, 75),
             confirmed: slot,
             replayed: slot,
-            cluster_voted: slot,
+            cluster_slot: voted(slot.get()),
             distance_slots: 32,
             slot_time: Duration::from_millis(400),
             ..Observation::default()
@@ -203,13 +224,30 @@ mod tests {
     }
 
     #[test]
+    fn under_alpenglow_a_node_is_isolated_once_it_misses_sixty_percent() {
+        for (own, peers, is_isolated) in [(20, 20, true), (20, 21, false), (59, 0, true), (60, 0, false)] {
+            let reach = Reach { consensus: ConsensusKind::Alpenglow, ..reach(own, peers) };
+            assert_eq!(reach.is_isolated(), is_isolated, "{own} and {peers}");
+        }
+    }
+
+    #[test]
+    fn a_node_that_hears_no_votes_is_behind_and_not_halted_while_blocks_pile_up() {
+        let at = |second: u64| Observation {
+            cluster_slot: ClusterSlot { unreplayed_slots: 2 * second.saturating_sub(5), ..voted(second.min(5)) },
+            ..level_at(second.min(5))
+        };
+        assert_eq!(changes(at), "0 starting, 1 following, 22 behind");
+    }
+
+    #[test]
     fn a_node_that_loses_its_peers_is_cut_off_until_it_confirms_again() {
         let at = |second| match second {
             0..10 => level_at(second),
             10..25 => level_at(9),
             25..50 => Observation { reach: reach(25, 0), ..level_at(9) },
             50..53 => level_at(9),
-            53..55 => Observation { cluster_voted: Slot::new(99), ..level_at(9) },
+            53..55 => Observation { cluster_slot: voted(99), ..level_at(9) },
             _ => level_at(99),
         };
         assert_eq!(changes(at), "0 starting, 1 following, 25 cut-off, 50 starting, 53 behind, 55 following");

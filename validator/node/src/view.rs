@@ -2,6 +2,7 @@
 
 use crate::{
     activity::Activity,
+    cluster_slot::ClusterSlot,
     consensus::{
         obstacle::Obstacle,
         report::{Report, VoteView},
@@ -69,8 +70,8 @@ pub struct View {
     pub confirmed: Arc<Bank>,
     /// The rooted and finalized bank.
     pub finalized: Arc<Bank>,
-    /// The highest slot that two thirds of the stake have voted for or beyond. `None` before they have.
-    pub cluster_voted: Option<Slot>,
+    /// How far the cluster has come.
+    pub cluster_slot: ClusterSlot,
     /// The tower's root.
     pub root: Slot,
     /// Finalized slots that the ledger has not marked yet, ascending.
@@ -259,8 +260,8 @@ impl View {
         .concat()
     }
 
-    /// Whether the node keeps up with its cluster: a block after genesis is confirmed, and the confirmed ones are near
-    /// what the cluster votes for. `getHealth` reports this, and clients that wait for a node to be ready rely on it.
+    /// Whether the node keeps up with its cluster: a block after genesis is confirmed, and the node is near
+    /// the cluster's slot. `getHealth` reports this, and clients that wait for a node to be ready rely on it.
     #[must_use]
     pub fn health(&self) -> Health {
         if let Some(who) = &self.waiting {
@@ -270,8 +271,11 @@ impl View {
             return Health::Leaderless(leaderless);
         }
         let confirmed = self.confirmed.slot();
-        let Some(voted) = self.cluster_voted.filter(|_| confirmed > Slot::ZERO) else { return Health::Unknown };
-        let behind = voted.get().saturating_sub(confirmed.get());
+        let has_started = self.cluster_slot.voted.is_some() && confirmed > Slot::ZERO;
+        if !has_started {
+            return Health::Unknown;
+        }
+        let behind = self.cluster_slot.slots_behind(confirmed);
         if behind > self.health_distance_slots {
             return Health::Behind(behind);
         }
@@ -382,6 +386,11 @@ pub(crate) struct Publisher {
     pub(crate) activity: Activity,
     pub(crate) last_busy_slot: Slot,
     pub(crate) readiness: ReadinessTracker,
+    /// Where the other validators were at the last observation of readiness. A block that has only just begun thereby
+    /// never counts as unreplayed, however many slots were skipped before it.
+    pub(crate) others_reached: Slot,
+    /// Whether the log says that this node is a hot spare.
+    is_hot_spare: bool,
     /// The obstacles that are in the log and still last.
     logged: Vec<Obstacle>,
 }
@@ -438,6 +447,19 @@ impl Publisher {
 
     pub(crate) fn samples(&self) -> Vec<Sample> {
         self.samples.complete.iter().copied().collect()
+    }
+
+    /// Logs when the node becomes a hot spare, or ceases to be one.
+    pub(crate) fn log_role(&mut self, account: Pubkey, is_hot_spare: bool) {
+        if std::mem::replace(&mut self.is_hot_spare, is_hot_spare) == is_hot_spare {
+            return;
+        }
+        if is_hot_spare {
+            tracing::info!(%account, "not voting: the vote account names another identity, so this node is a hot spare; \
+                to vote and lead, give it that identity with --identity or set-identity");
+        } else {
+            tracing::info!(%account, "the vote account now names this node's identity");
+        }
     }
 
     /// Logs each obstacle once, when it appears.

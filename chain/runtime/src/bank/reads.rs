@@ -397,6 +397,12 @@ impl Bank {
         self.state.stakes.votes.get(vote_account)?.authorized_voters.get_authorized_voter(self.state.position.epoch)
     }
 
+    /// The identity that a vote account names now. The epochs that are already fixed may name an earlier one.
+    #[must_use]
+    pub fn validator_identity(&self, vote_account: &Pubkey) -> Option<Pubkey> {
+        Some(self.state.stakes.votes.get(vote_account)?.node_pubkey)
+    }
+
     /// Why stake that is delegated to a vote account would not count if an epoch's stakes were fixed now.
     #[must_use]
     pub fn exclusion(&self, vote_account: &Pubkey) -> Option<admission::Exclusion> {

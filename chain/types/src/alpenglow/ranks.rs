@@ -22,6 +22,8 @@ pub struct Member {
 pub struct Ranks {
     members: Vec<Member>,
     by_node: BTreeMap<Pubkey, Rank>,
+    /// The identities that members have taken since the epoch's stakes were fixed. Each member has at most one.
+    successors: BTreeMap<Rank, Pubkey>,
     total: u64,
 }
 
@@ -55,7 +57,25 @@ impl Ranks {
         assert!(Rank::try_from(members.len()).is_ok(), "every validator has a rank");
         let by_node = members.iter().map(|member| member.node).zip(0..).collect_map();
         let total = members.iter().map(|member| member.stake).fold(0, u64::saturating_add);
-        Self { members, by_node, total }
+        Self { members, by_node, successors: BTreeMap::new(), total }
+    }
+
+    /// Lets a member's new identity send its votes too. It replaces that member's earlier successor. An identity that
+    /// already has a rank keeps that one.
+    pub fn add_successor(&mut self, rank: Rank, node: Pubkey) {
+        if self.by_node.contains_key(&node) {
+            return;
+        }
+        if let Some(earlier) = self.successors.insert(rank, node) {
+            self.by_node.remove(&earlier);
+        }
+        self.by_node.insert(node, rank);
+    }
+
+    /// The identity that a member has taken since the epoch's stakes were fixed.
+    #[must_use]
+    pub fn successor(&self, rank: Rank) -> Option<&Pubkey> {
+        self.successors.get(&rank)
     }
 
     /// The validators, by rank.
@@ -70,7 +90,7 @@ impl Ranks {
         self.members.get(usize::from(rank))
     }
 
-    /// The rank of the validator with this identity.
+    /// The rank of the validator with this identity, which may be a successor.
     #[must_use]
     pub fn of_node(&self, node: &Pubkey) -> Option<Rank> {
         self.by_node.get(node).copied()

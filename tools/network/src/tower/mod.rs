@@ -225,6 +225,7 @@ impl Validators for Towers {
             block_id: hash_of(slot),
             leader: key_of(leader),
             mine: node == leader,
+            is_hot_spare: false,
             votes: self.banks[&slot].iter().cloned().chain(own).collect(),
             total_stake: self.total_stake,
             epoch_stakes: Arc::clone(&self.stakes),

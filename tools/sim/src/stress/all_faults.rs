@@ -29,6 +29,9 @@ const TOTAL_SOL: u64 = 10_000;
 const DIRECTED_EVERY: u64 = 32;
 /// Keeps these draws apart from those of [`Plan::draw`] for the same seed.
 const STREAM: u64 = 1;
+/// An outage this long, plus [`LONG_OUTAGE_SLOTS`], leaves a node far behind for longer than it may take to notice.
+const LONG_OUTAGE_MS: u64 = 30_000;
+const LONG_OUTAGE_SLOTS: u64 = 100;
 
 /// How likely a family of faults is to be on, and what draws its episodes.
 type Family = (f64, fn(&mut Draw));
@@ -72,6 +75,14 @@ pub fn draw_all_faults(seed: u64, alpenglow: bool) -> Plan {
     }
     if draw.plan.byzantine_host().is_some() && draw.rng.gen_bool(0.5) {
         draw.departure();
+    }
+
+    // These come last, so that they change no other family's draws.
+    let operations: [Family; 3] = [(0.2, Draw::key_rotation), (0.06, Draw::overload), (0.3, Draw::large_minority)];
+    for (chance, family) in operations {
+        if draw.rng.gen_bool(chance) {
+            family(&mut draw);
+        }
     }
     draw.finish()
 }
@@ -217,6 +228,41 @@ impl Draw {
             let host = self.any_validator();
             self.add(LATE, 1..20, Disruption::Move { host });
         }
+    }
+
+    fn key_rotation(&mut self) {
+        let host = self.rng.gen_range(0..self.suspect);
+        let temporary = self.add_host();
+        self.add(LATE, 20..40, Disruption::Rotation { host, temporary });
+    }
+
+    /// On a shared machine, the others would wait for the overloaded node, and it would not fall behind.
+    fn overload(&mut self) {
+        if self.plan.separate_hosts && self.plan.byzantine_host().is_none() {
+            let length = self.long_outage();
+            self.add(LATE, length..length + 1, Disruption::Overload { host: self.suspect });
+        }
+    }
+
+    /// Cuts off two validators that have over a third of the stake, while the others can still finalize. Only Alpenglow
+    /// leaves room for that.
+    fn large_minority(&mut self) {
+        let stakes = &self.plan.stakes;
+        let total: u64 = stakes.iter().sum();
+        let fits = |host: &usize| {
+            let stake = stakes[*host] + stakes[self.suspect];
+            3 * stake > total && 5 * stake <= 2 * total
+        };
+        if self.plan.alpenglow
+            && let Some(host) = (0..self.suspect).find(fits)
+        {
+            let length = self.long_outage();
+            self.add(LATE, length..length + 1, Disruption::Partition { hosts: vec![host, self.suspect] });
+        }
+    }
+
+    const fn long_outage(&self) -> u32 {
+        (LONG_OUTAGE_SLOTS + LONG_OUTAGE_MS / self.plan.slot_ms) as u32
     }
 
     /// An absence that outlasts the peers' ledgers.

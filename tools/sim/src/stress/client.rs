@@ -15,10 +15,13 @@ use sundog_types::{Now, Signature, health::Health, payments, transaction::encode
 const TIP_LAMPORTS: u64 = 1_000_000;
 /// Calls may expire if at least this many others landed while they waited: one for every three blocks of their lifetime.
 const CROWD_MIN: usize = 50;
+/// Fewer calls are enough if the validators that a quorum needs took this many slots to run them, which is half of a
+/// blockhash's lifetime. One call can take a slow host ten slots.
+const BUSY_SLOTS_MIN: u32 = 75;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
-    Call,
+    Call(HeavyCall),
     /// It requests so few units that it pays more for each than any call.
     Transfer,
     /// The tip of the bundle with this ticket.
@@ -32,6 +35,8 @@ struct Sent {
     at: Now,
     /// How many calls had landed when it was sent.
     calls_before: usize,
+    /// How long those had taken.
+    busy_before: Duration,
     /// Whether its node was obstructed by a fault, or far behind, while it waited.
     was_cut_off: bool,
 }
@@ -42,6 +47,8 @@ pub(super) struct Client {
     signed: u64,
     pending: Vec<Sent>,
     calls_landed: usize,
+    /// How long the landed calls took the slowest validator that a quorum needs.
+    busy: Duration,
     pub(super) last_sent: Now,
     pub(super) accepted: usize,
     pub(super) landed: usize,
@@ -57,6 +64,7 @@ impl Client {
             signed: 0,
             pending: Vec::new(),
             calls_landed: 0,
+            busy: Duration::ZERO,
             last_sent: Now { mono_us: 0, unix_ms: 0 },
             accepted: 0,
             landed: 0,
@@ -77,7 +85,7 @@ impl Client {
     pub(super) fn send_call(&mut self, world: &mut World, host: usize, call: HeavyCall) {
         let Some(bank) = confirmed_bank(world, host) else { return };
         let transaction = self.sign(call, &bank);
-        self.offer(world, host, Kind::Call, &transaction);
+        self.offer(world, host, Kind::Call(call), &transaction);
     }
 
     pub(super) fn send_transfer(&mut self, world: &mut World, host: usize) {
@@ -117,12 +125,14 @@ impl Client {
             sent.was_cut_off |= world.checkers.tower.abandoned > 0;
             sent.was_cut_off |= is_obstructed(host) || confirmed_bank(world, host).is_none();
             if let Some((_, result)) = newest.signature_status(&signature) {
-                self.count_landed(&sent, world.engine.now());
+                self.count_landed(&sent, world);
                 if let Err(error) = result {
                     self.wronged.get_or_insert(format!("{signature} failed: {error}"));
                 }
             } else if has_expired(world, &sent) {
-                let was_crowded_out = sent.kind != Kind::Transfer && self.calls_landed - sent.calls_before >= CROWD_MIN;
+                let was_full = self.calls_landed - sent.calls_before >= CROWD_MIN
+                    || self.busy - sent.busy_before >= world.config.slot * BUSY_SLOTS_MIN;
+                let was_crowded_out = sent.kind != Kind::Transfer && was_full;
                 if !was_crowded_out && !sent.was_cut_off {
                     self.wronged.get_or_insert(format!("{signature} expired on node-{host} with nothing in its way"));
                 }
@@ -143,12 +153,15 @@ impl Client {
         self.wronged.clone().or_else(|| (!self.is_done()).then(stuck))
     }
 
-    fn count_landed(&mut self, sent: &Sent, now: Now) {
+    fn count_landed(&mut self, sent: &Sent, world: &World) {
         self.landed += 1;
-        if sent.kind == Kind::Transfer {
-            self.slowest_transfer = self.slowest_transfer.max(now.since(sent.at));
-        } else {
-            self.calls_landed += 1;
+        match sent.kind {
+            Kind::Transfer => self.slowest_transfer = self.slowest_transfer.max(world.engine.now().since(sent.at)),
+            Kind::Call(call) => {
+                self.calls_landed += 1;
+                self.busy += call.run_time() * quorum_slowdown(world);
+            }
+            Kind::Bundle(_) => self.calls_landed += 1,
         }
     }
 
@@ -169,15 +182,34 @@ impl Client {
         let at = world.engine.now();
         self.last_sent = at;
         self.accepted += 1;
-        self.pending.push(Sent { kind, host, signature, at, calls_before: self.calls_landed, was_cut_off: false });
+        self.pending.push(Sent {
+            kind,
+            host,
+            signature,
+            at,
+            calls_before: self.calls_landed,
+            busy_before: self.busy,
+            was_cut_off: false,
+        });
     }
 }
 
 /// The bank whose blockhash a client signs with. A node that is down or unhealthy accepts no transaction.
-fn confirmed_bank(world: &World, host: usize) -> Option<Arc<Bank>> {
+pub(super) fn confirmed_bank(world: &World, host: usize) -> Option<Arc<Bank>> {
     let host = &world.hosts[host];
     let view = host.observed.view.as_ref().filter(|view| host.is_up() && view.health() == Health::Ok)?;
     Some(Arc::clone(&view.confirmed))
+}
+
+/// How many times as long as usual the fastest quorum takes to replay a block.
+fn quorum_slowdown(world: &World) -> u32 {
+    let stakes = &world.config.stakes;
+    let total: u64 = stakes.iter().sum();
+    let is_enough = |slowdown: &u32| {
+        let fast_hosts = world.hosts.iter().zip(stakes).filter(|(host, _)| host.cpu.slowdown <= *slowdown);
+        world.genesis.consensus().quorum().is_met(fast_hosts.map(|(_, stake)| *stake).sum::<u64>(), total)
+    };
+    world.hosts.iter().map(|host| host.cpu.slowdown).filter(is_enough).min().unwrap_or(1)
 }
 
 /// Whether the node that accepted a transaction has reported that it ran out of time.

@@ -47,13 +47,17 @@ pub enum Disruption {
     Join { host: usize },
     /// When a node next fetches a state, it is first offered one from another fork.
     ForeignState { host: usize },
+    /// A validator changes its identity, and the host `temporary` fills the old one's slots.
+    Rotation { host: usize, temporary: usize },
+    /// A node's workers are so slow that it verifies no gossip, and replays only a block now and then.
+    Overload { host: usize },
     /// This much stake is delegated to a validator, and deactivated at the end.
     Delegation { host: usize, sol: u64 },
 }
 
 impl Disruption {
     /// Every [`Self::name`] that a search draws.
-    pub const NAMES: [&str; 22] = [
+    pub const NAMES: [&str; 24] = [
         "burst",
         "bundle",
         "slow hosts",
@@ -76,6 +80,8 @@ impl Disruption {
         "join",
         "foreign state",
         "stake change",
+        "key rotation",
+        "overload",
     ];
 
     /// Its kind, as a search's report names it.
@@ -105,6 +111,8 @@ impl Disruption {
             Self::Join { .. } => "join",
             Self::ForeignState { .. } => "foreign state",
             Self::Delegation { .. } => "stake change",
+            Self::Rotation { .. } => "key rotation",
+            Self::Overload { .. } => "overload",
         }
     }
 
@@ -121,6 +129,8 @@ impl Disruption {
             | Self::Departure { host }
             | Self::PowerCut { host, .. }
             | Self::Pause { host }
+            | Self::Rotation { host, .. }
+            | Self::Overload { host }
             | Self::Move { host } => std::slice::from_ref(host),
             Self::Burst { .. } | Self::Bundle { .. } | Self::Delegation { .. } => &[],
             Self::Partition { .. } | Self::Loss { .. } | Self::Cut { .. } => &[],
@@ -178,6 +188,10 @@ impl fmt::Display for Disruption {
             Self::Move { host } => write!(f, "node-{host} is down, and moves to another address"),
             Self::Join { host } => write!(f, "node-{host} joins"),
             Self::ForeignState { host } => write!(f, "node-{host} will be offered a state from another fork"),
+            Self::Rotation { host, temporary } => {
+                write!(f, "node-{host} changes its identity, and node-{temporary} leads for the old one")
+            }
+            Self::Overload { host } => write!(f, "node-{host} is overloaded, and verifies no gossip"),
             Self::Delegation { host, sol } => write!(f, "node-{host} has {sol} SOL more delegated to it"),
         }
     }

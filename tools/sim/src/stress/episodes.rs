@@ -6,6 +6,7 @@ use super::{
     delegation,
     disruption::Disruption,
     plan::Plan,
+    rotation::Rotation,
 };
 use crate::World;
 use rand::{Rng as _, SeedableRng as _};
@@ -14,8 +15,11 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
-use sundog_faults::{Act, Fault, FaultCommand, LinkFaults, LinkOrder};
+use sundog_faults::{Act, Fault, FaultCommand, Flow, LinkFaults, LinkOrder};
 use sundog_types::Now;
+
+/// How many times as long the jobs of an overloaded host take.
+const OVERLOAD_FACTOR: u32 = 1_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Change {
@@ -33,6 +37,8 @@ pub(super) struct EpisodeRunner<'a> {
     /// The episodes that have begun, and are not over.
     active: BTreeSet<usize>,
     double_voter: Option<DoubleVoter>,
+    /// It outlasts its episode, because the update may be confirmed late.
+    pub(super) rotation: Option<Rotation>,
     /// The hosts that will be offered a state from another fork.
     pub(super) deceived: BTreeSet<usize>,
     /// The first location that no host has had.
@@ -53,6 +59,7 @@ impl<'a> EpisodeRunner<'a> {
             agenda,
             active: BTreeSet::new(),
             double_voter: None,
+            rotation: None,
             deceived: BTreeSet::new(),
             free_location: world.hosts.len(),
             rng: ChaCha8Rng::seed_from_u64(!plan.seed),
@@ -127,6 +134,7 @@ impl<'a> EpisodeRunner<'a> {
         for index in &self.active {
             match self.plan.episodes[*index].trouble {
                 Disruption::Slow { ref hosts, factor } => hosts.iter().for_each(|host| world.slow_down(*host, factor)),
+                Disruption::Overload { host } => world.slow_down(host, OVERLOAD_FACTOR),
                 Disruption::Absence { host } | Disruption::Departure { host } if world.hosts[host].is_up() => {
                     world.kill(host)
                 }
@@ -157,6 +165,10 @@ impl<'a> EpisodeRunner<'a> {
             Disruption::DoubleVotes { host } => self.double_voter = Some(DoubleVoter::new(world, host)),
             Disruption::Twin { host, twin, .. } => byzantine::start_twin(world, host, twin),
             Disruption::Join { host } => world.undo(&FaultCommand::Act(host, Act::Kill)),
+            Disruption::Rotation { host, temporary } => {
+                self.rotation = Some(Rotation::begin(world, host, temporary, self.plan.healthy_host()));
+            }
+            Disruption::Overload { host } => world.slow_down(host, OVERLOAD_FACTOR),
             Disruption::ForeignState { host } => drop(self.deceived.insert(host)),
             Disruption::Delegation { host, sol } => {
                 client.send_instructions(world, self.plan.healthy_host(), &delegation::delegate(world, host, sol));
@@ -189,6 +201,7 @@ impl<'a> EpisodeRunner<'a> {
                 self.free_location += 1;
                 world.undo(&FaultCommand::Act(host, Act::Kill));
             }
+            Disruption::Overload { host } => world.slow_down(host, 1),
             Disruption::Dawdle { host, .. } => world.hosts[host].cpu.dawdling = Duration::ZERO,
             Disruption::DoubleVotes { host } => {
                 self.double_voter = None;
@@ -229,6 +242,11 @@ fn command(disruption: &Disruption, hosts: usize) -> Option<FaultCommand> {
             Some(to),
             LinkFaults { block: true, ..LinkFaults::default() },
         )),
+        // Simulated workers have no queue, so gossip would never wait for them.
+        Disruption::Overload { host } => {
+            let blocked = LinkOrder::one_way(None, Some(host), LinkFaults { block: true, ..LinkFaults::default() });
+            FaultCommand::Link(LinkOrder { protocols: vec![Flow::Gossip], ..blocked })
+        }
         Disruption::Fault { host, ref fault } => fault.clone().of(host),
         Disruption::LateStart { host } => Fault::Skip.of(host),
         Disruption::PowerCut { host, writes } => FaultCommand::Act(host, Act::PowerCut { writes }),

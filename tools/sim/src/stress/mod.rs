@@ -16,6 +16,8 @@ mod episodes;
 mod outcome;
 mod plan;
 mod reached;
+mod readiness;
+mod rotation;
 mod run;
 mod shrink;
 mod state_sync;

@@ -16,6 +16,7 @@ pub enum Rule {
     Processed,
     VoteBatches,
     Delay,
+    Readiness,
 }
 
 impl fmt::Display for Rule {
@@ -29,6 +30,7 @@ impl fmt::Display for Rule {
             Self::Processed => "`processed` includes the last vote",
             Self::VoteBatches => "votes have their own batches",
             Self::Delay => "a minority delays confirmation no longer than if it were dead",
+            Self::Readiness => "a node that is far behind does not report itself ready",
         })
     }
 }

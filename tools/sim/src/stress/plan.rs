@@ -134,7 +134,7 @@ impl Plan {
     /// Whether a node joins a cluster whose addresses change. If its one entrypoint were an address that moves before the
     /// first contact, no client could ever find a peer, so such clusters use names.
     pub(super) fn needs_entrypoint_names(&self) -> bool {
-        self.disruptions().any(|disruption| matches!(disruption, Disruption::Join { .. }))
+        self.disruptions().any(|disruption| matches!(disruption, Disruption::Join { .. } | Disruption::Rotation { .. }))
             && self.disruptions().any(|disruption| matches!(disruption, Disruption::Move { .. }))
     }
 
@@ -177,7 +177,9 @@ impl Plan {
 
     /// Whether only lockouts can delay the first new root, so that the deadline of the chaos search applies.
     pub(super) fn recovers_with_lockouts(&self) -> bool {
-        let is_slow = |disruption: &Disruption| disruption.is_work() || matches!(disruption, Disruption::Dawdle { .. });
+        let is_slow = |disruption: &Disruption| {
+            disruption.is_work() || matches!(disruption, Disruption::Dawdle { .. } | Disruption::Overload { .. })
+        };
         let has_room = self.slots_per_epoch >= LONG_EPOCH_SLOTS && self.ledger_slots.is_none();
         // A validator that has voted twice waits out its lockouts before it votes or roots again.
         let votes_twice =

@@ -9,6 +9,8 @@ use super::{
     outcome::{Finding, Rule, StressOutcome},
     plan::Plan,
     reached::Reached,
+    readiness::ReadinessWatch,
+    rotation::Rotation,
     state_sync::{self, Rejoins},
 };
 use crate::{
@@ -85,6 +87,7 @@ struct Run<'a> {
     episodes: EpisodeRunner<'a>,
     rejoins: Rejoins,
     delay: DelayWatch,
+    readiness: ReadinessWatch,
     reached: Reached,
     /// The newest block before the disruptions.
     first: Slot,
@@ -114,6 +117,7 @@ impl<'a> Run<'a> {
             episodes: EpisodeRunner::new(plan, &world),
             rejoins: Rejoins::default(),
             delay: DelayWatch::new(plan, &world),
+            readiness: ReadinessWatch::default(),
             reached: Reached::new(!plan.alpenglow),
             first: highest_block(&world),
             late_recovery: None,
@@ -153,7 +157,7 @@ impl<'a> Run<'a> {
             }
             if !self.client.is_done() {
                 goal = highest_block(&self.world);
-            } else if self.stuck_host(goal).is_none() {
+            } else if self.stuck_host(goal).is_none() && self.missing_duty().is_none() {
                 break;
             }
 
@@ -168,6 +172,10 @@ impl<'a> Run<'a> {
         self.world.run_until(time, |_| false);
         self.reached.look(&self.world);
         self.delay.check(self.plan, &self.world);
+        self.readiness.check(&self.world);
+        if let Some(host) = self.episodes.rotation.as_mut().and_then(|rotation| rotation.poll(&mut self.world)) {
+            self.client.disconnect(host);
+        }
         let has_changed = self.plan.changes_stake() && delegation::follow_stakes(&mut self.world);
         self.reached.note("new stakes", has_changed);
 
@@ -200,6 +208,11 @@ impl<'a> Run<'a> {
         (0..self.world.hosts.len()).filter(must_finalize).find(|host| is_stuck(&self.world.hosts[*host]))
     }
 
+    /// What a validator that has changed its identity has yet to do.
+    fn missing_duty(&self) -> Option<String> {
+        self.episodes.rotation.as_ref()?.missing_duty(&self.world)
+    }
+
     fn safety(&self) -> Option<Finding> {
         // A node on a foreign state goes on to break other invariants.
         if let Some(complaint) = &self.rejoins.complaint {
@@ -229,7 +242,8 @@ impl<'a> Run<'a> {
             let why = String::from_iter(holds.map(|hold| format!("; it {}", hold.text)));
             format!("the root of node-{host} is {}, and slot {goal} was never finalized{why}", hosts[host].root())
         });
-        let detail = stuck.or(self.late_recovery.clone())?;
+        let missing_duty = self.missing_duty().filter(|_| checkers.permitted_halt.is_none());
+        let detail = stuck.or(self.late_recovery.clone()).or(missing_duty)?;
         Some(Finding::new(Rule::Finality, detail).caused_by(Cause::Stuck(checkers.blocker(hosts))))
     }
 
@@ -237,7 +251,9 @@ impl<'a> Run<'a> {
     fn evaluate(mut self, goal: Slot) -> StressOutcome {
         let mut violations = Vec::from_iter(self.safety().into_iter().chain(self.finality(goal)));
         let checker = self.world.checkers.clients.take().expect("the run has set it");
-        let Self { plan, world, client, rejoins, delay, mut reached, first, .. } = self;
+        self.reached.note("new identity", self.episodes.rotation.as_ref().is_some_and(Rotation::has_restarted));
+        self.reached.note("far behind and not ready", self.readiness.has_admitted);
+        let Self { plan, world, client, rejoins, delay, readiness, mut reached, first, .. } = self;
         let chains = world.hosts.iter().map(|host| host.rooted_chain(host.root()));
         let chain = chains.max_by_key(Vec::len).unwrap_or_default();
         let slots = chain.last().map_or(0, |last| last.get().saturating_sub(first.get()));
@@ -256,6 +272,7 @@ impl<'a> Run<'a> {
             (Rule::Processed, checker.stale_view),
             (Rule::VoteBatches, checker.mixed_batch),
             (Rule::Delay, delay.complaint),
+            (Rule::Readiness, readiness.complaint),
         ];
         violations.extend(verdicts.into_iter().filter_map(|(rule, detail)| Some(Finding::new(rule, detail?))));
 

@@ -114,6 +114,7 @@ impl VotesWorld {
             block_id: content(hash),
             leader: self.keys[self.hosts[leader].validator].pubkey(),
             mine: leader == host,
+            is_hot_spare: false,
             votes,
             total_stake: self.stakes.total(),
             epoch_stakes: Arc::clone(&self.stakes),

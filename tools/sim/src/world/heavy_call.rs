@@ -43,6 +43,11 @@ impl HeavyCall {
         program_time((self.units * count).into(), if self.is_large { LARGE_BYTES } else { 0 })
     }
 
+    /// How long a host at full speed takes to run it, once the program is loaded.
+    pub(crate) fn run_time(self) -> Duration {
+        program_time(self.units.into(), 0)
+    }
+
     /// The transaction, without a priority fee. `number` tells equal calls apart.
     #[must_use]
     pub fn sign(self, payer: &Keypair, number: u64, blockhash: Hash) -> VersionedTransaction {

@@ -176,6 +176,7 @@ impl Node {
             block_id: Hash::default(),
             leader: account(leader),
             mine: leader == self.index,
+            is_hot_spare: false,
             votes,
             total_stake: self.stakes.total(),
             epoch_stakes: Arc::clone(&self.stakes),

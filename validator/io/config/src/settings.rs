@@ -212,6 +212,9 @@ settings! {
     /// Whether a node with a missing or stale tower file resumes voting once all known lockouts have expired. It may
     /// violate lockouts of votes that nobody saw. No other instance may be running.
     vote_without_tower: bool as "BOOL" = false;
+    /// Whether a node that has just started skips its leader slots until one of its votes has landed, under Tower BFT.
+    /// Set it to `false` on a node that only fills the slots of a validator's old identity.
+    wait_for_vote: bool as "BOOL" = true;
     /// Whether to sync the tower and the last leader slot to disk before sending our votes and blocks. With `false`,
     /// they survive a process crash but not a machine crash, and a slow disk delays nothing; use it for nodes that
     /// share a machine.

@@ -70,10 +70,16 @@ impl IdentityFiles {
         Ok(())
     }
 
+    /// Whether the node has given up this identity.
+    #[must_use]
+    pub fn is_retired(&self) -> bool {
+        self.retired.exists()
+    }
+
     /// Fails if the node has given up this identity.
     pub fn check_start(&self) -> anyhow::Result<()> {
         ensure!(
-            !self.retired.exists(),
+            !self.is_retired(),
             "this node gave up the identity {} with set-identity, so another node may be using it; pass an unstaked \
              --identity, or, if no other node has it, copy its latest tower file here and delete {}",
             self.identity,

@@ -4,6 +4,7 @@
 //! that it can never replay, and then the cluster needs its blocks. So the wait lasts only while the gap shrinks, or
 //! while a supermajority makes progress without this node.
 
+use super::chain_view::ChainView;
 use crate::replay::slots::Slots;
 use std::{collections::BTreeMap, time::Duration};
 use sundog_types::{Now, Pubkey, Slot, StakeThreshold};
@@ -80,18 +81,16 @@ impl ClusterVotes {
     ) -> Option<Slot> {
         let stakes = forks.root_bank().current_epoch_stakes();
         let voters = self.latest.iter().filter(|(account, _)| Some(**account) != excluded);
-        let mut votes: Vec<(Slot, u64)> =
-            voters.map(|(account, slot)| (*slot, stakes.of_vote_account(account))).collect();
-        votes.sort_unstable();
-        let total = stakes.total();
-        let mut voted = 0;
-        for (slot, stake) in votes.into_iter().rev() {
-            voted += u128::from(stake);
-            if threshold.is_met(voted, total) {
-                return Some(slot);
-            }
-        }
-        None
+        let votes = voters.map(|(account, slot)| (*slot, stakes.of_vote_account(account))).collect();
+        highest_slot_of(votes, threshold, stakes.total())
+    }
+
+    /// Whether a node without a vote account may be about to repeat a block. It usually has the old identity of a
+    /// validator, and a new ledger, whose clock begins in slots that the validator has led. Only the cluster's votes show
+    /// which slots are still to come.
+    pub(super) fn may_repeat_block(&self, slot: Slot, chain: &ChainView<'_>) -> bool {
+        let is_newcomer = chain.config.voter.is_none() && chain.producer.last_begun().is_none();
+        is_newcomer && self.reached_by(StakeThreshold::OverOneThird, chain.forks).is_none_or(|voted| voted >= slot)
     }
 
     pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &Slots) {
@@ -111,6 +110,19 @@ impl ClusterVotes {
         let voted = self.reached_by(StakeThreshold::OverOneThird, forks).unwrap_or_default();
         voted.get().saturating_sub(forks.highest().get())
     }
+}
+
+/// The highest slot that enough stake has reached, given each validator's slot and stake.
+pub(crate) fn highest_slot_of(mut progress: Vec<(Slot, u64)>, threshold: StakeThreshold, total: u64) -> Option<Slot> {
+    progress.sort_unstable();
+    let mut reached = 0;
+    for (slot, stake) in progress.into_iter().rev() {
+        reached += u128::from(stake);
+        if threshold.is_met(reached, total) {
+            return Some(slot);
+        }
+    }
+    None
 }
 
 #[cfg(test)]

@@ -45,6 +45,8 @@ pub(crate) struct TimedBlock<'a> {
     /// The time since its first shred arrived, or since we began to produce it.
     pub(crate) took: Duration,
     pub(crate) was_repaired: bool,
+    /// This node's time since its start, less its stalls.
+    pub(crate) running_time: Duration,
     pub(crate) stakes: &'a EpochStakes,
 }
 
@@ -58,9 +60,16 @@ struct Lateness {
     noted: Now,
 }
 
+/// When a block was frozen, by both of the node's clocks.
+#[derive(Clone, Copy)]
+struct FrozenAt {
+    now: Now,
+    running_time: Duration,
+}
+
 pub(super) struct LateLeaders {
     leaders: BoundedMap<Pubkey, Lateness>,
-    frozen: BoundedMap<Slot, Now>,
+    frozen: BoundedMap<Slot, FrozenAt>,
     allowance: Duration,
 }
 
@@ -81,15 +90,8 @@ impl LateLeaders {
     }
 
     pub(super) fn note_block(&mut self, now: Now, block: &TimedBlock<'_>, slot_time: Duration) {
-        // Only within a window is the time before a block's first shred up to its leader, unless that shred was lost.
-        let continues_window =
-            block.parent.next() == block.slot && !block.slot.get().is_multiple_of(LEADER_WINDOW_SLOTS);
-        let took = match self.frozen.get(&block.parent).map(|frozen| now.since(*frozen)) {
-            Some(since_parent) if continues_window && !block.was_repaired => since_parent,
-            Some(since_parent) => since_parent.min(block.took),
-            None => block.took,
-        };
-        self.frozen.insert(block.slot, now);
+        let took = self.leaders_time(now, block);
+        self.frozen.insert(block.slot, FrozenAt { now, running_time: block.running_time });
 
         // Lateness within the protocols' margin can never add to the allowance.
         let ignored = slot_time * MARGIN_SLOTS / BLOCKS_ALLOWED;
@@ -103,6 +105,21 @@ impl LateLeaders {
         });
 
         self.allowance = (self.common_lateness(block.stakes) * BLOCKS_ALLOWED).saturating_sub(slot_time * MARGIN_SLOTS);
+    }
+
+    /// The part of a block's time that was up to its leader. This node's own stalls were not.
+    fn leaders_time(&self, now: Now, block: &TimedBlock<'_>) -> Duration {
+        let Some(parent) = self.frozen.get(&block.parent) else { return block.took };
+        let since_parent = block.running_time.saturating_sub(parent.running_time);
+
+        // Only within a window is the time before a block's first shred up to its leader, unless that shred was lost.
+        let continues_window =
+            block.parent.next() == block.slot && !block.slot.get().is_multiple_of(LEADER_WINDOW_SLOTS);
+        if continues_window && !block.was_repaired {
+            return since_parent;
+        }
+        let stalled = now.since(parent.now).saturating_sub(since_parent);
+        since_parent.min(block.took.saturating_sub(stalled))
     }
 
     fn note_lateness(&mut self, now: Now, block: &TimedBlock<'_>, late: Duration, slot_time: Duration) {
@@ -174,7 +191,16 @@ mod tests {
             self.slot = parent.saturating_add(LEADER_WINDOW_SLOTS);
             self.now = self.now.after(took);
             let (leader, stakes) = (key(leader), &self.stakes);
-            let block = TimedBlock { slot: self.slot, parent, leader, took, was_repaired: self.needs_repair, stakes };
+            let running_time = self.now.since(Now::default());
+            let block = TimedBlock {
+                slot: self.slot,
+                parent,
+                leader,
+                took,
+                was_repaired: self.needs_repair,
+                running_time,
+                stakes,
+            };
             self.late.note_block(self.now, &block, SLOT);
             self.late.allowance().as_millis()
         }
@@ -210,9 +236,31 @@ mod tests {
         cluster.window(0, 0);
         let (parent, took) = (cluster.slot, Duration::from_secs(60));
         let stakes = &cluster.stakes;
-        let block = TimedBlock { slot: parent.next(), parent, leader: key(0), took, was_repaired: false, stakes };
+        let running_time = cluster.now.after(SLOT).since(Now::default());
+        let block =
+            TimedBlock { slot: parent.next(), parent, leader: key(0), took, was_repaired: false, running_time, stakes };
         cluster.late.note_block(cluster.now.after(SLOT), &block, SLOT);
         assert_eq!(cluster.late.allowance(), Duration::ZERO);
+    }
+
+    #[test]
+    fn a_stall_of_this_node_makes_no_leader_late() {
+        for slots_after_parent in [1, LEADER_WINDOW_SLOTS] {
+            let mut cluster = Cluster::new(&[1]);
+            cluster.window(0, 0);
+            let took = SLOT + Duration::from_secs(5);
+            let block = TimedBlock {
+                slot: cluster.slot.saturating_add(slots_after_parent),
+                parent: cluster.slot,
+                leader: key(0),
+                took,
+                was_repaired: false,
+                running_time: cluster.now.after(SLOT).since(Now::default()),
+                stakes: &cluster.stakes,
+            };
+            cluster.late.note_block(cluster.now.after(took), &block, SLOT);
+            assert_eq!(cluster.late.allowance(), Duration::ZERO);
+        }
     }
 
     #[test]

@@ -147,9 +147,8 @@ impl Consensus {
     ///
     /// The `timeline` numbers the slots in their text. The log keeps the ledger's slots, and passes the default.
     pub(crate) fn obstacles(&self, chain: &ChainView<'_>, timeline: &Timeline) -> Vec<Obstacle> {
-        let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
         // This comes first, because the protocols see only its symptoms.
-        let mut obstacles = Vec::from_iter(eligibility::obstacle(chain.config, &newest.bank));
+        let mut obstacles = Vec::from_iter(eligibility::obstacle(chain.config, chain.forks.newest_bank()));
         obstacles.extend(either!(self, protocol => protocol.obstacles(chain, timeline)));
         if let Some(Leaderless { from, root }) = chain.cluster.leaderless {
             let [from, root] = [from, root].map(|slot| timeline.rpc_slot(slot));

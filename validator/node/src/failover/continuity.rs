@@ -89,8 +89,12 @@ impl Continuity {
         Arc::make_mut(&mut view.fork).retain(|slot| *slot > finalized);
         view.is_reconfirming &= old.is_reconfirming;
 
-        let lacks_votes = view.cluster_voted < old.cluster_voted;
-        view.cluster_voted = view.cluster_voted.max(old.cluster_voted);
+        let lacks_votes = view.cluster_slot.voted < old.cluster_slot.voted;
+        view.cluster_slot.voted = view.cluster_slot.voted.max(old.cluster_slot.voted);
+        // Clients read the old node's banks meanwhile, so the successor's replay does not make them stale.
+        if lacks_confirmed {
+            view.cluster_slot.unreplayed_slots = old.cluster_slot.unreplayed_slots;
+        }
         self.shown = (is_catching_up || lacks_votes).then_some(old);
     }
 }

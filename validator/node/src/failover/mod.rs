@@ -4,19 +4,21 @@
 //! led slots are restored by the code that restores them after a crash.
 
 mod continuity;
+pub(crate) mod inheritance;
 
 pub use continuity::Continuity;
+pub use inheritance::SavedVotes;
 
 use crate::{
     boot::{GossipSettings, TowerPolicy},
     config::{Voter, is_hot_spare},
-    consensus::{
-        alpenglow::start::History,
-        tower::{leader_rules::ROTATION_SLOTS, start::saved_votes},
-    },
+    consensus::tower::leader_rules::ROTATION_SLOTS,
     node::Node,
     restart::fingerprint,
 };
+use inheritance::{Heir, last_saved_slot};
+use solana_keypair::Keypair;
+use solana_signer::Signer as _;
 use sundog_gossip::{KnownPeer, pull::entrypoints::KNOWN_MAX};
 use sundog_runtime::Bank;
 use sundog_types::{Pubkey, Slot, compact::CompactSort, schedule::LEADER_WINDOW_SLOTS, store::Batch};
@@ -130,8 +132,26 @@ impl Incumbent<'_> {
 
     /// Whether the node has a vote account and is not a hot spare.
     #[must_use]
-    pub const fn votes(self) -> bool {
-        self.0.config.voter.is_some()
+    pub fn votes(self) -> bool {
+        self.0.config.active_vote_account(self.newest_bank()).is_some()
+    }
+
+    /// The tower that a new identity takes over from an earlier one of its vote account, if one of `others` is newer
+    /// than its own.
+    #[must_use]
+    pub fn inherit_tower(
+        self,
+        identity: &Keypair,
+        voter: &Voter,
+        own: Option<&[u8]>,
+        others: &[SavedVotes],
+    ) -> Option<SavedVotes> {
+        let bank = self.newest_bank();
+        if is_hot_spare(&identity.pubkey(), voter, bank) {
+            return None;
+        }
+        let heir = Heir { identity, vote_account: voter.account, tower: own };
+        heir.inherit(others, bank, &self.0.ledger().restarts().ok()?)
     }
 
     /// The last slot that this node may have begun. `None` if it neither votes nor has stake.
@@ -147,15 +167,8 @@ impl Incumbent<'_> {
         self.0.roots.last_write(self.0.slots()).unwrap_or_default()
     }
 
-    /// Whether the vote account has gained or lost this node as its validator since the node booted.
-    #[must_use]
-    pub fn has_wrong_role(self, voter: &Voter) -> bool {
-        is_hot_spare(&self.0.identity(), voter, self.0.slots().root_bank()) == self.votes()
-    }
-
     fn newest_bank(&self) -> &Bank {
-        let forks = self.0.slots();
-        &forks.get(forks.highest()).expect("the root is frozen").bank
+        self.0.slots().newest_bank()
     }
 
     fn vote_account(self, new: Candidate<'_>) -> Result<Option<Pubkey>, Refusal> {
@@ -173,11 +186,7 @@ impl Incumbent<'_> {
     /// The last slot that the tower file accounts for.
     fn last_saved(self, new: Candidate<'_>) -> Result<Option<Slot>, Refusal> {
         let Some(tower) = new.tower else { return Ok(None) };
-        let last = if self.newest_bank().consensus().has_lockouts() {
-            saved_votes(tower, &new.identity).map(|slots| slots.last().copied().unwrap_or_default())
-        } else {
-            History::decode(tower, &new.identity).ok().map(|history| history.last_slot())
-        };
+        let last = last_saved_slot(tower, &new.identity, self.newest_bank().consensus());
         // A file that a cluster restart has voided may be empty.
         let is_void = self.0.ledger().restarts().is_ok_and(|restarts| restarts.void_tower == Some(fingerprint(tower)));
         last.or(is_void.then_some(Slot::ZERO)).map(Some).ok_or(Refusal::Damaged(new.identity))

@@ -242,6 +242,11 @@ impl Node {
         self.finish(out);
     }
 
+    /// Lets the node lead although none of its votes has landed. Call it before the first input.
+    pub const fn lead_without_vote(&mut self) {
+        self.config.leads_without_vote = true;
+    }
+
     /// Replaces the entrypoints, after their host names have resolved to other addresses.
     pub fn set_entrypoints(&mut self, addresses: &[SocketAddr]) {
         self.gossip.set_entrypoints(self.now, addresses);
@@ -407,6 +412,11 @@ impl Node {
         }
         if self.ledger_replay.handle_timeout(self.now, self.replayer.forks()) {
             self.consensus(consensus::Input::LedgerReplayed);
+        }
+        if let Some(account) = self.config.vote_account()
+            && !self.ledger_replay.is_running()
+        {
+            self.publisher.log_role(account, self.config.is_hot_spare(self.replayer.forks().newest_bank()));
         }
         self.publisher.log_new(&self.consensus.obstacles(chain_view!(self), &Timeline::default()));
         self.observe_readiness();

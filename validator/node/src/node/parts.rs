@@ -127,7 +127,8 @@ impl Node {
     fn time_block(&mut self, bank: &Bank, tally: Tally) {
         let (took, was_repaired) = (Duration::from_millis(tally.ms), tally.repaired > 0);
         let (slot, parent, leader) = (bank.slot(), bank.parent_slot(), bank.leader());
-        let block = TimedBlock { slot, parent, leader, took, was_repaired, stakes: &bank.current_epoch_stakes() };
+        let stakes = &bank.current_epoch_stakes();
+        let block = TimedBlock { slot, parent, leader, took, was_repaired, running_time: self.running_time, stakes };
         self.consensus(Consensus::BlockTimed(&block));
     }
 

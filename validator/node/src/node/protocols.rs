@@ -244,6 +244,7 @@ impl Node {
                 if let Some(leader) = self.schedules.leaders.leader(slot)
                     && !self.is_our_block(slot)
                 {
+                    self.cluster.begun_blocks.add(leader, slot);
                     self.out.push(Effect::Event(Event::SlotStarted { slot, leader, mine: leader == self.identity() }));
                 }
             }

@@ -2,6 +2,7 @@
 
 use super::Node;
 use crate::{
+    cluster_slot::{ClusterSlot, reached_by_others},
     consensus::{obstacle::Obstacle, report::VoteView},
     ports::Effect,
     readiness::{HEARD_WITHIN, Observation, Reach},
@@ -9,7 +10,7 @@ use crate::{
 };
 use std::sync::Arc;
 use sundog_cheats::Timeline;
-use sundog_types::{Slot, StakeThreshold};
+use sundog_types::Slot;
 
 impl Node {
     /// Publishes a new view, if something has changed or one is due.
@@ -32,9 +33,11 @@ impl Node {
 
     /// Updates whether the node follows its cluster. The next view has the result.
     pub(super) fn observe_readiness(&mut self) {
+        self.cluster.begun_blocks.set_root(self.replayer.forks().root());
+        self.publisher.others_reached = reached_by_others(self.consensus.votes(), chain_view!(self));
+
         let forks = self.replayer.forks();
-        let total_stake = forks.root_bank().current_epoch_stakes().total();
-        let mut reach = Reach::new(self.now, self.config.identity, &self.cluster.peers, total_stake.into());
+        let mut reach = Reach::new(self.now, self.config.identity, &self.cluster.peers, forks);
         if !self.consensus.hears_votes(self.now, HEARD_WITHIN) && self.cluster.wait.is_none() {
             reach = reach.without_peer_stake();
         }
@@ -43,7 +46,7 @@ impl Node {
             reach,
             confirmed: self.roots.confirmed,
             replayed: forks.highest(),
-            cluster_voted: self.consensus.votes().reached_by(StakeThreshold::OverTwoThirds, forks).unwrap_or_default(),
+            cluster_slot: self.cluster_slot(),
             highest_seen: self.highest_seen(),
             distance_slots: self.config.health_distance_slots,
             slot_time: self.consensus.slot_time(),
@@ -52,6 +55,10 @@ impl Node {
             awaits_supermajority: self.cluster.wait.is_some(),
         };
         self.publisher.readiness.observe(self.now, observation);
+    }
+
+    fn cluster_slot(&self) -> ClusterSlot {
+        ClusterSlot::estimate(self.consensus.votes(), self.publisher.others_reached, chain_view!(self))
     }
 
     fn highest_seen(&self) -> Slot {
@@ -66,6 +73,7 @@ impl Node {
         let at = |slot: Slot| Arc::clone(forks.get(slot).map_or(root, |frozen| &frozen.bank));
         let processed = at(self.consensus.processed(chain));
         let confirmed = at(self.roots.confirmed);
+        let account = self.config.active_vote_account(&processed);
         // A fork that is losing may lack a time travel.
         let untraveled = Timeline::default();
         let timeline = confirmed.cheats().timeline().map_or(&untraveled, Arc::as_ref);
@@ -91,7 +99,7 @@ impl Node {
             confirmed,
             finalized: Arc::clone(root),
             unwritten_roots: Arc::clone(&self.roots.unwritten),
-            cluster_voted: self.consensus.votes().reached_by(StakeThreshold::OverTwoThirds, forks),
+            cluster_slot: self.cluster_slot(),
             root: self.roots.local,
             highest_seen: self.highest_seen(),
             clock_slot: self.consensus.elapsed_slot(chain),
@@ -116,7 +124,7 @@ impl Node {
             },
             marks: Vec::new(),
             backlog: self.gulfstream.backlog(),
-            vote_view: Arc::new(VoteView { account: self.config.vote_account(), report: self.consensus.report(chain) }),
+            vote_view: Arc::new(VoteView { account, report: self.consensus.report(chain) }),
         }
     }
 }

@@ -119,6 +119,11 @@ impl Slots {
         chain
     }
 
+    /// The bank of the [highest](Self::highest) frozen block.
+    pub(crate) fn newest_bank(&self) -> &Arc<Bank> {
+        &self.get(self.highest()).expect("the root is frozen").bank
+    }
+
     pub(crate) fn block(&self, slot: Slot) -> Option<&Block> {
         self.blocks.get(&slot)
     }

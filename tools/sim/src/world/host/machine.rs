@@ -69,11 +69,15 @@ impl Host {
     }
 
     /// Starts the node, and returns its first effects.
-    pub(crate) fn start(&mut self, boot: Boot, scheme: Scheme, now: Now) -> Result<Effects<Effect>, BootError> {
+    pub(crate) fn start(&mut self, mut boot: Boot, scheme: Scheme, now: Now) -> Result<Effects<Effect>, BootError> {
+        boot.inherit_tower(&self.other_towers)?;
         let recorder = Recorder::new(boot.recorder());
         self.process.hashing.set_pace(boot.recorder());
         let signer = Arc::new(FakeRepairSigner::new(&self.identity, scheme));
         let (mut node, mut effects) = boot.start(signer, self.faults.clock.read(now))?;
+        if self.leads_without_vote {
+            node.lead_without_vote();
+        }
 
         let timing = Timing {
             shares_machine: !self.process.setup.separate_hosts,

@@ -18,7 +18,7 @@ use rand_chacha::ChaCha8Rng;
 use solana_keypair::Keypair;
 use std::sync::Arc;
 use sundog_ledger::MemoryStore;
-use sundog_node::{Node, RestartOrder, TowerPolicy};
+use sundog_node::{Node, RestartOrder, TowerPolicy, failover::SavedVotes};
 use sundog_poh::Recorder;
 
 /// A simulated machine with one validator on it.
@@ -31,12 +31,16 @@ pub struct Host {
     pub store: Arc<MemoryStore>,
     /// The tower file on its disk.
     pub tower: Option<Vec<u8>>,
+    /// The tower files that earlier identities have left on its disk.
+    pub other_towers: Vec<SavedVotes>,
     /// The node's identity key.
     pub identity: Arc<Keypair>,
     /// The vote key, which is also the vote account's address.
     pub vote: Arc<Keypair>,
     /// Whether the node starts as a voter. By default, only nodes that are staked in the genesis do.
     pub is_voter: bool,
+    /// Whether the node leads although none of its votes has landed.
+    pub leads_without_vote: bool,
     /// What the node does if it starts without a tower file.
     pub tower_policy: TowerPolicy,
     /// The node's settings for a coordinated restart.
@@ -58,9 +62,11 @@ impl Host {
             recorder: None,
             store: Arc::new(MemoryStore::new()),
             tower: None,
+            other_towers: Vec::new(),
             identity: Arc::new(Keypair::new_from_array(rng.r#gen())),
             vote: Arc::new(Keypair::new_from_array(rng.r#gen())),
             is_voter: stake > 0,
+            leads_without_vote: false,
             tower_policy: TowerPolicy::default(),
             restart: RestartOrder::default(),
             process: Process { setup, ..Process::default() },

@@ -61,6 +61,7 @@ pub fn list(path: &Path, mut show: impl FnMut(Listed)) -> anyhow::Result<()> {
                 let rate = timing.hashes_per_second.map(|rate| format!(", {rate} hashes per second"));
                 show(elapsed, plain("timing", format!("{machine}{}", rate.unwrap_or_default())));
             }
+            Record::LeadWithoutVote => show(elapsed, plain("setting", "the node leads without a vote".to_owned())),
             Record::Full => show(elapsed, plain("full", "the recording reached its limit".to_owned())),
             Record::Outcome { .. } => {}
             Record::Row(..) | Record::Start(_) => bail!("it is damaged"),

@@ -114,6 +114,7 @@ pub fn play(path: &Path, this_build: &Build, mut break_at: Option<Slot>) -> anyh
             Some(Record::Pause) => driven.node.note_pause(),
             Some(Record::Entrypoints(addresses)) => driven.node.set_entrypoints(&addresses),
             Some(Record::Timing(timing)) => driven.node.set_timing(timing.into(), &mut effects),
+            Some(Record::LeadWithoutVote) => driven.node.lead_without_vote(),
             Some(Record::Full) => break Ending::Full,
             Some(Record::Row(..) | Record::Start(_) | Record::Outcome { .. }) => bail!("it is damaged"),
             None => break Ending::End,

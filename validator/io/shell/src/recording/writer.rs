@@ -113,8 +113,18 @@ impl Writer {
         self.write(&Record::Entrypoints(addresses));
     }
 
-    /// Tells the node about its machine, and records that.
-    pub(crate) fn set_timing(&mut self, driven: &mut Driven, timing: Timing, effects: &mut Vec<Effect>) {
+    /// Tells a new node about its machine and whether it leads without a vote, and records that.
+    pub(crate) fn configure(
+        &mut self,
+        driven: &mut Driven,
+        timing: Timing,
+        leads_without_vote: bool,
+        effects: &mut Vec<Effect>,
+    ) {
+        if leads_without_vote {
+            self.write(&Record::LeadWithoutVote);
+            driven.node.lead_without_vote();
+        }
         self.write(&Record::Timing(timing.into()));
         driven.node.set_timing(timing, effects);
     }

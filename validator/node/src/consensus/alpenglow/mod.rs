@@ -6,6 +6,7 @@ mod obstacles;
 pub(crate) mod report;
 pub(crate) mod start;
 pub(crate) mod step;
+mod successors;
 mod transport;
 
 pub(crate) use sundog_votor::Votor;
@@ -217,8 +218,7 @@ impl Alpenglow {
             Phase::Received => {}
             Phase::StartVoting => match self.startup.update(&self.votor, chain) {
                 Some(true) => {
-                    let newest = chain.forks.get(chain.forks.highest()).expect("the root is frozen");
-                    self.check_history(&newest.bank, chain, out);
+                    self.check_history(chain.forks.newest_bank(), chain, out);
                     self.clock.since = chain.now;
                     self.feed(chain.now, I::Start, out);
                 }
@@ -231,7 +231,9 @@ impl Alpenglow {
             }
             Phase::CompleteBlock => self.leader.complete(chain, out),
             Phase::BeginBlock => {
-                if self.startup.is_voting {
+                let may_repeat_block =
+                    chain.is_leader(self.clock.slot) && self.votes.may_repeat_block(self.clock.slot, chain);
+                if self.startup.is_voting && !may_repeat_block {
                     self.leader.plan_window(self.clock, &self.votor, chain, out);
                 }
                 self.leader.try_begin(self.clock.slot_time, &self.votor, chain, out);
@@ -278,7 +280,8 @@ impl Alpenglow {
     fn add_epoch(&mut self, root: &Bank, epoch: Epoch, chain: &ChainView<'_>, out: &mut Out) {
         let Some(ranks) = root.ranks(epoch) else { return };
         let first = |epoch: Epoch| Slot::new(root.epoch_schedule().get_first_slot_in_epoch(epoch.get()));
-        let own = ranks.of_node(&chain.config.identity).filter(|rank| self.key_of(&ranks, *rank, chain).is_some());
+        let ranks = successors::add(&ranks, root).unwrap_or(ranks);
+        let own = self.own_rank(&ranks, chain);
         let slot_time = root.slot_time(first(epoch)).duration;
         self.feed(
             chain.now,
@@ -291,6 +294,7 @@ impl Alpenglow {
         let block = chain.frozen_block(bank.slot()).expect("it was just frozen");
         let parent = chain.frozen_block(bank.parent_slot()).expect("a frozen block has its parent");
         self.check_history(bank, chain, out);
+        self.follow_identities(bank, chain, out);
         self.leader.note_frozen(bank.slot(), chain.now);
         // After time travel, a feature gate can shorten the slots in the middle of an epoch.
         if bank.cheat_authority().is_some() {
@@ -324,6 +328,7 @@ impl Alpenglow {
     fn check_history(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
         if let Some(through) = self.startup.find_lost_votes(bank, &self.votor, chain.config) {
             self.feed(chain.now, I::AbstainThrough(through), out);
+            self.follow_identities(bank, chain, out);
         }
     }
 

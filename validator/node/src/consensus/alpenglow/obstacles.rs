@@ -44,8 +44,17 @@ impl Alpenglow {
 
     fn vote_account_problem(&self, chain: &ChainView<'_>) -> Option<String> {
         let epoch = self.votor.epoch(self.votor.current()).filter(|epoch| epoch.own.is_none())?;
-        Some(match (epoch.ranks.of_node(&chain.config.identity), chain.config.vote_account()) {
+        let identity = &chain.config.identity;
+        let account = chain.config.active_vote_account(chain.forks.newest_bank());
+        Some(match (epoch.ranks.of_node(identity), account) {
+            // The rank's votes come from a new identity, or this node is that identity's hot spare.
+            (Some(rank), None) if epoch.ranks.successor(rank).is_some() => return None,
             (Some(_), None) => "it has stake, but was started without a vote account".to_owned(),
+            (Some(rank), Some(_)) if epoch.ranks.successor(rank) == Some(identity) && !self.startup.has_history => {
+                "it lacks the vote history of its account's previous identity, so it waits for its first epoch; stop \
+                 that identity's node, copy its tower file here, and restart"
+                    .to_owned()
+            }
             (Some(_), Some(account)) => {
                 format!("none of its authorized voters has the BLS key in its vote account {account}")
             }
@@ -83,8 +92,12 @@ impl Alpenglow {
             *node == chain.config.identity
                 || self.transport.heard_at(node).is_some_and(|at| chain.now.since(at) < timeout)
         };
-        let heard: u64 =
-            ranks.members().iter().filter(|member| is_heard(&member.node)).map(|member| member.stake).sum();
+        let mut heard = 0;
+        for (member, rank) in ranks.members().iter().zip(0..) {
+            if is_heard(&member.node) || ranks.successor(rank).is_some_and(is_heard) {
+                heard += member.stake;
+            }
+        }
         let percent = u128::from(heard) * 100 / u128::from(ranks.total().max(1));
         let quorum = ConsensusKind::Alpenglow.quorum();
         let what = format!("hears from {percent} % of the stake, and a certificate needs {quorum}");

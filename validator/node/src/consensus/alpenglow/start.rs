@@ -25,6 +25,8 @@ pub(super) struct Startup {
     pub(super) abstains_through: Option<Slot>,
     /// The last slot that the saved history covers.
     last_saved: Slot,
+    /// Whether the node has all earlier votes of its account, or the operator has said that it may do without.
+    pub(super) has_history: bool,
 }
 
 pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryError> {
@@ -45,6 +47,7 @@ pub(super) fn restore(origin: &Origin<'_>) -> Result<(Votor, Startup), HistoryEr
         is_unproven: origin.config.voter.is_some() && !origin.are_votes_void && !origin.may_vote_without,
         abstains_through: None,
         last_saved,
+        has_history: origin.saved.is_some() || origin.are_votes_void || origin.may_vote_without,
     };
     Ok((votor, startup))
 }
@@ -58,7 +61,8 @@ impl Startup {
         }
         let has_peers = chain.cluster.saw_supermajority || chain.now.since(chain.config.started) >= PEERS_WAIT;
         let is_up = has_peers && chain.cluster.wait.is_none() && !chain.is_replaying_ledger;
-        let is_ready = is_up && (!self.is_unproven || chain.is_frozen(votor.finalized()));
+        let needs_proof = self.is_unproven && !chain.config.is_hot_spare(chain.forks.newest_bank());
+        let is_ready = is_up && (!needs_proof || chain.is_frozen(votor.finalized()));
         (std::mem::replace(&mut self.is_voting, is_ready) != is_ready).then_some(is_ready)
     }
 
@@ -73,7 +77,7 @@ impl Startup {
     /// The slot to abstain through, if the bank has a vote of ours that the history lacks. The earlier run can have
     /// voted one window beyond what the cluster has reached, and no further.
     pub(super) fn find_lost_votes(&mut self, bank: &Bank, votor: &Votor, config: &Config) -> Option<Slot> {
-        if !(self.is_unproven && self.is_voting) {
+        if !(self.is_unproven && self.is_voting) || config.is_hot_spare(bank) {
             return None;
         }
         let ours = bank.vote_accounts().into_iter().find(|account| Some(account.pubkey) == config.vote_account())?;
@@ -85,6 +89,7 @@ impl Startup {
              history is missing or stale; if the cluster needs its stake, restart it with --vote-without-tower"
         );
         self.is_unproven = false;
+        self.has_history = false;
         self.abstains_through = Some(through);
         Some(through)
     }

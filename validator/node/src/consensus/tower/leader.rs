@@ -62,7 +62,7 @@ impl TowerBft {
             return;
         }
         let Some(slot) = self.timeline.due_slot(chain, out) else { return };
-        if self.timeline.catch_up(slot, chain, out) {
+        if self.timeline.catch_up(slot, &self.observed.cluster, chain, out) {
             tracing::info!(%slot, "skipped our leader slot: this node was late, and the cluster has moved on");
             return self.timeline.plan(slot.next(), chain, out);
         }

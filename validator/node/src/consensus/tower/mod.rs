@@ -319,6 +319,7 @@ impl TowerBft {
             block_id: frozen.block_id.unwrap_or_default(),
             leader: bank.leader(),
             mine: frozen.mine,
+            is_hot_spare: chain.config.is_hot_spare(bank),
             votes: voting::voter_states(bank, chain.config),
             total_stake: epoch_stakes.total(),
             epoch_stakes,

@@ -27,6 +27,7 @@ impl TowerBft {
         // A block made before the others' votes arrived does not entitle a node that never votes to lead for good.
         let never_voted = self.first_vote.cast.is_none();
         let is_untried = chain.producer.last_begun().is_none() || never_voted;
+        let needs_vote = is_untried && !chain.config.leads_without_vote;
         if let Some(wait) = &chain.cluster.wait {
             obstacle(Cause::Starting, &waiting_for(&wait.online_stake, timeline))
         } else if chain.is_replaying_ledger {
@@ -41,8 +42,10 @@ impl TowerBft {
             obstacle(Cause::Propagation, "its last block has not propagated to more than a third of the stake")
         } else if self.saved_time > self.slot_time() * STALLED_SLOTS as u32 && self.is_saving_slots(chain) {
             obstacle(Cause::Propagation, "the leader schedule is short, and too little stake has the last blocks")
-        } else if is_untried && self.first_vote.waits(chain.now, self.slot_time()) {
+        } else if needs_vote && self.first_vote.waits(chain.now, self.slot_time()) {
             obstacle(Cause::Starting, "none of its votes has landed since it started")
+        } else if chain.config.leads_without_vote && self.votes().may_repeat_block(slot, chain) {
+            obstacle(Cause::Starting, "the cluster's votes do not show yet that this slot is new")
         } else {
             None
         }
@@ -76,7 +79,8 @@ impl TowerBft {
     fn vote_account_problem(&self, chain: &ChainView<'_>) -> Option<String> {
         let decision = self.tower.decision()?;
         let lacks_stake = decision.vote == Verdict::Nothing && decision.best.0 > self.tower.root();
-        Some(match (chain.config.vote_account(), self.voting.missing_voter) {
+        let bank = chain.forks.get(decision.best.0).map_or(chain.forks.newest_bank(), |best| &best.bank);
+        Some(match (chain.config.active_vote_account(bank), self.voting.missing_voter) {
             (_, Some(voter)) => format!("it does not have the keypair for the authorized voter {voter}"),
             (Some(account), _) if lacks_stake => format!("no stake is delegated to its vote account {account}"),
             _ => return None,
@@ -102,7 +106,7 @@ impl TowerBft {
 
     /// Stake that is not in gossip and has not voted since our start, if the rest is no supermajority.
     fn absent_stake(&self, chain: &ChainView<'_>) -> Option<Obstacle> {
-        let stakes = chain.forks.get(chain.forks.highest())?.bank.current_epoch_stakes();
+        let stakes = chain.forks.newest_bank().current_epoch_stakes();
         let mut absent = 0;
         for (account, vote) in &stakes.by_vote_account {
             let is_online = vote.node == chain.config.identity || chain.cluster.is_in_gossip(&vote.node);

@@ -9,7 +9,7 @@ use crate::consensus::{
 use std::{sync::Arc, time::Duration};
 use sundog_runtime::Bank;
 use sundog_tower::{Consensus, ConsensusConfig, RootFork, SavedTower, Start};
-use sundog_types::{HardForks, Pubkey, Slot, StakeThreshold};
+use sundog_types::{HardForks, Pubkey, Slot, StakeThreshold, sign::Sign};
 
 /// A chain with no votes or shreds further than this from its first slot is new: nobody can have rooted any of it.
 const NEW_CHAIN_SLOTS: u64 = 31;
@@ -27,6 +27,11 @@ const SILENCE: Duration = Duration::from_secs(60);
 pub(crate) fn saved_votes(saved: &[u8], identity: &Pubkey) -> Option<Vec<Slot>> {
     let lockouts = SavedTower::decode(saved, identity).ok()?.lockouts;
     Some(lockouts.root().into_iter().chain(lockouts.votes().iter().map(|vote| vote.slot)).collect())
+}
+
+/// The tower file of `owner`, signed by another identity. `None` if it is not that owner's tower.
+pub(crate) fn sign_again(saved: &[u8], owner: &Pubkey, signer: &dyn Sign) -> Option<Vec<u8>> {
+    Some(SavedTower::decode(saved, owner).ok()?.encode(signer))
 }
 
 pub(super) struct Restored {

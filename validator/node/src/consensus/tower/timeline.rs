@@ -19,7 +19,8 @@ use super::entries::{Entries, MISSING_SLOTS_MAX, Request};
 use super::leader_rules::{ROTATION_SLOTS, grace_halves};
 use super::pace::Pace;
 use crate::{
-    consensus::{chain_view::ChainView, ports::Out},
+    cluster_slot::reached_by_others,
+    consensus::{chain_view::ChainView, cluster_votes::ClusterVotes, ports::Out},
     ports::Effect,
     producer::ports::{Input as Produce, Tick},
     replay::progress::Frozen,
@@ -161,16 +162,20 @@ impl Timeline {
         self.is_recorder_ahead = self.ticking_to.is_some();
     }
 
-    /// Takes postponements back if other leaders have passed our `slot` meanwhile, and returns whether it did. The
+    /// Takes postponements back if the other validators have passed our `slot` meanwhile, and returns whether it did. The
     /// cluster has not waited for this node, so a block in that slot would only be a fork.
-    pub(super) fn catch_up(&mut self, slot: Slot, chain: &ChainView<'_>, out: &mut Out) -> bool {
+    pub(super) fn catch_up(&mut self, slot: Slot, votes: &ClusterVotes, chain: &ChainView<'_>, out: &mut Out) -> bool {
         // The ticks up to a later slot would take this machine as long again, by when that slot would have passed too.
-        if self.pace.is_slow() {
+        if self.pace.is_slow() || self.postponed < self.slot_time {
             return false;
         }
-        let passed = u32::try_from(chain.cluster.highest_shred.get().saturating_sub(slot.get())).unwrap_or(u32::MAX);
-        let behind = self.postponed.min(self.slot_time * passed);
-        let Some(reset) = self.reset.as_mut().filter(|_| behind >= self.slot_time) else { return false };
+        let passed = reached_by_others(votes, chain).get().saturating_sub(slot.get());
+        if passed == 0 {
+            return false;
+        }
+
+        let Some(reset) = &mut self.reset else { return false };
+        let behind = self.postponed.min(self.slot_time * u32::try_from(passed).unwrap_or(u32::MAX));
         reset.at = before(reset.at, behind);
         self.postponed -= behind;
         self.stop_recorder(out);

@@ -1,7 +1,7 @@
 //! Our Tower BFT votes: from the tower's decision to a signed transaction on its way to the leaders.
 
 use crate::{
-    config::{Config, is_hot_spare},
+    config::Config,
     consensus::{
         chain_view::ChainView,
         cluster_votes::ClusterVotes,
@@ -54,7 +54,7 @@ impl Voting {
     ) -> Option<TowerVote> {
         let voter = chain.config.voter.as_ref()?;
         let bank = &chain.forks.get(blockhash_of)?.bank;
-        if is_hot_spare(&chain.config.identity, voter, bank) {
+        if chain.config.is_hot_spare(bank) {
             return None;
         }
         match voter.key(bank) {

@@ -85,6 +85,7 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (Sets("fetch-snapshot", "false"), Zero, "no-snapshot-fetch"),
     (Sets("port-check", "false"), Zero, "no-port-check"),
     (Sets("snapshot-interval-slots", "0"), Zero, "no-snapshots"),
+    (Sets("wait-for-vote", "false"), Zero, "no-wait-for-vote-to-start-leader"),
     (Applied(ArchiveDirectory), One, "full-snapshot-archive-path incremental-snapshot-archive-path snapshots"),
     (Applied(BindHost), One, "bind-address"),
     (Applied(BlockstoreSize), Optional, "limit-blockstore-size"),
@@ -146,7 +147,7 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
         "disable-banking-trace do-not-require-vote-history enable-cpi-and-log-storage \
          enable-extended-tx-metadata-storage enable-quic-servers enable-rpc-transaction-history no-check-vote-account \
          no-incremental-snapshots no-os-cpu-stats-reporting no-os-disk-stats-reporting no-os-memory-stats-reporting \
-         no-os-network-limits-test no-os-network-stats-reporting no-poh-speed-test no-wait-for-vote-to-start-leader \
+         no-os-network-limits-test no-os-network-stats-reporting no-poh-speed-test \
          no-xdp rpc-pubsub-enable-block-subscription rpc-pubsub-enable-vote-subscription tpu-enable-udp tpu-use-quic",
     ),
     (

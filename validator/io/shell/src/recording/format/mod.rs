@@ -102,6 +102,8 @@ pub(crate) enum Record {
     Entrypoints(Vec<SocketAddr>),
     /// What the node was told about its machine.
     Timing(Timing),
+    /// The node does not wait for a vote of its own before it leads.
+    LeadWithoutVote,
 }
 
 mirror! {

@@ -12,7 +12,7 @@ mod quiesce;
 use crate::{
     recording::Writer,
     run::{
-        process::startup::{BootTemplate, Startup},
+        process::startup::{BootTemplate, Startup, other_towers},
         threads::{round::Driven, world::World},
     },
 };
@@ -21,7 +21,7 @@ use arc_swap::ArcSwap;
 use quiesce::Pipeline;
 use solana_keypair::Keypair;
 use solana_signer::Signer as _;
-use std::{fmt::Write as _, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
+use std::{fmt::Write as _, net::SocketAddr, path::PathBuf, sync::Arc};
 use sundog_handles::lanes::Ends;
 use sundog_net::{
     admin::{Pending, Responder, Scope, SetIdentity},
@@ -40,10 +40,8 @@ use sundog_storage::{
     store::FjallStore,
     tower_file::TowerFile,
 };
-use sundog_types::{Now, compact::CompactSort, store::Batch};
+use sundog_types::{compact::CompactSort, store::Batch};
 
-/// How often a node checks whether its vote account still names the same validator.
-const ROLE_CHECK_EVERY: Duration = Duration::from_secs(1);
 /// The successor contacts this many peers at once, because its own entrypoints may be long gone.
 const ENTRYPOINTS_ADDED: usize = 2;
 
@@ -81,7 +79,6 @@ pub(crate) struct Failover {
     keys: Keys,
     ledger: PathBuf,
     store: Arc<FjallStore>,
-    role_checked: Now,
     /// Where the storage thread saves towers.
     pub tower_file: Arc<ArcSwap<TowerFile>>,
     pub quic: Vec<Port>,
@@ -106,7 +103,6 @@ impl Failover {
             keys: Keys { identity: Arc::clone(&startup.identity), voter: startup.voter.clone() },
             ledger: startup.ledger_path.to_owned(),
             store: Arc::clone(&startup.store),
-            role_checked: Now::default(),
             tower_file: Arc::new(ArcSwap::from_pointee(tower_file)),
             quic: Vec::new(),
             operator_port,
@@ -121,18 +117,18 @@ impl Failover {
     }
 
     /// Replaces the node if that is due, and returns the successor's first effects. After an error, no node may run.
-    pub(crate) fn poll(&mut self, now: Now, mut seat: Seat<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
+    pub(crate) fn poll(&mut self, mut seat: Seat<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
         if let Some((respond, report)) = self.unanswered.take() {
             let _ = respond.send(Ok(report));
         }
-        let Ok((request, respond)) = self.requests.try_recv() else { return self.follow_vote_account(now, seat) };
+        let Ok((request, respond)) = self.requests.try_recv() else { return Ok(None) };
         let (old, new) = (self.keys.identity.pubkey(), request.identity.keypair().pubkey());
         if old == new {
             let _ = respond.send(Ok(format!("the identity is already {new}")));
             return Ok(None);
         }
 
-        let accepted = self.check(self.keys_of(&request), Some(&request), &seat);
+        let accepted = self.check(self.keys_of(&request), &request, &seat);
         let successor =
             match accepted.and_then(|next| self.commit(&next, &request.scope, &seat.driven.node).map(|()| next)) {
                 Ok(successor) => successor,
@@ -151,31 +147,6 @@ impl Failover {
         Ok(Some(effects))
     }
 
-    /// Starts or stops voting when the vote account turns out to name this node, or another one.
-    fn follow_vote_account(&mut self, now: Now, mut seat: Seat<'_>) -> anyhow::Result<Option<Vec<Effect>>> {
-        if now.since(self.role_checked) < ROLE_CHECK_EVERY {
-            return Ok(None);
-        }
-        self.role_checked = now;
-        if !self.keys.voter.as_ref().is_some_and(|voter| Incumbent(&seat.driven.node).has_wrong_role(voter)) {
-            return Ok(None);
-        }
-
-        tracing::info!("the vote account has a new validator identity");
-        match self.check(self.keys.clone(), None, &seat) {
-            Ok(mut successor) => {
-                // Only an operator may permit voting without a tower.
-                successor.takeover.tower_policy.vote_without = self.template.settings.vote_without_tower();
-                self.boot(successor, &mut seat).map(Some)
-            }
-            Err(error) => {
-                tracing::error!("this node cannot follow that change until it is restarted: {error:#}");
-                self.keys.voter = None;
-                Ok(None)
-            }
-        }
-    }
-
     fn keys_of(&self, request: &SetIdentity) -> Keys {
         let identity = Arc::new(request.identity.keypair());
         let mut voter = match &request.scope {
@@ -192,20 +163,26 @@ impl Failover {
     }
 
     /// Checks the keys, and makes their tower and led slots durable. Neither affects the old node.
-    fn check(&self, keys: Keys, request: Option<&SetIdentity>, seat: &Seat<'_>) -> anyhow::Result<Successor> {
+    fn check(&self, keys: Keys, request: &SetIdentity, seat: &Seat<'_>) -> anyhow::Result<Successor> {
         let pipeline = Pipeline { world: seat.world, ends: seat.ends };
         pipeline.write(Batch::default())?;
 
         let (node, identity) = (&seat.driven.node, keys.identity.pubkey());
         let tower_file = TowerFile::new(&self.ledger, &identity);
-        let tower = tower_file.load()?;
+        let mut tower = tower_file.load()?;
+        if let Some(voter) = &keys.voter {
+            let others = other_towers(&self.ledger, &identity)?;
+            if let Some(inherited) = Incumbent(node).inherit_tower(&keys.identity, voter, tower.as_deref(), &others) {
+                tower = Some(inherited.bytes);
+            }
+        }
         let takeover = Incumbent(node).check(Candidate {
             identity,
             voter: keys.voter.as_ref(),
             tower: tower.as_deref(),
             last_led: tower.as_ref().and_then(|tower| IdentityFiles::new(&self.ledger, identity).last_led(tower)),
-            require_tower: request.is_some_and(|request| request.require_tower),
-            require_vote_history: request.is_some_and(|request| request.require_vote_history),
+            require_tower: request.require_tower,
+            require_vote_history: request.require_vote_history,
         })?;
 
         let mut mark = Batch::default();

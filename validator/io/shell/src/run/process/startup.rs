@@ -12,7 +12,9 @@ use sundog_bootstrap::{
 };
 use sundog_config::{Settings, limits::packet_limits};
 use sundog_ledger::Ledger;
-use sundog_node::{Boot, BootError, GossipSettings, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter};
+use sundog_node::{
+    Boot, BootError, GossipSettings, RestartOrder, Retention, SyncBounds, TowerPolicy, Voter, failover::SavedVotes,
+};
 use sundog_runtime::{Bank, GenesisConfig};
 use sundog_storage::{
     files,
@@ -158,19 +160,40 @@ fn voter_of(settings: &Settings, identity: &Arc<Keypair>) -> anyhow::Result<Opti
     Ok(Some(Voter { account, keys }))
 }
 
-/// The tower's file and its content. Warns a voter for whom there is only another identity's file.
-pub(crate) fn tower_of(ledger: &Path, identity: &Pubkey, votes: bool) -> anyhow::Result<(TowerFile, Option<Vec<u8>>)> {
-    let file = TowerFile::new(ledger, identity);
-    let tower = file.load()?;
-    let neighbours = file.neighbours();
-    if tower.is_none() && votes && !neighbours.is_empty() {
+/// The tower files of the other identities that have run on this ledger. One of them may be our vote account's.
+pub(crate) fn other_towers(ledger: &Path, identity: &Pubkey) -> anyhow::Result<Vec<SavedVotes>> {
+    let mut towers = Vec::new();
+    for name in TowerFile::new(ledger, identity).neighbours() {
+        let Ok(identity) = name.parse::<Pubkey>() else { continue };
+        // The identity went on voting on another node, so this copy is stale.
+        if IdentityFiles::new(ledger, identity).is_retired() {
+            continue;
+        }
+        if let Some(bytes) = TowerFile::new(ledger, &identity).load()? {
+            towers.push(SavedVotes { identity, bytes });
+        }
+    }
+    Ok(towers)
+}
+
+/// Gives a voter the newest tower of its vote account. Warns if the ledger has only other validators' files.
+pub(crate) fn inherit_tower(boot: &mut Boot, ledger: &Path) -> anyhow::Result<()> {
+    if boot.voter.is_none() {
+        return Ok(());
+    }
+    let identity = boot.identity.pubkey();
+    let others = other_towers(ledger, &identity)?;
+    if let Some(previous) = boot.inherit_tower(&others)? {
+        tracing::info!(%previous, "continuing the tower of the vote account's previous identity");
+    } else if boot.tower.is_none() && !others.is_empty() {
+        let others: Vec<String> = others.iter().map(|other| other.identity.to_string()).collect();
         tracing::warn!(
-            %identity, others = %neighbours.join(" "),
+            %identity, others = %others.join(" "),
             "the ledger directory has a tower file for a different identity, and none for this one; if this node voted \
              as that identity, start it with that --identity"
         );
     }
-    Ok((file, tower))
+    Ok(())
 }
 
 /// The node's store, and its disk. The settings decide whether promises wait for the disk.

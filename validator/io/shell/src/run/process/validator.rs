@@ -15,7 +15,7 @@ use crate::{
         process::{
             announcing,
             remote_control::RemoteControl,
-            startup::{Startup, sync_bounds, tower_of},
+            startup::{Startup, inherit_tower, sync_bounds},
             stranding,
             supervision::Ended,
             timing,
@@ -77,6 +77,7 @@ use sundog_storage::{
     ledger_files::dirty,
     snapshots,
     store::FjallStore,
+    tower_file::TowerFile,
     unflushed,
 };
 use sundog_types::sign::Verifier;
@@ -132,12 +133,13 @@ async fn live(
     let find_address = || options.entrypoints.clone().public_address(settings);
     let public = joining::introduce(settings, &sockets, startup.chain.shred_version, find_address).await?;
 
-    let (tower_file, tower) = tower_of(ledger_path, &identity, startup.voter.is_some())?;
-    let has_tower = tower.is_some();
+    let tower_file = TowerFile::new(ledger_path, &identity);
     let clock = Clock::start();
     let known_peers = KnownPeers::open(ledger_path, clock.now().unix_ms, settings.known_peers())?;
     let template = startup.template(bound.advertised(public));
-    let mut boot = template.boot(Arc::clone(&startup.identity), startup.voter.clone(), tower);
+    let mut boot = template.boot(Arc::clone(&startup.identity), startup.voter.clone(), tower_file.load()?);
+    inherit_tower(&mut boot, ledger_path)?;
+    let has_tower = boot.tower.is_some();
     boot.gossip.known = known_peers.peers().to_vec();
     boot.gossip.outset_us = Some(known_peers.outset_us());
     let recorder = Recorder::new(boot.recorder());
@@ -146,7 +148,8 @@ async fn live(
     let signer = boot.signer();
     let (node, effects) = boot.start(signer, now)?;
     startup.check_tower(has_tower, node.slots().root_bank())?;
-    let role = if Incumbent(&node).votes() { "voting" } else { "following" };
+    // The root may predate a key rotation.
+    let role = if Incumbent(&node).votes() || (has_tower && startup.voter.is_some()) { "voting" } else { "following" };
     tracing::info!(%identity, genesis = %startup.chain.genesis, root = %node.slots().root(), role, ?bound, "validator started");
 
     let readers = readers.insert(readers::runtime(Policies::of(node.slots().root_bank()))?).handle();
@@ -160,7 +163,8 @@ async fn live(
     let admin = admin.inspect_err(|error| tracing::warn!("set-identity is not available: {error:#}"));
     let registry = Arc::new(PeerRegistry::new(clock, settings.max_peers, settings.entrypoint_addresses()));
     let timing = timing::measure(settings, node.slots().root_bank());
-    let node = Begun { node, effects, ends, recording, failover, timing };
+    let node =
+        Begun { node, effects, ends, recording, failover, timing, leads_without_vote: !settings.wait_for_vote() };
     let parts = Parts { node, registry, known_peers, recorder, report };
     let (mut running, failed) = parts.start(startup, shell.clone(), sockets, readers)?;
     if let Some(Err(error)) = ledger_path.parent().map(|directory| publish_addresses(directory, &bound)) {

@@ -32,6 +32,7 @@ pub(crate) struct Begun {
     pub recording: Writer,
     pub failover: Failover,
     pub timing: Timing,
+    pub leads_without_vote: bool,
 }
 
 /// The effects that wait for the end of their round.
@@ -44,7 +45,8 @@ struct Held {
 
 impl World {
     /// Runs a node until nobody can send it input any more, or its feed is closed.
-    pub(crate) fn drive(mut self, Begun { node, mut effects, ends, mut recording, mut failover, timing }: Begun) {
+    pub(crate) fn drive(mut self, begun: Begun) {
+        let Begun { node, mut effects, ends, mut recording, mut failover, timing, leads_without_vote } = begun;
         let (shell, ends) = (self.shell.clone(), &ends);
         if let Err(error) = node.require_real_signatures(&shell.verifier) {
             return self.carry_out(Effect::Stop { why: error.to_string() });
@@ -57,7 +59,7 @@ impl World {
         };
         let mut note_writer = NoteWriter::new(&node.identity(), Arc::clone(&shell.notes));
         let mut driven = Driven::new(node);
-        recording.set_timing(&mut driven, timing, &mut effects);
+        recording.configure(&mut driven, timing, leads_without_vote, &mut effects);
         let mut round = Round { now: shell.clock.now(), ..Round::default() };
         loop {
             effects.retain_mut(|effect| failover.continuity.admit(effect));
@@ -69,11 +71,11 @@ impl World {
             self.release(&mut held, ends);
 
             let seat = Seat { world: &self, ends, driven: &mut driven, recording: &mut recording };
-            match failover.poll(round.now, seat) {
+            match failover.poll(seat) {
                 Ok(None) => {}
                 Ok(Some(first)) => {
                     effects = first;
-                    recording.set_timing(&mut driven, timing, &mut effects);
+                    recording.configure(&mut driven, timing, leads_without_vote, &mut effects);
                     note_writer = NoteWriter::new(&driven.node.identity(), Arc::clone(&shell.notes));
                     continue;
                 }

@@ -1,0 +1,56 @@
+//! Lets a validator vote under a new identity before the epoch that names it (protocol/alpenglow.md#key-rotation).
+//!
+//! A vote does not carry its rank, which follows from the sender's identity. Ranks are fixed an epoch ahead, so a
+//! validator that changes its identity would be silent until then. If the cluster needs its stake, that epoch never comes.
+
+use super::Alpenglow;
+use crate::consensus::{chain_view::ChainView, ports::Out};
+use std::sync::Arc;
+use sundog_runtime::Bank;
+use sundog_types::alpenglow::{Rank, Ranks};
+use sundog_votor::{EpochRanks, Input};
+
+impl Alpenglow {
+    /// Gives the identities that a bank's vote accounts name their ranks in every known epoch.
+    pub(super) fn follow_identities(&mut self, bank: &Bank, chain: &ChainView<'_>, out: &mut Out) {
+        let mut slot = self.votor.finalized().slot;
+        while let Some(epoch) = self.votor.epoch(slot) {
+            slot = epoch.slots.end;
+            let changed = add(&epoch.ranks, bank);
+            let own = self.own_rank(changed.as_ref().unwrap_or(&epoch.ranks), chain);
+            if changed.is_none() && own == epoch.own {
+                continue;
+            }
+
+            let ranks = changed.unwrap_or_else(|| Arc::clone(&epoch.ranks));
+            let epoch = EpochRanks { slots: epoch.slots.clone(), ranks, own, slot_time: epoch.slot_time };
+            self.feed(chain.now, Input::Epoch(epoch), out);
+        }
+    }
+
+    /// The rank that this node votes with.
+    pub(super) fn own_rank(&self, ranks: &Ranks, chain: &ChainView<'_>) -> Option<Rank> {
+        let identity = &chain.config.identity;
+        let rank = ranks.of_node(identity)?;
+        self.key_of(ranks, rank, chain)?;
+
+        // The old identity votes until its epochs end. Only its history shows that this node has replaced it.
+        let is_successor = ranks.successor(rank) == Some(identity);
+        if is_successor && !self.startup.has_history { None } else { Some(rank) }
+    }
+}
+
+/// The ranks with the successors that a bank names, if any is new.
+///
+/// A successor stays if the block that named it is skipped, because the old identity may have stopped by then.
+pub(super) fn add(ranks: &Ranks, bank: &Bank) -> Option<Arc<Ranks>> {
+    let mut changed = None;
+    for (member, rank) in ranks.members().iter().zip(0..) {
+        if let Some(named) = bank.validator_identity(&member.vote_account)
+            && ranks.of_node(&named).is_none()
+        {
+            changed.get_or_insert_with(|| ranks.clone()).add_successor(rank, named);
+        }
+    }
+    changed.map(Arc::new)
+}

@@ -7,7 +7,7 @@
 use super::chain_view::ChainView;
 use crate::replay::slots::Slots;
 use std::{collections::BTreeMap, time::Duration};
-use sundog_types::{Now, Pubkey, Slot, StakeThreshold};
+use sundog_types::{Now, Pubkey, Slot, StakeThreshold, schedule::LEADER_WINDOW_SLOTS};
 
 /// A node is behind when more than a third of the stake votes this far beyond its highest replayed block.
 const BEHIND_SLOTS: u64 = 32;
@@ -15,6 +15,8 @@ const BEHIND_SLOTS: u64 = 32;
 const TIMEOUT_SLOTS: u32 = 16;
 /// Repair and bulk sync need this long to deliver their first block, however short slots are.
 const TIMEOUT_MIN: Duration = Duration::from_secs(3);
+/// How far a leader's blocks may be ahead of the votes: the two windows that it reserves at a time.
+const UNVOTED_SLOTS: u64 = 2 * LEADER_WINDOW_SLOTS;
 
 /// A node's progress in closing the gap to the cluster's votes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,6 +58,8 @@ pub(crate) struct ClusterVotes {
     pub(crate) highest_seen: Slot,
     /// Under Alpenglow, when a peer last sent a vote or a certificate, even one that was of no use.
     pub(super) last_message: Option<Now>,
+    /// Where over a third of the stake was when this node first heard its votes.
+    first_voted: Option<Slot>,
     catch_up: CatchUp,
 }
 
@@ -89,11 +93,18 @@ impl ClusterVotes {
     /// validator, and a new ledger, whose clock begins in slots that the validator has led. Only the cluster's votes show
     /// which slots are still to come.
     pub(super) fn may_repeat_block(&self, slot: Slot, chain: &ChainView<'_>) -> bool {
-        let is_newcomer = chain.config.voter.is_none() && chain.producer.last_begun().is_none();
-        is_newcomer && self.reached_by(StakeThreshold::OverOneThird, chain.forks).is_none_or(|voted| voted >= slot)
+        if chain.config.voter.is_some() || chain.producer.last_begun().is_some() {
+            return false;
+        }
+        let Some(first_voted) = self.first_voted else { return true };
+        slot <= first_voted.saturating_add(UNVOTED_SLOTS)
+            || self.reached_by(StakeThreshold::OverOneThird, chain.forks) >= Some(slot)
     }
 
     pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &Slots) {
+        if self.first_voted.is_none() {
+            self.first_voted = self.reached_by(StakeThreshold::OverOneThird, forks);
+        }
         self.catch_up = self.catch_up.next(self.gap(forks), now, TIMEOUT_MIN.max(slot_time * TIMEOUT_SLOTS));
     }
 

@@ -3,7 +3,6 @@
 //! The data names each signature, key and message by an instruction of the transaction and an offset in its data.
 
 use ed25519_dalek::Verifier as _;
-use p256::ecdsa::signature::Verifier as _;
 use sha3::{Digest as _, Keccak256};
 use solana_precompile_error::PrecompileError as Fault;
 use solana_secp256k1_recover::secp256k1_recover;

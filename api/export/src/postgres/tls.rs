@@ -47,6 +47,7 @@ pub(super) fn connector(settings: &Settings) -> Result<MakeRustlsConnect, String
     };
     let allowed = minor("ssl_min_protocol_version", "TLSv1.2")?..=minor("ssl_max_protocol_version", "TLSv1.3")?;
     let versions = [(2, &TLS12), (3, &TLS13)].into_iter().filter(|(minor, _)| allowed.contains(minor));
+    #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
     let builder = ClientConfig::builder_with_provider(ring::default_provider().into())
         .with_protocol_versions(&versions.map(|(_, version)| version).collect::<Vec<_>>())
         .map_err(|_| "the TLS protocol versions must include TLSv1.2 or TLSv1.3")?

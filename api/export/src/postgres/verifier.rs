@@ -35,6 +35,7 @@ impl Verifier {
         checks_name: bool,
     ) -> Result<Self, String> {
         assert!(roots.is_some() || !checks_name, "a name means nothing without a trusted chain");
+        #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
         let provider = ring::default_provider();
         let algorithms = provider.signature_verification_algorithms;
         let chains = roots.clone().map(|roots| {
@@ -48,15 +49,15 @@ impl Verifier {
 }
 
 fn parse(certificate: &CertificateDer<'_>) -> Result<TbsCertificate, Error> {
-    Ok(Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?.tbs_certificate)
+    Ok(Certificate::from_der(certificate).map_err(|_| CertificateError::BadEncoding)?.tbs_certificate().clone())
 }
 
 fn verify_name(certificate: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Error> {
     let fields = parse(certificate)?;
-    if !matches!(fields.get::<SubjectAltName>(), Ok(None)) {
+    if !matches!(fields.get_extension::<SubjectAltName>(), Ok(None)) {
         return verify_server_name(&ParsedCertificate::try_from(certificate)?, name);
     }
-    let common_name = fields.subject.0.iter().flat_map(|part| part.0.iter()).find(|attribute| attribute.oid == CN);
+    let common_name = fields.subject().iter().find(|attribute| attribute.oid == CN);
     let matches = common_name.is_some_and(|found| found.value.value().eq_ignore_ascii_case(name.to_str().as_bytes()));
     if matches { Ok(()) } else { Err(CertificateError::NotValidForName.into()) }
 }
@@ -71,7 +72,7 @@ impl ServerCertVerifier for Verifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         if self.roots.iter().any(|root| root == certificate) {
-            let validity = parse(certificate)?.validity;
+            let validity = *parse(certificate)?.validity();
             if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
                 return Err(CertificateError::NotValidYet.into());
             }
@@ -107,7 +108,7 @@ impl ServerCertVerifier for Verifier {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
         // rustls cannot parse the X.509 v1 certificates that `openssl x509 -req` makes.
-        let key = parse(certificate)?.subject_public_key_info.to_der().map_err(|_| CertificateError::BadEncoding)?;
+        let key = parse(certificate)?.subject_public_key_info().to_der().map_err(|_| CertificateError::BadEncoding)?;
         crypto::verify_tls13_signature_with_raw_key(message, &key.into(), signature, &self.algorithms)
     }
 

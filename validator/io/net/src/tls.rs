@@ -156,6 +156,7 @@ pub fn hmac_sha256(key: &[u8], message: &[u8]) -> [u8; 32] {
 
 /// The ring provider, with Ed25519 as the only signature scheme.
 fn provider() -> Arc<CryptoProvider> {
+    #[expect(deprecated, reason = "the other provider needs a C build of AWS-LC")]
     let mut provider = rustls::crypto::ring::default_provider();
     let all = provider.signature_verification_algorithms.mapping;
     let index = all.iter().position(|(scheme, _)| *scheme == SignatureScheme::ED25519).expect("ring knows Ed25519");

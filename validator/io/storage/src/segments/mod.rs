@@ -136,7 +136,7 @@ impl Segments {
         }
         let path = segment_path(&self.ledger, pointer.segment);
         let compressed = File::open(&path).and_then(|file| pointer.read(&file)).map_err(Problem::at(&path))?;
-        let value = compressed.and_then(|bytes| lz4_flex::decompress_size_prepended(&bytes).ok());
+        let value = compressed.and_then(|bytes| lz4_flex::block::decompress_size_prepended(&bytes).ok());
         let value = Bytes::from(value.ok_or(Damage::Changed(path))?);
         lock(&self.cache).insert(pointer, value.clone());
         Ok(value)
@@ -195,7 +195,7 @@ fn compress(value: &[u8], buffer: &mut Vec<u8>, at: usize) -> io::Result<usize> 
     }
     let (head, block) = buffer[at..].split_at_mut(size.len());
     head.copy_from_slice(&size);
-    Ok(size.len() + lz4_flex::compress_into(value, block).expect("the buffer has room for the worst case"))
+    Ok(size.len() + lz4_flex::block::compress_into(value, block).expect("the buffer has room for the worst case"))
 }
 
 fn narrow(bytes: usize) -> io::Result<u32> {

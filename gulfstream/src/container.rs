@@ -66,6 +66,10 @@ impl TransactionContainer {
         }
     }
 
+    pub(crate) fn set_slot_time(&mut self, slot: Duration) {
+        self.held_for = slot * HELD_SLOTS;
+    }
+
     /// Whether it holds exactly these bytes.
     pub(crate) fn contains(&self, packet: &[u8]) -> bool {
         let rank = signature_of(packet).and_then(|signature| self.by_signature.get(&signature));

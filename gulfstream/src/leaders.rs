@@ -16,7 +16,7 @@ const WINDOW_SLOTS: usize = 4;
 /// The known part of the leader schedule, and our position in it.
 pub(crate) struct UpcomingLeaders {
     me: Pubkey,
-    slot_duration: Duration,
+    pub(crate) slot_duration: Duration,
     pub(crate) policy: ForwardingPolicy,
     pub(crate) schedule: Arc<Vec<(Slot, Pubkey)>>,
     /// The slot of the block that we are producing.
@@ -34,6 +34,15 @@ impl UpcomingLeaders {
     pub(crate) fn set_slot(&mut self, now: Now, slot: Slot) {
         self.last_report = Some((slot, now));
         self.current_slot = slot;
+    }
+
+    /// The slots that have passed keep their old duration.
+    pub(crate) fn set_slot_duration(&mut self, now: Now, slot_duration: Duration) {
+        if self.last_report.is_some() {
+            self.advance(now);
+            self.set_slot(now, self.current_slot);
+        }
+        self.slot_duration = slot_duration;
     }
 
     /// Advances the current slot by the clock, because a leader's window may end before the next report.

@@ -76,6 +76,12 @@ impl Gulfstream {
         &self.metrics
     }
 
+    /// How long this machine takes a slot to last.
+    #[must_use]
+    pub const fn slot_time(&self) -> Duration {
+        self.leaders.slot_duration
+    }
+
     /// How many transactions from RPC are pending, and how fast they land.
     #[must_use]
     pub fn backlog(&self) -> Backlog {
@@ -414,6 +420,13 @@ impl Machine for Gulfstream {
                     self.count_lost(signature, DropReason::Expired);
                 }
             }
+            Input::SlotTime(slot_time) => {
+                self.sigverify.set_slot_time(slot_time);
+                self.leaders.set_slot_duration(now, slot_time);
+                self.transactions.set_slot_time(slot_time);
+                self.retry_pool.set_slot_time(slot_time);
+                self.pace.set_slot_time(slot_time);
+            }
             Input::Leading { slot } => self.set_leading(now, slot),
             Input::Overtaken if self.leaders.should_forward() => self.forward_leftovers(now),
             Input::Overtaken => {}
@@ -685,6 +698,21 @@ mod tests {
         cluster.give(T0, Input::Landed { block_height: 1, signatures: vec![signature] });
         assert_eq!(cluster.gulfstream.poll_timeout(), None);
         assert_eq!(cluster.gulfstream.metrics().landed, 1);
+    }
+
+    #[test]
+    fn retries_and_the_choice_of_leaders_follow_a_shorter_slot_time() {
+        let shorter = GulfstreamConfig::default().slot / 2;
+        let mut cluster = Cluster::new(&[2, 3, 4]);
+        cluster.give(T0, Input::Tip { slot: Slot::new(4 - u64::from(RETRY_SLOTS)), block_height: 0 });
+        cluster.give(T0, Input::SlotTime(shorter));
+        cluster.submit(samples::transfer(Sample::default()), None);
+        cluster.sent.clear();
+
+        let due = T0.after(shorter * RETRY_SLOTS);
+        assert_eq!(cluster.gulfstream.poll_timeout(), Some(due));
+        cluster.wait(due);
+        assert_eq!(cluster.sent, [(3, 8, 1), (4, 8, 1)], "node 2's window is over");
     }
 
     #[test]

@@ -70,6 +70,10 @@ impl Pace {
         }
     }
 
+    pub(crate) fn set_slot_time(&mut self, slot: Duration) {
+        self.slot = slot.max(Duration::from_micros(1));
+    }
+
     /// Notes the end of our own block with so many transactions.
     pub(crate) fn produced(&mut self, now: Now, transactions: u64) {
         if transactions > 2 * AT_LEAST && self.awaited.len() < AWAITED_MAX {

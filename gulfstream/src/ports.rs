@@ -47,6 +47,8 @@ pub enum Input {
         /// Block height of the rooted chain, by which transactions expire.
         block_height: u64,
     },
+    /// A feature gate has changed how long a slot lasts.
+    SlotTime(Duration),
     /// This node makes a block for this slot, or has stopped leading.
     Leading {
         /// The slot; `None` if this node has stopped leading.
@@ -94,7 +96,7 @@ pub struct GulfstreamConfig {
     pub ingress: IngressConfig,
     /// How many of clients' transactions are forwarded to leaders per second at most.
     pub relays_per_second: u64,
-    /// How long a slot lasts: the times for sending again, remembering and holding are counted in slots.
+    /// How long a slot lasts at first: the times for sending again, remembering and holding are counted in slots.
     pub slot: Duration,
     /// Which leaders get a transaction.
     pub forwarding: ForwardingPolicy,

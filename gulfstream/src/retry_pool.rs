@@ -55,6 +55,10 @@ impl RetryPool {
         Self { slot, budget: RETRIES_PER_SLOT_MIN, ..Self::default() }
     }
 
+    pub(crate) const fn set_slot_time(&mut self, slot: Duration) {
+        self.slot = slot;
+    }
+
     /// Keeps a transaction that has yet to be checked.
     ///
     /// # Errors

@@ -2,7 +2,7 @@
 
 use crate::{FecSet, RecoverError, RecoverJob, SendKind, ServedKind, Timeline};
 use bytes::Bytes;
-use std::{net::SocketAddr, sync::Arc};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 use sundog_types::{
     Epoch, Hash, Pubkey, ShredIndex, Signature, Slot,
     alpenglow::{BlockRef, Outline},
@@ -81,6 +81,8 @@ pub enum Input {
     Root(Slot),
     /// The slot that the clock says is current.
     Tip(Slot),
+    /// A feature gate has changed how long a slot lasts, and so when its shreds are overdue.
+    SlotTime(Duration),
     /// A peer says that it has these slots in full, so it is asked for them first. Only slots within
     /// `SLOTS_MAX` above the root are noted.
     Announced { from: Pubkey, slots: Vec<Slot> },

@@ -37,6 +37,11 @@ pub trait State {
     fn gate_timing(&self, gate: &Pubkey) -> Result<GateTiming, Refusal> {
         Err(Refusal::UnknownGate(*gate))
     }
+    /// The vote accounts that a feature gate would leave out of the epoch stakes by raising the rent, each with the balance
+    /// that it would need.
+    fn underfunded_by(&self, _gate: &Pubkey) -> Vec<(Pubkey, u64)> {
+        Vec::new()
+    }
 }
 
 /// Whether cheats must leave an address alone, given the account that it has or would get.

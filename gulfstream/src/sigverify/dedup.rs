@@ -51,6 +51,10 @@ impl Deduper {
         Self { lasts: slot * SEEN_SLOTS, salted, entries: VecDeque::new(), oldest: 1, newest: vec![0; BUCKETS] }
     }
 
+    pub(crate) fn set_slot_time(&mut self, slot: Duration) {
+        self.lasts = slot * SEEN_SLOTS;
+    }
+
     /// Records these bytes, and returns whether they were new.
     pub(crate) fn insert(&mut self, now: Now, bytes: &[u8]) -> bool {
         while self.entries.front().is_some_and(|entry| now.since(entry.at) >= self.lasts) {

@@ -29,6 +29,11 @@ impl SigVerify {
         Self { ingress: Ingress::new(config), packets: deduper(), messages: deduper(), queues: Queues::default() }
     }
 
+    pub(crate) fn set_slot_time(&mut self, slot: Duration) {
+        self.packets.set_slot_time(slot);
+        self.messages.set_slot_time(slot);
+    }
+
     /// Queues a packet from the network.
     pub(crate) fn admit(&mut self, now: Now, source: Source, packet: Bytes) -> Result<(), DropReason> {
         // The rate limit comes first, so that the retry of a throttled packet is not taken for a duplicate.

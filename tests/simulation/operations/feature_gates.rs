@@ -1,9 +1,11 @@
 //! Feature gates that a scenario activates, on full validators in the simulator.
 
 use std::time::Duration;
-use sundog_runtime::{Rules, rules::Support};
 use sundog_scenario::{Period, Report, Scenario, Stage as _};
-use sundog_sim::SimStage;
+use sundog_sim::{
+    SimStage,
+    stress::{self, Disruption, Plan},
+};
 
 const PROTOCOLS: [&str; 2] = ["tower", "alpenglow"];
 
@@ -74,14 +76,41 @@ fn a_pending_gate_activates_in_the_first_slot_of_the_next_epoch() {
 
 #[test]
 fn all_gates_that_a_new_chain_lacks_activate_together_and_the_cluster_goes_on() {
-    let gates = Rules::V4_4.gates().iter().filter(|gate| gate.support == Support::Gated && !gate.is_default);
-    let names = Vec::from_iter(gates.map(|gate| gate.name).filter(|name| *name != "alpenglow"));
+    let names = stress::requestable_gates();
     let requests = String::from_iter(names.iter().map(|name| format!("[[step]]\ndo = 'activate-feature {name}'\n")));
     let checks = String::from_iter(names.iter().map(|name| format!("[[step]]\nexpect = 'feature {name} is active'\n")));
     let ending = "[[step]]\nat = 'slot 80'\ndo = 'restart 1'\n[[step]]\ndo = 'send last'\nexpect = 'last is finalized on node-1'";
     for protocol in PROTOCOLS {
         let (_, report) = play("slots-per-epoch = 32", protocol, &format!("{requests}{checks}{ending}"));
         assert_eq!(report.broken, None, "{protocol}");
+    }
+}
+
+/// Requests a gate on a chain with the lowest rent, and runs for three epochs after the activation, and until the stakes
+/// that were fixed then are in force.
+fn outlive(name: &'static str) {
+    sundog_shell::log_to_stderr("off");
+    for alpenglow in [false, true] {
+        let mut plan = Plan { alpenglow, slots_per_epoch: 32, ..Plan::calm(1) };
+        let ahead = sundog_runtime::genesis::leaders_ahead(32, Duration::from_millis(plan.slot_ms));
+        plan.add(0, 32 + (ahead as u32 + 32).max(3 * 32), Disruption::Gate { name });
+
+        let outcome = stress::run(&plan);
+        assert_eq!(outcome.violations, [], "{plan}");
+        assert!(outcome.paths["gate in effect"], "{plan}");
+    }
+}
+
+#[test]
+fn the_chain_outlives_a_gate_that_raises_the_rent() {
+    outlive("set_lamports_per_byte_to_6960");
+}
+
+#[test]
+#[ignore = "slow; `.ci/full slow` runs it"]
+fn the_chain_outlives_each_gate_that_it_lacks() {
+    for name in stress::requestable_gates() {
+        outlive(name);
     }
 }
 

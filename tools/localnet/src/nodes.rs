@@ -6,7 +6,7 @@ use serde_json::Value;
 use std::{cell::RefCell, collections::BTreeMap, thread};
 use sundog_net::client::{CallError, Client, RequestError};
 use sundog_net::page::Remote;
-use sundog_queries::{Answer, Gathered, NodeId, Reply, Silence, Source, Unanswered};
+use sundog_queries::{Answer, Gathered, NodeId, Reply, Silence, Source, Unanswered, features::FeatureReport, query};
 use sundog_telemetry::{Member, trace::Names};
 
 /// The most silent nodes that are named: twice as many as a localnet has. Further ones are left out.
@@ -50,6 +50,16 @@ impl Source for Server {
     fn miss(&self, _: Silence) {}
 }
 
+/// The gates of a chain on which cheats can request them. `None` also if no node reports them.
+#[must_use]
+pub fn features(cluster: &Cluster) -> Option<FeatureReport> {
+    if !cluster.chain.has("cheatcodes") {
+        return None;
+    }
+    let replies = query::features().ask(&Nodes::of(cluster).ok()?).ok()?;
+    replies.into_iter().map(|reply| reply.facts).max_by_key(|report| report.slot)
+}
+
 /// The nodes behind one view. A view takes many queries, so a server that has failed once is not waited for again.
 #[derive(Default)]
 pub struct Nodes {
@@ -70,7 +80,7 @@ impl Nodes {
         for (number, node) in cluster.nodes.iter().enumerate() {
             let identity = node.identity.parse().context("cluster.json is damaged; restart the localnet")?;
             nodes.members.push(Member::new(&identity, node.stake).numbered(number));
-            if node.client.is_some() {
+            if node.client.is_some() || cluster.has_left(number) {
                 continue;
             }
 

@@ -72,7 +72,7 @@ input_names!(gossip_input, sundog_gossip::Input:
     Packet PublishVote PublishDuplicate Publish Completed Lowest Root Addresses Stakes);
 input_names!(turbine_input, sundog_turbine::Input:
     Shred Synced RepairFrom RepairResponse RepairRequest Verified Recovered Own OwnAgain Stored Epoch Peers Root Tip
-    Announced Wanted Forget AskAncestors Choose Fetch);
+    Announced Wanted Forget AskAncestors Choose Fetch SlotTime);
 
 #[cfg(test)]
 mod tests {

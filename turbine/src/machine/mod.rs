@@ -212,6 +212,7 @@ impl Turbine {
                 self.serve_repair.set_peers(&peers);
             }
             Input::Tip(tip) => cx.tip = cx.tip.max(tip),
+            Input::SlotTime(slot_time) => repair.set_slot_time(slot_time),
             Input::Root(root) => {
                 cx.tip = cx.tip.max(root);
                 self.sigverify.set_root(root);

@@ -82,6 +82,11 @@ impl RepairService {
         }
     }
 
+    pub(crate) fn set_slot_time(&mut self, slot_time: Duration) {
+        let ticks = u32::try_from(self.config.ticks_per_slot).unwrap_or(u32::MAX);
+        self.config.tick = slot_time / ticks.max(1);
+    }
+
     pub(crate) fn set_peers(&mut self, peers: &[Peer], me: Pubkey) {
         self.peers.set(peers, me, self.config.shred_version);
     }

@@ -26,6 +26,7 @@ impl Draft<'_> {
             let lamports = self.state.minimum_balance(PENDING.len()).max(before.lamports).max(1);
             let data = PENDING.to_vec();
             self.put(gate, Account { lamports, data, owner: feature::ID, executable: false, rent_epoch: u64::MAX });
+            self.fund_vote_accounts(&gate);
         }
 
         let is_pending = !is_requested || before.data[0] == 0;
@@ -42,6 +43,16 @@ impl Draft<'_> {
         match schedule.get(&gate).map(ScheduledGate::effective_at) {
             Some(due) if travels && due > slot => self.travel(Destination::Slot(due + offset)),
             _ => Ok(()),
+        }
+    }
+
+    /// Operators would do this before the rent rises. Without it, an epoch could have no leaders.
+    fn fund_vote_accounts(&mut self, gate: &Pubkey) {
+        for (address, lamports) in self.state.underfunded_by(gate) {
+            // An earlier cheat of this transaction may have asked for more.
+            if let Some(account) = self.get(&address).filter(|account| account.lamports < lamports) {
+                self.put(address, Account { lamports, ..account });
+            }
         }
     }
 

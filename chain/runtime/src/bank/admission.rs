@@ -6,6 +6,7 @@ use crate::{
     stakes::{EpochTerms, Terms},
 };
 use solana_account::{ReadableAccount as _, WritableAccount as _};
+use solana_rent::Rent;
 use solana_sdk_ids::incinerator;
 use solana_vote_interface::state::VoteStateV4;
 use std::{collections::BTreeSet, sync::Arc};
@@ -113,8 +114,12 @@ pub(super) fn admitted(state: &BankState) -> BTreeSet<Pubkey> {
     largest(staked.filter(|(stake, key)| *stake > 0 && state.balance(key) >= minimum).collect(), ADMITTED_MAX)
 }
 
-fn minimum_balance(state: &BankState) -> u64 {
+pub(super) fn minimum_balance(state: &BankState) -> u64 {
     state.rent_minimum(VoteStateV4::size_of()) + state.limits.ticket_lamports
+}
+
+pub(super) fn minimum_balance_under(state: &BankState, rent: &Rent) -> u64 {
+    rent.minimum_balance(VoteStateV4::size_of()) + state.limits.ticket_lamports
 }
 
 /// Why a vote account is left out when an epoch's stakes are fixed. The text follows the account's address.

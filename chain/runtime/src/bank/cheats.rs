@@ -1,6 +1,7 @@
 //! Checks cheat transactions, and applies them at the end of their block (protocol/cheats.md).
 
 use super::{
+    admission,
     clock_offset::{self, ClockOffset},
     gates,
     state::BankState,
@@ -78,6 +79,21 @@ impl State for CheatView<'_> {
 
     fn gate_timing(&self, gate: &Pubkey) -> Result<GateTiming, Refusal> {
         gates::timing(self.state, gate)
+    }
+
+    fn underfunded_by(&self, gate: &Pubkey) -> Vec<(Pubkey, u64)> {
+        let Some(rent) = gates::rent_after(self.state, gate) else { return Vec::new() };
+        let present = admission::minimum_balance(self.state);
+        let needed = admission::minimum_balance_under(self.state, &rent);
+
+        let mut underfunded = Vec::new();
+        for address in self.state.stakes.votes.keys() {
+            // One that is too poor already is not this gate's doing.
+            if self.account(address).is_some_and(|account| (present..needed).contains(&account.lamports())) {
+                underfunded.push((*address, needed));
+            }
+        }
+        underfunded
     }
 
     /// It does not ask `stakes` for the account, since those change with every transaction of the block.

@@ -158,11 +158,21 @@ fn change_parameters(state: &mut BankState, new: &[Pubkey]) {
     if new.contains(&gates::deprecate_rent_exemption_threshold::ID) {
         set_rent(state, folded(&state.parameters.rent));
     }
-    for (_, lamports_per_byte) in gates::RENT.into_iter().filter(|(gate, _)| new.contains(gate)) {
-        let mut rent = state.parameters.rent.clone();
-        rent.lamports_per_byte = lamports_per_byte;
-        set_rent(state, rent);
+    for (gate, _) in gates::RENT {
+        if new.contains(&gate)
+            && let Some(rent) = rent_after(state, &gate)
+        {
+            set_rent(state, rent);
+        }
     }
+}
+
+/// The rent once a gate is active, if that gate sets it.
+pub(super) fn rent_after(state: &BankState, gate: &Pubkey) -> Option<Rent> {
+    let (_, lamports_per_byte) = gates::RENT.into_iter().find(|(id, _)| id == gate)?;
+    let mut rent = state.parameters.rent.clone();
+    rent.lamports_per_byte = lamports_per_byte;
+    Some(rent)
 }
 
 fn set_rent(state: &mut BankState, rent: Rent) {

@@ -3,9 +3,10 @@
 use crate::{
     Cluster,
     events::{Code, Problem},
+    nodes,
 };
 use std::{fmt::Display, time::Duration};
-use sundog_faults::{Act, Fault, FaultCommand, Network, NodeFault, Order, Timers};
+use sundog_faults::{Act, Fault, FaultCommand, Network, NodeFault, Order, Span, Timers};
 use sundog_platform::clock::unix_ms;
 
 /// Whether only the owner of a node's process or files can carry out a verb.
@@ -84,6 +85,12 @@ impl OrderTimers {
 
     /// Records when an order that was just carried out is undone, if ever.
     pub(crate) fn set(&mut self, cluster: &mut Cluster, order: &Order) -> anyhow::Result<()> {
+        // A feature gate may have shortened the slots since the start. If no node responds, the last known time applies.
+        if let Some(Span::Slots(_)) = order.span
+            && let Some(report) = nodes::features(cluster)
+        {
+            self.slot_time = Duration::from_millis(report.slot_ms);
+        }
         self.timers.set(&order.verb, self.end_of(order))?;
         self.list(cluster);
         Ok(())

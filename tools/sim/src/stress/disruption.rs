@@ -53,11 +53,13 @@ pub enum Disruption {
     Overload { host: usize },
     /// This much stake is delegated to a validator, and deactivated at the end.
     Delegation { host: usize, sol: u64 },
+    /// A cheat requests the feature gate with this name. Such a chain starts with the lowest rent.
+    Gate { name: &'static str },
 }
 
 impl Disruption {
     /// Every [`Self::name`] that a search draws.
-    pub const NAMES: [&str; 24] = [
+    pub const NAMES: [&str; 25] = [
         "burst",
         "bundle",
         "slow hosts",
@@ -82,6 +84,7 @@ impl Disruption {
         "stake change",
         "key rotation",
         "overload",
+        "feature gate",
     ];
 
     /// Its kind, as a search's report names it.
@@ -113,6 +116,7 @@ impl Disruption {
             Self::Delegation { .. } => "stake change",
             Self::Rotation { .. } => "key rotation",
             Self::Overload { .. } => "overload",
+            Self::Gate { .. } => "feature gate",
         }
     }
 
@@ -134,7 +138,7 @@ impl Disruption {
             | Self::Move { host } => std::slice::from_ref(host),
             Self::Burst { .. } | Self::Bundle { .. } | Self::Delegation { .. } => &[],
             Self::Partition { .. } | Self::Loss { .. } | Self::Cut { .. } => &[],
-            Self::Join { .. } | Self::ForeignState { .. } => &[],
+            Self::Join { .. } | Self::ForeignState { .. } | Self::Gate { .. } => &[],
         }
     }
 
@@ -193,6 +197,7 @@ impl fmt::Display for Disruption {
             }
             Self::Overload { host } => write!(f, "node-{host} is overloaded, and verifies no gossip"),
             Self::Delegation { host, sol } => write!(f, "node-{host} has {sol} SOL more delegated to it"),
+            Self::Gate { name } => write!(f, "the feature gate {name} is requested"),
         }
     }
 }

@@ -131,6 +131,10 @@ impl Plan {
         self.disruptions().any(|disruption| matches!(disruption, Disruption::Delegation { .. }))
     }
 
+    pub(super) fn activates_gates(&self) -> bool {
+        self.disruptions().any(|disruption| matches!(disruption, Disruption::Gate { .. }))
+    }
+
     /// Whether a node joins a cluster whose addresses change. If its one entrypoint were an address that moves before the
     /// first contact, no client could ever find a peer, so such clusters use names.
     pub(super) fn needs_entrypoint_names(&self) -> bool {
@@ -202,7 +206,8 @@ impl Plan {
         let validators = self.stakes.iter().filter(|stake| **stake > 0).count();
         self.disruptions().all(|disruption| match disruption {
             Disruption::Burst { .. } | Disruption::Bundle { .. } => true,
-            Disruption::Delegation { .. } | Disruption::Join { .. } | Disruption::ForeignState { .. } => true,
+            Disruption::Delegation { .. } | Disruption::Gate { .. } => true,
+            Disruption::Join { .. } | Disruption::ForeignState { .. } => true,
             Disruption::Slow { hosts, .. } | Disruption::Starve { hosts, .. } => {
                 hosts.len() >= validators && !self.separate_hosts
             }

@@ -6,6 +6,7 @@ use super::{
     delegation,
     disruption::Disruption,
     episodes::EpisodeRunner,
+    gates,
     outcome::{Finding, Rule, StressOutcome},
     plan::Plan,
     reached::Reached,
@@ -60,7 +61,7 @@ fn new_world(plan: &Plan) -> World {
         ..WorldConfig::default()
     };
     let setup = Setup {
-        cheatcodes: false,
+        cheatcodes: plan.activates_gates(),
         instant: plan.instant,
         alpenglow: plan.alpenglow.then_some(Scheme::StandIn),
         real_timers: true,
@@ -68,6 +69,7 @@ fn new_world(plan: &Plan) -> World {
         ledger_slots: plan.ledger_slots,
         separate_hosts: plan.separate_hosts,
         slot_hashing: Duration::from_millis(plan.hashing_ms),
+        lamports_per_byte: plan.activates_gates().then_some(gates::LOWEST_RENT),
     };
 
     let mut world = World::new(WorldConfig { setup, ..config });
@@ -252,6 +254,7 @@ impl<'a> Run<'a> {
         let mut violations = Vec::from_iter(self.safety().into_iter().chain(self.finality(goal)));
         let checker = self.world.checkers.clients.take().expect("the run has set it");
         self.reached.note("new identity", self.episodes.rotation.as_ref().is_some_and(Rotation::has_restarted));
+        self.reached.note("gate in effect", gates::is_any_in_effect(self.plan, &self.world));
         self.reached.note("far behind and not ready", self.readiness.has_admitted);
         let Self { plan, world, client, rejoins, delay, readiness, mut reached, first, .. } = self;
         let chains = world.hosts.iter().map(|host| host.rooted_chain(host.root()));

@@ -82,6 +82,8 @@ pub struct Setup {
     /// How long a host at full speed takes for the hashes of one slot. A leader pays it for each slot since its parent,
     /// and a follower half of that. The default is no time at all.
     pub slot_hashing: Duration,
+    /// The rent at genesis, instead of the default.
+    pub lamports_per_byte: Option<u64>,
 }
 
 impl Setup {
@@ -97,6 +99,7 @@ impl Setup {
             ledger_slots: None,
             separate_hosts: false,
             slot_hashing: Duration::ZERO,
+            lamports_per_byte: None,
         }
     }
 }

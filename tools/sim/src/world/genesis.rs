@@ -21,7 +21,8 @@ pub(super) fn build(config: &WorldConfig, setup: Setup, hosts: &[Host]) -> Genes
     localnet.first_slot = config.first_slot;
     localnet.hashes_per_tick = Some(HASHES_PER_TICK.into());
 
-    let rules = GenesisRules::default().with_voters(hosts.iter().map(|host| &*host.vote));
+    let rules = GenesisRules { lamports_per_byte: setup.lamports_per_byte, ..GenesisRules::default() };
+    let rules = rules.with_voters(hosts.iter().map(|host| &*host.vote));
     let rules = if setup.alpenglow.is_some() { rules.with_alpenglow() } else { rules };
     let mut genesis = localnet.build(&rules).expect("a world's genesis is consistent");
 

@@ -58,6 +58,8 @@ pub(crate) struct ClusterVotes {
     pub(crate) highest_seen: Slot,
     /// Under Alpenglow, when a peer last sent a vote or a certificate, even one that was of no use.
     pub(super) last_message: Option<Now>,
+    /// The highest slot of each staked vote account's votes of any kind, until `first_voted` is known.
+    heard: BTreeMap<Pubkey, Slot>,
     /// Where over a third of the stake was when this node first heard its votes.
     first_voted: Option<Slot>,
     catch_up: CatchUp,
@@ -66,10 +68,19 @@ pub(crate) struct ClusterVotes {
 impl ClusterVotes {
     /// Returns whether the vote is the account's latest.
     pub(super) fn add(&mut self, account: Pubkey, slot: Slot) -> bool {
+        self.hear(account, slot);
         let latest = self.latest.entry(account).or_default();
         let is_newer = slot > *latest;
         *latest = slot.max(*latest);
         is_newer
+    }
+
+    /// Notes a vote that need not be for a block, such as a skip vote. It still shows which slot its sender is in.
+    pub(super) fn hear(&mut self, account: Pubkey, slot: Slot) {
+        if self.first_voted.is_none() {
+            let heard = self.heard.entry(account).or_default();
+            *heard = slot.max(*heard);
+        }
     }
 
     /// The highest slot that this much stake has voted for or beyond, whether or not this node has it.
@@ -103,7 +114,9 @@ impl ClusterVotes {
 
     pub(super) fn track_lag(&mut self, now: Now, slot_time: Duration, forks: &Slots) {
         if self.first_voted.is_none() {
-            self.first_voted = self.reached_by(StakeThreshold::OverOneThird, forks);
+            let stakes = forks.root_bank().current_epoch_stakes();
+            let heard = self.heard.iter().map(|(account, slot)| (*slot, stakes.of_vote_account(account))).collect();
+            self.first_voted = highest_slot_of(heard, StakeThreshold::OverOneThird, stakes.total());
         }
         self.catch_up = self.catch_up.next(self.gap(forks), now, TIMEOUT_MIN.max(slot_time * TIMEOUT_SLOTS));
     }

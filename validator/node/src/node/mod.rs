@@ -272,6 +272,8 @@ impl Node {
         self.turbine.check_invariants();
         self.sync.machine.check_invariants();
         self.gulfstream.check_invariants();
+        let slot_time = self.slots().root_bank().slot_time(self.slots().root()).duration;
+        assert!(self.gulfstream.slot_time() <= slot_time, "Gulf Stream has missed a change of the slot time");
         self.replayer.check_invariants();
         self.roots.check_invariants(self.slots());
         self.producer.check_invariants();

@@ -256,13 +256,24 @@ impl Node {
         self.gossip(sundog_gossip::Input::Root { slot, window });
         let retained = Slot::new(self.storage.retention.from().get().next_multiple_of(LOWEST_STEP));
         self.gossip(sundog_gossip::Input::Lowest(self.sync.lowest.max(retained)));
+        self.announce_slot_time(slot);
     }
 
     /// Tells Gulf Stream who leads from the clock's slot on.
     pub(super) fn announce_leaders(&mut self, clock: Slot) {
+        self.announce_slot_time(clock);
         self.gulfstream(sundog_gulfstream::Input::Leaders(Arc::new(self.schedules.upcoming(clock).collect())));
         let block_height = self.slots().root_bank().block_height();
         self.gulfstream(sundog_gulfstream::Input::Tip { slot: clock, block_height });
+    }
+
+    /// Tells Gulf Stream and Turbine if a feature gate has shortened the slots by `slot`. No gate lengthens them.
+    fn announce_slot_time(&mut self, slot: Slot) {
+        let slot_time = self.slots().root_bank().slot_time(slot).duration;
+        if slot_time < self.gulfstream.slot_time() {
+            self.gulfstream(sundog_gulfstream::Input::SlotTime(slot_time));
+            self.turbine(sundog_turbine::Input::SlotTime(slot_time));
+        }
     }
 
     pub(super) fn route_catch_up(&mut self, effect: sync::Effect) {

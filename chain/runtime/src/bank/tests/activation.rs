@@ -21,6 +21,10 @@ const RENT: Pubkey = gates::set_lamports_per_byte_to_696::ID;
 
 /// Slot 1 of a chain with cheatcodes, whose genesis has this gate or lacks it.
 fn open(gate: Pubkey, has_gate: bool) -> Bank {
+    open_with_rent(gate, has_gate, None)
+}
+
+fn open_with_rent(gate: Pubkey, has_gate: bool, lamports_per_byte: Option<u64>) -> Bank {
     let mut genesis = localnet(EPOCH_SLOTS);
     genesis.hashes_per_tick = Some(1_000);
     genesis.brought.insert(authority().pubkey(), solana_account::Account::new(SOL, 0, &Pubkey::default()));
@@ -37,6 +41,7 @@ fn open(gate: Pubkey, has_gate: bool) -> Bank {
         rules.lamports_per_byte = gates::RENT.iter().find(|(id, _)| *id == gate).map(|(_, rent)| *rent);
     } else {
         genesis.deactivated.insert(gate);
+        rules.lamports_per_byte = lamports_per_byte;
     }
     next(&start_under(&rules, &genesis))
 }
@@ -130,10 +135,31 @@ fn gates_with_visible_effects_give_the_results_of_a_chain_that_always_had_them()
     }
 }
 
+/// Checks that the validator is admitted to the three epochs after a gate's activation.
+fn check_admission(gate: &KnownGate, lamports_per_byte: u64) {
+    let mut bank = after(open_with_rent(gate.id, false, Some(lamports_per_byte)), request(gate.id, false));
+    for epoch in 1..=4 {
+        bank = skip_to(bank, epoch * EPOCH_SLOTS);
+        let (_, newest) = bank.state.epoch_stakes.last_key_value().unwrap();
+        assert!(newest.total() > 0, "{} from a rent of {lamports_per_byte}", gate.name);
+    }
+    assert!(activated(&bank, gate.id).is_some(), "{}", gate.name);
+}
+
+#[test]
+fn validators_stay_admitted_through_every_change_of_the_rent() {
+    for gate in requestable().filter(|gate| gate.name.starts_with("set_lamports_per_byte")) {
+        for lamports_per_byte in [1, 696, 2_575, 6_960, 20_000] {
+            check_admission(gate, lamports_per_byte);
+        }
+    }
+}
+
 /// In parts, which run side by side.
 fn check_part(part: usize) {
     for gate in requestable().skip(part).step_by(4) {
         check_against_genesis(gate);
+        check_admission(gate, 1);
     }
 }
 

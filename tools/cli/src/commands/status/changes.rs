@@ -3,18 +3,8 @@
 use sundog_localnet::{
     Cluster,
     directory::{builds::NodeBuild, overview::Overview},
-    nodes::Nodes,
 };
-use sundog_queries::{features::FeatureReport, query};
-
-/// The gates of a chain on which cheats can request them. `None` also if no node reports them, which the table explains.
-pub(super) fn features(cluster: &Cluster) -> Option<FeatureReport> {
-    if !cluster.chain.has("cheatcodes") {
-        return None;
-    }
-    let replies = query::features().ask(&Nodes::of(cluster).ok()?).ok()?;
-    replies.into_iter().map(|reply| reply.facts).max_by_key(|report| report.slot)
-}
+use sundog_queries::features::FeatureReport;
 
 /// A gate may have shortened the slots since the genesis.
 pub(super) fn with_slot_time(chain: Overview, features: Option<&FeatureReport>) -> Overview {

@@ -154,7 +154,7 @@ pub(crate) fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> an
     compare(&mut nodes);
 
     let Cluster { gateway, console, .. } = &cluster;
-    let features = changes::features(&cluster);
+    let features = sundog_localnet::nodes::features(&cluster);
     let chain = Some(changes::with_slot_time(cluster.chain.clone(), features.as_ref()));
     let low_disk_space_mib = disk_guard::low_space_mib(layout).filter(|_| console.is_none());
     let low_disk = low_disk_space_mib
@@ -171,6 +171,7 @@ pub(crate) fn run(layout: &Layout, called: &Invocation, args: &StatusArgs) -> an
         node.lags_on_purpose = cluster.lags_on_purpose(number);
         node.catching_up.take_if(|progress| node.lags_on_purpose && matches!(progress, CatchingUp::Fetches { .. }));
     }
+    nodes.retain(|node| !node.host.as_ref().is_some_and(|host| host.has_left));
     drop(spinner);
     nodes.iter().for_each(|node| warn_of(&node.missing));
 

@@ -10,6 +10,7 @@ use sundog_net::{
     client::{Client, Health, VoteAccount, VoteAccounts},
 };
 use sundog_rpc::{Commitment, error::NO_SNAPSHOT};
+use sundog_runtime::rules::slot_time_gates;
 use sundog_storage::files;
 use sundog_terminal::{invocation::meant, progress::Spinner};
 use sundog_types::Pubkey;
@@ -39,13 +40,27 @@ fn address(text: &str) -> anyhow::Result<Pubkey> {
     text.parse().or_else(|_| Ok(files::read_keypair(&meant(Path::new(text)))?.pubkey()))
 }
 
+/// The slot time once the feature gates that are active or pending have shortened it.
+fn shortest_slot_time(client: &Client, service: RpcService) -> anyhow::Result<Duration> {
+    let (gates, slot_times): (Vec<Pubkey>, Vec<Duration>) = slot_time_gates().unzip();
+    let accounts = client.accounts(&gates, Commitment::Confirmed)?;
+
+    let mut shortest = service.slot_time;
+    for (account, slot_time) in accounts.iter().zip(slot_times) {
+        if account.as_ref().is_some_and(|account| account.owner == solana_sdk_ids::feature::ID) {
+            shortest = shortest.min(slot_time);
+        }
+    }
+    Ok(shortest)
+}
+
 impl RestartWindowArgs {
     pub(super) fn wait(self, service: RpcService) -> anyhow::Result<()> {
         let client = Client::new(&format!("http://{}", service.address));
         let running = client.identity()?.to_string();
         let identity = self.identity.map_or_else(|| running.to_owned(), |identity| identity.to_string());
         let idle_time = Duration::from_secs(60) * self.min_idle_time;
-        let idle_slots = u64::try_from(idle_time.as_nanos() / service.slot_time.as_nanos().max(1))?;
+        let idle_slots = u64::try_from(idle_time.as_nanos() / shortest_slot_time(&client, service)?.as_nanos().max(1))?;
 
         let spinner = Spinner::start("waiting for a restart window");
         spinner.say(format_args!("waiting until {identity} is idle for {idle_slots} slots"));

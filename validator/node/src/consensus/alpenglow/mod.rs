@@ -369,9 +369,9 @@ impl Alpenglow {
     /// Notes how far a validator has come. Its connection vouches for that, so it counts even in an epoch whose keys
     /// this node does not know yet, which is how a node finds out that it must catch up.
     fn note_vote(&mut self, voter: Pubkey, vote: Vote, chain: &ChainView<'_>) {
-        let Vote::Notarize(block) = vote else { return };
-        let ranks = nearest_ranks(&self.votor, block.slot, chain);
+        let ranks = nearest_ranks(&self.votor, vote.slot(), chain);
         let Some(member) = ranks.and_then(|ranks| ranks.get(ranks.of_node(&voter)?)) else { return };
+        let Vote::Notarize(block) = vote else { return self.votes.hear(member.vote_account, vote.slot()) };
         self.votes.add(member.vote_account, block.slot);
         let reached = self.votes.reached_by(StakeThreshold::OverOneThird, chain.forks).unwrap_or_default();
         self.votes.highest_seen = self.votes.highest_seen.max(reached);

@@ -8,16 +8,17 @@
 //!
 //! The minority goes first and alone, so that most runs show what it can do to a healthy cluster.
 
+mod operations;
+
 use super::{
     disruption::Disruption,
     plan::{Plan, SHORT_RETENTION_SLOTS, pick},
 };
 use crate::world::heavy_call::HeavyCall;
-use rand::{Rng as _, SeedableRng as _, seq::SliceRandom as _};
+use rand::{Rng as _, SeedableRng as _};
 use rand_chacha::ChaCha8Rng;
-use std::{ops::Range, time::Duration};
+use std::ops::Range;
 use sundog_faults::{Fault, Flaw, Withheld};
-use sundog_runtime::genesis::leaders_ahead;
 use sundog_types::{compact::CompactSort, cost::UNITS_MAX};
 
 /// When the minority's disruptions begin, and when all others do.
@@ -29,9 +30,6 @@ const TOTAL_SOL: u64 = 10_000;
 const DIRECTED_EVERY: u64 = 32;
 /// Keeps these draws apart from those of [`Plan::draw`] for the same seed.
 const STREAM: u64 = 1;
-/// An outage this long, plus [`LONG_OUTAGE_SLOTS`], leaves a node far behind for longer than it may take to notice.
-const LONG_OUTAGE_MS: u64 = 30_000;
-const LONG_OUTAGE_SLOTS: u64 = 100;
 
 /// How likely a family of faults is to be on, and what draws its episodes.
 type Family = (f64, fn(&mut Draw));
@@ -78,7 +76,8 @@ pub fn draw_all_faults(seed: u64, alpenglow: bool) -> Plan {
     }
 
     // These come last, so that they change no other family's draws.
-    let operations: [Family; 3] = [(0.2, Draw::key_rotation), (0.06, Draw::overload), (0.3, Draw::large_minority)];
+    let operations: [Family; 4] =
+        [(0.2, Draw::key_rotation), (0.06, Draw::overload), (0.3, Draw::large_minority), (0.15, Draw::gates)];
     for (chance, family) in operations {
         if draw.rng.gen_bool(chance) {
             family(&mut draw);
@@ -124,21 +123,6 @@ impl Draw {
         if 3 * (suspect + self.plan.stakes[smallest]) < self.plan.stakes.iter().sum() {
             self.plan.minority.insert(0, smallest);
         }
-    }
-
-    /// Delegates to a validator outside the minority, for long enough that the leader schedule changes twice.
-    fn stake_change(&mut self) {
-        let largest = (0..self.suspect).max_by_key(|host| self.plan.stakes[*host]).expect("there are validators");
-        let others = Vec::from_iter((0..self.suspect).filter(|host| !self.plan.minority.contains(host)));
-        let host = others.choose(&mut self.rng).copied().unwrap_or(largest);
-
-        // With shorter slots, the leaders are fixed further ahead than a run lasts.
-        self.plan.hashing_ms = self.plan.hashing_ms * self.plan.slot_ms.max(200) / self.plan.slot_ms;
-        self.plan.slot_ms = self.plan.slot_ms.max(200);
-        self.plan.slots_per_epoch = 32;
-        let ahead = leaders_ahead(self.plan.slots_per_epoch, Duration::from_millis(self.plan.slot_ms));
-        let disruption = Disruption::Delegation { host, sol: pick(&mut self.rng, &[500, 3_000]) };
-        self.plan.add(self.rng.gen_range(0..LATE.start), ahead as u32 + 64, disruption);
     }
 
     fn slow_minority(&mut self) {
@@ -228,41 +212,6 @@ impl Draw {
             let host = self.any_validator();
             self.add(LATE, 1..20, Disruption::Move { host });
         }
-    }
-
-    fn key_rotation(&mut self) {
-        let host = self.rng.gen_range(0..self.suspect);
-        let temporary = self.add_host();
-        self.add(LATE, 20..40, Disruption::Rotation { host, temporary });
-    }
-
-    /// On a shared machine, the others would wait for the overloaded node, and it would not fall behind.
-    fn overload(&mut self) {
-        if self.plan.separate_hosts && self.plan.byzantine_host().is_none() {
-            let length = self.long_outage();
-            self.add(LATE, length..length + 1, Disruption::Overload { host: self.suspect });
-        }
-    }
-
-    /// Cuts off two validators that have over a third of the stake, while the others can still finalize. Only Alpenglow
-    /// leaves room for that.
-    fn large_minority(&mut self) {
-        let stakes = &self.plan.stakes;
-        let total: u64 = stakes.iter().sum();
-        let fits = |host: &usize| {
-            let stake = stakes[*host] + stakes[self.suspect];
-            3 * stake > total && 5 * stake <= 2 * total
-        };
-        if self.plan.alpenglow
-            && let Some(host) = (0..self.suspect).find(fits)
-        {
-            let length = self.long_outage();
-            self.add(LATE, length..length + 1, Disruption::Partition { hosts: vec![host, self.suspect] });
-        }
-    }
-
-    const fn long_outage(&self) -> u32 {
-        (LONG_OUTAGE_SLOTS + LONG_OUTAGE_MS / self.plan.slot_ms) as u32
     }
 
     /// An absence that outlasts the peers' ledgers.

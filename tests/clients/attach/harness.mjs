@@ -47,11 +47,10 @@ export async function run([program, ...args], { isRedirected, ...settings } = {}
         mkdirSync(`${directory}/ports`);
         writeFileSync(`${directory}/ports/${gateway.address().port}`, '');
 
-        const webSocketFlag = globalThis.WebSocket ? '' : '--experimental-websocket';
         const env = {
             PATH: `${import.meta.dirname}/node_modules/.bin:${process.env.PATH}`,
             _SUNDOG_ATTACH: directory,
-            NODE_OPTIONS: `--require "${ATTACH}/node/preload.cjs" ${webSocketFlag}`,
+            NODE_OPTIONS: `--require "${ATTACH}/node/preload.cjs"`,
             PYTEST_PLUGINS: 'sundog_pytest',
             PYTHONPATH: `${ATTACH}/python`,
             DENO_DIR: `${directory}/deno`,

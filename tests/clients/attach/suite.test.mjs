@@ -139,22 +139,42 @@ it('an excluded file is not product code', async () => {
     assert.deepEqual(distinct(requests('script'), 'site'), ['src/script.cjs:2']);
 });
 
-for (const [name, ...flags] of [['ava', '--timeout=10m'], ['tape']]) {
+const OTHERS = {
+    ava: ['ava', '--timeout=10m', 'test/others/ava.mjs'],
+    'ava without threads': ['ava', '--timeout=10m', '--no-worker-threads', 'test/others/ava.mjs'],
+    'ava 7, which is CommonJS,': ['test/ava7/node_modules/.bin/ava', '--timeout=10m', 'test/ava7/ava.cjs'],
+    tape: ['tape', 'test/others/tape.cjs'],
+};
+for (const [name, command] of Object.entries(OTHERS)) {
     it(`${name} gets call sites, results and a selection`, async () => {
-        const file = `test/others/${name}.cjs`;
-        const { requests, events, output } = await run([name, ...flags, file]);
+        const file = command.at(-1);
+        const { requests, events, output } = await run(command);
         assert.deepEqual(events('problem'), []);
         assert.deepEqual(distinct(requests('pay'), 'role', 'test', 'site'), [`product | ${file} > pays | ${site('src/shop.cjs', 'send')}`], output);
         assert.deepEqual(distinct(requests('own'), 'role'), ['test']);
-        assert.deepEqual(distinct(requests('before'), 'role'), name === 'ava' ? ['hook'] : []);
+        assert.deepEqual(distinct(requests('before'), 'role'), name === 'tape' ? [] : ['hook']);
         const results = ['asserts | failed | true', 'pays | passed | false', 'throws | failed | false'];
         assert.deepEqual(distinct(events('end'), 'test', 'status', 'is_assertion').sort(), results.map((result) => `${file} > ${result}`));
 
-        const selected = await run([name, ...flags, file], { tests: ['pays'], lift_timeouts: true });
+        const selected = await run(command, { tests: ['pays'], lift_timeouts: true });
         assert.equal(selected.code, 0, selected.output);
         assert.deepEqual(distinct(selected.events('end'), 'test'), [`${file} > pays`]);
     });
 }
+
+it('a conditional test of ava is traced or skipped', async () => {
+    const file = 'test/others/conditional.mjs';
+    const { requests, events, output } = await run(['ava', '--timeout=10m', file]);
+    assert.deepEqual(distinct(requests('pay'), 'role', 'test'), [`product | ${file} > runs`], output);
+    assert.deepEqual(distinct(events('end'), 'test', 'status').sort(), [`${file} > runs | passed`, `${file} > skips | skipped`]);
+});
+
+it('the preload prints no deprecation warning', async () => {
+    const command = ['node', '--pending-deprecation', '--import', 'node:os', 'test/others/waits.cjs'];
+    const { code, output } = await run(command, { skips_time: true, isRedirected: true });
+    assert.equal(code, 0, output);
+    assert.doesNotMatch(output, /Warning/);
+});
 
 it('an unknown runner is noticed, and then counts as one test whose own requests are spared', async () => {
     const command = ['uvu', 'test/others', 'uvu'];

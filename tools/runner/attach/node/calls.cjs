@@ -82,4 +82,6 @@ function callOnStack(frames, depth) {
     return latest.call;
 }
 
-module.exports = { Call, callOnStack };
+/** @typedef {Call} ProductCall */
+
+module.exports = { callOnStack };

@@ -26,10 +26,10 @@ class TestFile {
 
     /** Tests must be added in the order of their definition, selected or not. @param {string[]} titles */
     add(titles) {
-        let id = Buffer.from([this.name, ...titles].join(' > ').replace(/\p{Cc}/gu, ' ')).toString();
+        let id = [this.name, ...titles].join(' > ').replace(/\p{Cc}/gu, ' ').toWellFormed();
         if (id.length > ID_CHARS) {
             const digest = require('node:crypto').createHash('sha256').update(id).digest('hex');
-            id = `${Buffer.from(id.slice(0, ID_CHARS - 12))}... ${digest.slice(0, 8)}`;
+            id = `${id.slice(0, ID_CHARS - 12).toWellFormed()}... ${digest.slice(0, 8)}`;
         }
         const repeat = (this.#repeats.get(id) ?? 0) + 1;
         this.#repeats.set(id, repeat);
@@ -93,4 +93,7 @@ function openHook(test) {
     return openScope({ test: test?.id ?? null, isHook: true });
 }
 
-module.exports = { NO_TIMEOUT_MS, TestFile, TestCase, selectedFiles, isFileSelected, openHook };
+/** @typedef {TestFile} File */
+/** @typedef {TestCase} Case */
+
+module.exports = { NO_TIMEOUT_MS, TestFile, selectedFiles, isFileSelected, openHook };

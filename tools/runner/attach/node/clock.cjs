@@ -74,13 +74,25 @@ function canAdvance() {
 }
 
 /** @param {typeof globalThis} realm */
-function patchDate(realm) {
+function patchWallClocks(realm) {
     around(realm.Date, 'now', (_self, _args, proceed) => proceed() + offsetMs);
     const { now } = realm.Date;
     realm.Date = new Proxy(realm.Date, {
         construct: (target, args, subclass) => Reflect.construct(target, args.length > 0 ? args : [now()], subclass),
     });
     realm.Date.prototype.constructor = realm.Date;
+    // Node can be built without Temporal.
+    if (realm.Temporal) patchTemporal(realm.Temporal.Now);
+}
+
+/** @param {typeof Temporal.Now} now */
+function patchTemporal(now) {
+    around(now, 'instant', (_self, _args, proceed) => proceed().add({ milliseconds: offsetMs }));
+    around(now, 'zonedDateTimeISO', (_self, _args, proceed) => proceed().add({ milliseconds: offsetMs }));
+    const { zonedDateTimeISO } = now;
+    around(now, 'plainDateTimeISO', (_, [zone]) => zonedDateTimeISO(zone).toPlainDateTime());
+    around(now, 'plainDateISO', (_, [zone]) => zonedDateTimeISO(zone).toPlainDate());
+    around(now, 'plainTimeISO', (_, [zone]) => zonedDateTimeISO(zone).toPlainTime());
 }
 
 function patchHrtime() {
@@ -95,7 +107,7 @@ function patchHrtime() {
 }
 
 function install() {
-    patchDate(globalThis);
+    patchWallClocks(globalThis);
     around(performance, 'now', (_self, _args, proceed) => proceed() + offsetMs);
     around(process, 'uptime', (_self, _args, proceed) => proceed() + offsetMs / 1000);
     patchHrtime();
@@ -108,4 +120,4 @@ function install() {
     }).enable();
 }
 
-module.exports = { install, tryMovingTimer, canAdvance, patchDate, untilNextTimerMs, setAhead, advance };
+module.exports = { install, tryMovingTimer, canAdvance, patchWallClocks, untilNextTimerMs, setAhead, advance };

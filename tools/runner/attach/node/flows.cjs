@@ -13,7 +13,7 @@ const { errorText, problem } = require('./run.cjs');
  * A flow holds no reference to its parent, so an endless poller uses constant memory.
  * @typedef {object} Flow
  * @property {import('./scopes.cjs').Scope} [scope]
- * @property {import('./calls.cjs').Call} [call] Absent while test code acts by itself.
+ * @property {import('./calls.cjs').ProductCall} [call] Absent while test code acts by itself.
  * @property {NodeJS.CallSite} [site]
  * @property {NodeJS.CallSite} [via] The line of the product that called the site's function.
  * @property {NodeJS.CallSite} [callee] The function that the site called.

@@ -3,7 +3,7 @@
 
 const { isGeneratorFunction } = require('node:util').types;
 const { NO_TIMEOUT_MS, TestFile, isFileSelected, openHook } = require('./cases.cjs');
-const { patchDate } = require('./clock.cjs');
+const { patchWallClocks } = require('./clock.cjs');
 const { runInScope } = require('./flows.cjs');
 const { around, before, guarded, onLoad } = require('./patch.cjs');
 const { problem, settings } = require('./run.cjs');
@@ -13,16 +13,16 @@ const RETRY_TIMES = Symbol.for('RETRY_TIMES');
 
 /** Follows the run of one test file. */
 class Listener {
-    /** @type {WeakMap<object, import('./cases.cjs').TestCase>} */
+    /** @type {WeakMap<object, import('./cases.cjs').Case>} */
     #cases = new WeakMap();
     /** What each test threw last. Jest may yet retry it. @type {Map<object, unknown>} */
     #failures = new Map();
-    /** @type {import('./cases.cjs').TestCase | undefined} */
+    /** @type {import('./cases.cjs').Case | undefined} */
     #current;
     /** The unfinished runs of each hook, oldest first. @type {WeakMap<object, import('./scopes.cjs').Scope[]>} */
     #hookRuns = new WeakMap();
 
-    /** @param {TestFile} file @param {any} sandbox The file's global object. */
+    /** @param {import('./cases.cjs').File} file @param {any} sandbox The file's global object. */
     constructor(file, sandbox) {
         this.file = file;
         this.sandbox = sandbox;
@@ -104,7 +104,7 @@ function wrapBody(runnable, scope) {
 async function runFile(_, [, , environment, , testPath], proceed) {
     const listener = guarded(() => {
         const created = new Listener(new TestFile(testPath), environment.global);
-        if (settings.skips_time) patchDate(environment.global);
+        if (settings.skips_time) patchWallClocks(environment.global);
         environment.handleTestEvent ??= () => {};
         before(environment, 'handleTestEvent', (_self, [event, state]) => created.handle(event, state));
         return created;

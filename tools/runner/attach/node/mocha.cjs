@@ -15,9 +15,9 @@ const AFFECTS_OTHER_FILES = /^(before|after|setup|teardown|suiteSetup|suiteTeard
 /** The time for the report to be written, and for an idle web3.js to close its WebSocket. */
 const EXIT_WAIT_MS = 600;
 
-/** @type {WeakMap<object, import('./cases.cjs').TestCase>} */
+/** @type {WeakMap<object, import('./cases.cjs').Case>} */
 const cases = new WeakMap();
-/** @type {Map<string, TestFile>} */
+/** @type {Map<string, import('./cases.cjs').File>} */
 const files = new Map();
 /** @type {import('./scopes.cjs').Scope | undefined} */
 let runningHook;

@@ -12,13 +12,13 @@ const { announceRunner, closeScope, isSpawnedByRunner } = require('./scopes.cjs'
 
 /** This process either spawns one child for each file, or runs all the files itself. */
 const isCoordinator = process.execArgv.includes('--test');
-/** @type {WeakMap<object, import('./cases.cjs').TestCase>} */
+/** @type {WeakMap<object, import('./cases.cjs').Case>} */
 const cases = new WeakMap();
 /** The test behind each `t`. @type {WeakMap<object, object>} */
 const owners = new WeakMap();
 /** @type {WeakMap<object, import('./scopes.cjs').Scope>} */
 const hookScopes = new WeakMap();
-/** @type {Map<string, TestFile>} */
+/** @type {Map<string, import('./cases.cjs').File>} */
 const files = new Map();
 let isAttached = false;
 let hasFailedTest = false;
@@ -64,7 +64,7 @@ function lineage(test) {
     return test.parent ? [...lineage(test.parent), test] : [];
 }
 
-/** Subtests exist only once their parent runs, so their names must reveal the parent. @param {import('./cases.cjs').TestCase} test */
+/** Subtests exist only once their parent runs, so their names must reveal the parent. @param {import('./cases.cjs').Case} test */
 function leadsToSelection(test) {
     for (const name of settings.tests ?? []) {
         for (const { index } of name.matchAll(/ > /g)) {

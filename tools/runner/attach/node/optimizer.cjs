@@ -10,8 +10,7 @@ const SHORT_RUN_MS = 12_000;
 
 /** This comes before the clock is patched, so that the timer runs in real time. */
 function install() {
-    // V8 11 renamed the flag.
-    if (!settings.skips_time || Number.parseInt(process.versions.v8) < 11) return;
+    if (!settings.skips_time) return;
     setFlagsFromString('--no-turbofan');
     setTimeout(() => setFlagsFromString('--turbofan'), SHORT_RUN_MS).unref();
 }

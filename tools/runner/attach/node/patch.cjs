@@ -65,4 +65,29 @@ function onLoad(path, patch) {
     });
 }
 
-module.exports = { guarded, around, before, after, onLoad };
+/**
+ * Patches an ES module, whose exports cannot be replaced, by adding a line to it as it loads. That line must call
+ * `process[Symbol.for(key)]`, which is `patch`. The hook is then removed, so that the suite's own modules load without it.
+ * @param {string} key
+ * @param {(url: string, source: () => string) => string | undefined} epilogueFor Gives nothing for any other module.
+ * @param {(internals: any) => unknown} patch
+ * @returns {() => void} Removes the hook earlier.
+ */
+function onImport(key, epilogueFor, patch) {
+    const hooks = Module.registerHooks({
+        load(url, context, nextLoad) {
+            const loaded = nextLoad(url, context);
+            const epilogue = epilogueFor(url, () => String(loaded.source));
+            return epilogue ? { ...loaded, source: `${loaded.source}\n;${epilogue}\n` } : loaded;
+        },
+    });
+    Object.defineProperty(process, Symbol.for(key), {
+        value(/** @type {unknown} */ internals) {
+            hooks.deregister();
+            return patch(internals);
+        },
+    });
+    return () => hooks.deregister();
+}
+
+module.exports = { guarded, around, before, after, onLoad, onImport };

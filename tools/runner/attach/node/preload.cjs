@@ -11,7 +11,9 @@ function attach() {
     if (Reflect.get(process, 'moduleLoadList').includes('NativeModule internal/modules/esm/worker')) return;
 
     // A loader compiles in memory, and Node discards the map of what it returns unless source maps are on.
-    if (LOADER_FLAG.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)) process.setSourceMapsEnabled(true);
+    if (LOADER_FLAG.test(`${process.execArgv} ${process.env.NODE_OPTIONS}`)) {
+        require('node:module').setSourceMapsSupport(true, { nodeModules: true, generatedCode: true });
+    }
 
     const { guarded } = require('./patch.cjs');
     const parts = ['optimizer', 'flows', 'idle', 'ports', 'transports', 'node-test', 'mocha', 'jest', 'vitest', 'ava', 'tape'];

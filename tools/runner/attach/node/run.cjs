@@ -28,7 +28,7 @@ const problems = new Set();
 
 /** Serializes without lone surrogates, which strict JSON parsers reject. @param {object} value */
 function toJson(value) {
-    return JSON.stringify(value, (_, member) => (typeof member === 'string' ? Buffer.from(member).toString() : member));
+    return JSON.stringify(value, (_, member) => (typeof member === 'string' ? member.toWellFormed() : member));
 }
 
 /** @param {object} event */

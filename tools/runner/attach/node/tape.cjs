@@ -9,7 +9,7 @@ const { around, before, onLoad } = require('./patch.cjs');
 const { settings } = require('./run.cjs');
 const { announceRunner } = require('./scopes.cjs');
 
-/** @type {Map<string, TestFile>} */
+/** @type {Map<string, import('./cases.cjs').File>} */
 const files = new Map();
 
 /** The file that is defining a test. */
@@ -21,7 +21,7 @@ function definingFile() {
     return file;
 }
 
-/** @param {any} test @param {import('./cases.cjs').TestCase} added @param {unknown[]} failures */
+/** @param {any} test @param {import('./cases.cjs').Case} added @param {unknown[]} failures */
 function follow(test, added, failures) {
     if (test._cb) around(test, '_cb', (_self, _args, proceed) => runInScope(added.start(), proceed));
     test.on('test', (/** @type {unknown} */ subtest) => follow(subtest, added, failures));

@@ -9,7 +9,7 @@ const { around, before, guarded } = require('./patch.cjs');
 const { problem, settings } = require('./run.cjs');
 const { announceRunner, closeScope, joinSuite } = require('./scopes.cjs');
 
-/** @type {WeakMap<object, import('./cases.cjs').TestCase>} */
+/** @type {WeakMap<object, import('./cases.cjs').Case>} */
 const cases = new WeakMap();
 const patchedRunners = new WeakSet();
 let isAwaitingRunner = false;
@@ -29,7 +29,7 @@ function skipOtherFiles(runner) {
 
 /**
  * @param {any} vitest The runner's functions.
- * @param {TestFile} file
+ * @param {import('./cases.cjs').File} file
  * @param {any} task A suite or a test.
  * @param {string[]} titles
  * @returns {boolean} Whether the task is or holds a selected test.

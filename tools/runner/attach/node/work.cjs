@@ -3,6 +3,8 @@
 
 const { createHook } = require('node:async_hooks');
 const { subscribe } = require('node:diagnostics_channel');
+const { isPromise } = require('node:util').types;
+const { around, guarded } = require('./patch.cjs');
 
 /** A validator that the suite starts is part of the cluster, and skips time with it. */
 const VALIDATOR = /(^|[\s/])(solana-test-validator|surfpool)(\s|$)/;
@@ -38,8 +40,14 @@ function watchWorker({ worker }) {
     watch(worker, () => !handle || Boolean(worker[handle]?.hasRef()));
 }
 
-/** Only an asynchronous job is given a callback. @param {object} job */
+/** An asynchronous job is given a callback, or returns a promise if it serves Web Crypto. @param {object} job */
 function watchCryptoJob(job) {
+    around(job, 'run', (_self, _args, proceed) => {
+        const result = proceed();
+        if (!isPromise(result)) return result;
+        cryptoJobs++;
+        return result.finally(() => cryptoJobs--);
+    });
     Object.defineProperty(job, 'ondone', {
         configurable: true,
         set(callback) {
@@ -64,7 +72,7 @@ function install() {
     subscribe('worker_threads', watchWorker);
     createHook({
         init(_id, type, _trigger, resource) {
-            if (CRYPTO_JOB.test(type)) watchCryptoJob(resource);
+            if (CRYPTO_JOB.test(type)) guarded(() => watchCryptoJob(resource));
         },
     }).enable();
 }

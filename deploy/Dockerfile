@@ -1,5 +1,5 @@
 # From the root of the repository: docker build -f deploy/Dockerfile -t sundog:local .
-FROM rust:1.95-bookworm AS build
+FROM rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 # The commit for `sundog --version`.

@@ -15,14 +15,18 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
-      - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+      - uses: actions/setup-node@v6
+        with: { node-version: 26 }
+      - run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt && rustup default 1.100
       - run: .ci/run
   macos:
     runs-on: macos-15
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v6
-      - run: rustup toolchain install 1.95 --profile minimal --component clippy && rustup default 1.95
+      - uses: actions/setup-node@v6
+        with: { node-version: 26 }
+      - run: rustup toolchain install 1.100 --profile minimal --component clippy && rustup default 1.100
       - run: cargo lint
       - run: ./localnet.sh start --fast && ./localnet.sh status && ./localnet.sh stop
       - run: .ci/priority target/release/sundog

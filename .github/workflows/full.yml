@@ -20,7 +20,9 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with: { fetch-depth: 0 } # The slow tests upgrade from an earlier commit.
-      - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+      - uses: actions/setup-node@v6
+        with: { node-version: 26 }
+      - run: rustup toolchain install 1.100 --profile minimal --component clippy,rustfmt && rustup default 1.100
       - if: matrix.part == 'deny'
         run: cargo install --locked cargo-deny@^0.19
       # This part runs its localnet in a user namespace, which Ubuntu restricts by default.

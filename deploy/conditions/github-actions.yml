@@ -15,7 +15,7 @@ jobs:
         uses: actions/cache@v5
         with: {path: bin/sundog, key: "sundog-${{ steps.sundog.outputs.commit }}"}
       - if: steps.cache.outputs.cache-hit != 'true'
-        run: rustup install 1.95 && cargo +1.95 install --locked --root . --git "$SUNDOG_GIT" --rev "$COMMIT" sundog-validator
+        run: rustup install 1.100 && cargo +1.100 install --locked --root . --git "$SUNDOG_GIT" --rev "$COMMIT" sundog-validator
         env: {SUNDOG_GIT: "${{ vars.SUNDOG_GIT }}", COMMIT: "${{ steps.sundog.outputs.commit }}"}
       - uses: actions/upload-artifact@v7
         with: {name: sundog, path: bin/sundog}
@@ -29,6 +29,8 @@ jobs:
         shard: [1, 2, 3, 4, 5, 6, 7, 8]
     steps:
       - uses: actions/checkout@v6
+      - uses: actions/setup-node@v6
+        with: {node-version: 26}
       - uses: actions/download-artifact@v8
         with: {name: sundog, path: "${{ runner.temp }}"}
       - run: sudo install "$RUNNER_TEMP/sundog" /usr/local/bin/ && npm ci

@@ -18,6 +18,9 @@ A new validator gets its vote account and stake once it has caught up. Until it 
 The command returns when it votes, or, for 0 SOL, when it can be stopped. That takes several epochs, and other stake may
 still be warming up or cooling down then. Running it again is safe.
 
+Before each change, it waits for new votes, and refuses a change that would leave a third of the stake without them.
+Stake that others have delegated is left alone, and does not count toward SOL.
+
 Examples:
   sundog stake --url http://node:8899 --faucet faucet.json --validator id.json,vote.json,1000
   sundog stake --url http://node:8899 --faucet faucet.json --validator id.json,vote.json,0")]

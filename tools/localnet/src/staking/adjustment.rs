@@ -3,13 +3,18 @@
 //! Each round reads the chain and sends what it lacks. Nothing is stored, so an interrupted run can be repeated.
 
 use super::{
-    RPC_TIMEOUT,
+    POLL_EVERY, RPC_TIMEOUT,
     delegations::{Change, Delegations, STEP_MIN},
+    step::{self, Step},
     vote_account,
-    voters::{Totals, Voters},
+    voters::Voters,
 };
-use crate::genesis::{Founder, IDENTITY_SOL};
+use crate::{
+    console::remote::Contact,
+    genesis::{Founder, IDENTITY_SOL},
+};
 use anyhow::{Context as _, ensure};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use solana_address::Address;
 use solana_keypair::Keypair;
@@ -23,7 +28,7 @@ use std::{
     collections::BTreeSet,
     time::{Duration, Instant},
 };
-use sundog_net::client::{Client, Preflight, RequestError};
+use sundog_net::client::{Client, Health, Preflight, RequestError};
 use sundog_rpc::Commitment;
 use sundog_types::{LAMPORTS_PER_SOL, Slot};
 
@@ -35,9 +40,15 @@ const CAUGHT_UP_SLOTS: u64 = 32;
 const EPOCHS_AHEAD_MAX: u64 = 4;
 /// Paying an epoch's rewards takes a few slots. A refusal that lasts this many rounds is final.
 const REFUSALS_MAX: u32 = 30;
+/// A validator that has no vote for this many new slots counts as down. A vote lands within a few slots, but dead leaders
+/// can skip several windows, and Alpenglow records a vote eight slots later.
+const FRESH_VOTE_SLOTS: u64 = 48;
+/// Many times what a slot or an identity takes.
+const RESPONSE_BYTES_MAX: u64 = 16 << 10;
+const NO_NEW_VOTES: &str = "the node at --url is behind, or the chain confirms no new votes";
 const NOT_FINALIZED: &str = "the transactions are not finalized";
 
-/// The stake that some validators are to have.
+/// The stake that some validators are to have. What others have delegated to them comes on top.
 pub struct Adjustment {
     pub client: Client,
     pub faucet: Keypair,
@@ -47,9 +58,19 @@ pub struct Adjustment {
     pub waits_for_effect: bool,
 }
 
+/// The part of `getEpochSchedule` that says how far ahead stakes are fixed.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct EpochSchedule {
+    slots_per_epoch: u64,
+    leader_schedule_slot_offset: u64,
+}
+
 /// What one run has done so far.
 #[derive(Default)]
 struct Progress {
+    /// When to stop waiting.
+    deadline: Option<Instant>,
     /// The vote accounts that have had their stake. Rewards may add to it afterward.
     reached: BTreeSet<Address>,
     /// Those that this run has delegated to.
@@ -57,6 +78,8 @@ struct Progress {
     has_sent: bool,
     /// The confirmed slot at which all had their stake.
     complete_at: Option<Slot>,
+    /// The confirmed slot at which the leaving validators had only outside stake active.
+    cooled_at: Option<Slot>,
     /// How many rounds in a row ended with a node's refusal.
     refusals: u32,
 }
@@ -69,7 +92,8 @@ impl Adjustment {
     pub fn run(&self, timeout: Duration, tell: &dyn Fn(&str)) -> anyhow::Result<()> {
         self.check_arguments()?;
         let started = Instant::now();
-        let (mut progress, mut last_reason) = (Progress::default(), String::new());
+        let mut progress = Progress { deadline: started.checked_add(timeout), ..Progress::default() };
+        let mut last_reason = String::new();
         loop {
             let outcome = self.round(&mut progress, tell);
             let failure = outcome.as_ref().err().and_then(anyhow::Error::downcast_ref::<RequestError>);
@@ -123,53 +147,70 @@ impl Adjustment {
         if progress.has_sent && self.client.ledger_slot(Commitment::Finalized)? < complete_at {
             return Ok(Some(NOT_FINALIZED.to_owned()));
         }
-        if self.waits_for_effect { self.pending_effect(&voters, progress) } else { Ok(None) }
+
+        let delegations = self.delegations()?;
+        if self.waits_for_effect
+            && let Some(reason) = self.pending_effect(&voters, &delegations, progress)?
+        {
+            return Ok(Some(reason));
+        }
+        self.check_outside_stake(&delegations, progress, tell)
+    }
+
+    fn delegations(&self) -> Result<Delegations, RequestError> {
+        let accounts =
+            self.client.program_accounts(&stake::ID, Commitment::Confirmed, Some(StakeStateV2::size_of()))?;
+        Ok(Delegations::of(&accounts, &self.faucet.pubkey()))
+    }
+
+    /// The vote accounts, of which only those count as voting that vote for a block newer than this call. Returns `None`
+    /// if the deadline passes first.
+    fn fresh_voters(&self, progress: &Progress) -> Result<Option<Voters>, RequestError> {
+        // A node that is catching up replays old votes as if they were new.
+        if !matches!(self.client.health()?, Health::Ok) {
+            return Ok(None);
+        }
+
+        let newest = self.client.ledger_slot(Commitment::Processed)?.get();
+        loop {
+            let confirmed = self.client.ledger_slot(Commitment::Confirmed)?.get();
+            let voters = Voters::fetch(&self.client)?;
+            if voters.have_all_voted_after(newest) || confirmed >= newest.saturating_add(FRESH_VOTE_SLOTS) {
+                return Ok(Some(voters.voting_after(newest)));
+            }
+            if progress.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
+                return Ok(None);
+            }
+            std::thread::sleep(POLL_EVERY);
+        }
     }
 
     /// Returns `None` once every validator has had its stake.
     fn change_stake(
         &self,
-        voters: &Voters,
+        listed: &Voters,
         progress: &mut Progress,
         tell: &dyn Fn(&str),
     ) -> anyhow::Result<Option<String>> {
-        let size = Some(StakeStateV2::size_of());
-        let delegations = Delegations::of(&self.client.program_accounts(&stake::ID, Commitment::Confirmed, size)?);
-        let wanted =
-            Totals::from_iter(self.validators.iter().map(|validator| (validator.vote.pubkey(), validator.stake)));
-        let allowed = voters.allowed(&wanted, &delegations.totals());
-
-        let (mut additions, mut removals, mut unproven) = (Vec::new(), Vec::new(), None);
-        for validator in &self.validators {
-            let (name, vote) = (validator.identity.pubkey(), validator.vote.pubkey());
-            if progress.reached.contains(&vote) {
-                continue;
-            }
-            let change = delegations.next_change(&vote, allowed[&vote], &self.faucet.pubkey());
-            match change.with_context(|| format!("cannot remove stake from {name}"))? {
-                Some(change @ Change::Delegate { .. }) => additions.push((validator, change)),
-                Some(change) => removals.push((validator, change)),
-                None if wanted[&vote] - allowed[&vote] >= STEP_MIN => unproven = unproven.or(Some(name)),
-                None => drop(progress.reached.insert(vote)),
-            }
+        // Fresh votes take a while, so first see whether there is anything to send.
+        let step = step::next(&self.validators, listed, &self.delegations()?, &mut progress.reached)?;
+        if !matches!(step, Step::Send(..)) {
+            return Ok(step.awaited());
+        }
+        if let Some(reason) = self.why_not_ready(&step)? {
+            return Ok(Some(reason));
         }
 
-        // Stake leaves only once those that replace it vote.
-        let next = match (additions.first(), unproven, removals.first()) {
-            (Some(addition), ..) => addition,
-            (None, Some(name), _) => return Ok(Some(format!("{name} must vote before it gets the rest of its stake"))),
-            (None, None, Some(removal)) => {
-                voters.check_supermajority(&delegations.totals().into_iter().chain(wanted).collect())?;
-                removal
-            }
-            (None, None, None) => return Ok(None),
-        };
-        let (validator, change) = *next;
+        let Some(voters) = self.fresh_voters(progress)? else { return Ok(Some(NO_NEW_VOTES.to_owned())) };
+        let delegations = self.delegations()?;
+        let step = step::next(&self.validators, &voters, &delegations, &mut progress.reached)?;
+        let Step::Send(validator, change) = step else { return Ok(step.awaited()) };
+        if let Some(reason) = self.why_not_ready(&step)? {
+            return Ok(Some(reason));
+        }
+
         if let Change::Delegate { lamports } = change {
-            if let Some(reason) = self.why_not_ready(validator)? {
-                return Ok(Some(format!("{} {reason}", validator.identity.pubkey())));
-            }
-            self.register(validator, lamports, voters)?;
+            self.register(validator, lamports, &voters)?;
             progress.raised.insert(validator.vote.pubkey());
         }
 
@@ -185,19 +226,25 @@ impl Adjustment {
     }
 
     /// Stake on a node that cannot vote would count against every threshold.
-    fn why_not_ready(&self, validator: &Founder) -> Result<Option<&'static str>, RequestError> {
-        let identity = validator.identity.pubkey().to_string();
-        let Some(node) = self.client.cluster_nodes()?.into_iter().find(|node| node.pubkey == identity) else {
-            return Ok(Some("is not in gossip"));
+    fn why_not_ready(&self, step: &Step<'_>) -> Result<Option<String>, RequestError> {
+        let Step::Send(validator, Change::Delegate { .. }) = step else { return Ok(None) };
+        let identity = validator.identity.pubkey();
+        let Some(node) = self.client.cluster_nodes()?.into_iter().find(|node| node.pubkey == identity.to_string())
+        else {
+            return Ok(Some(format!("{identity} is not in gossip")));
         };
-        let Some(address) = node.rpc else { return Ok(None) };
+        // A node that cannot be asked still gets only a part of its stake until it votes.
+        let contact = node.gossip.map(|gossip| Contact { identity, gossip, rpc: node.rpc });
+        let Some(address) = contact.and_then(|contact| contact.trusted_rpc()) else { return Ok(None) };
 
         let slot = self.client.ledger_slot(Commitment::Confirmed)?.get();
-        Ok(match Client::with_timeout(&format!("http://{address}"), RPC_TIMEOUT).ledger_slot(Commitment::Confirmed) {
-            Ok(own) if own.get().saturating_add(CAUGHT_UP_SLOTS) >= slot => None,
-            Ok(_) => Some("has not caught up"),
-            Err(_) => Some("does not respond on its RPC port"),
-        })
+        let client = Client::untrusted(&format!("http://{address}"), RPC_TIMEOUT, RESPONSE_BYTES_MAX);
+        let reason = match client.ledger_slot(Commitment::Confirmed) {
+            Ok(own) if own.get().saturating_add(CAUGHT_UP_SLOTS) >= slot => return Ok(None),
+            Ok(_) => "has not caught up",
+            Err(_) => "does not respond on its RPC port",
+        };
+        Ok(Some(format!("{identity} {reason}")))
     }
 
     /// Creates the vote account and funds the identity, unless that is done. The faucet must afford `stake` afterward.
@@ -238,16 +285,64 @@ impl Adjustment {
         Ok(self.client.confirm(&signature, CONFIRM_TIMEOUT)?.is_some_and(|status| status.err.is_none()))
     }
 
-    fn pending_effect(&self, voters: &Voters, progress: &Progress) -> anyhow::Result<Option<String>> {
+    /// Refuses to report success if stopping the leaving validators would halt the chain, because of the stake that others
+    /// keep on them. Returns what is still awaited.
+    fn check_outside_stake(
+        &self,
+        delegations: &Delegations,
+        progress: &mut Progress,
+        tell: &dyn Fn(&str),
+    ) -> anyhow::Result<Option<String>> {
+        let leaving = step::leaving(&self.validators);
+        if leaving.iter().all(|vote| delegations.outside(vote) == 0) {
+            return Ok(None);
+        }
+        let Some(voters) = self.fresh_voters(progress)? else { return Ok(Some(NO_NEW_VOTES.to_owned())) };
+        voters.check_supermajority(&delegations.totals(), &leaving)?;
+
+        // These validators never leave the epochs' stakes, so wait until every epoch with the old weights is over.
+        if self.waits_for_effect {
+            if voters.check_supermajority(&voters.active(), &leaving).is_err() {
+                return Ok(Some("the remaining validators' stake is still warming up".to_owned()));
+            }
+            let confirmed = self.client.ledger_slot(Commitment::Confirmed)?;
+            let cooled_at = *progress.cooled_at.get_or_insert(confirmed);
+            let schedule: EpochSchedule = self.client.request("getEpochSchedule", &json!([]))?;
+            let fixed_slots = schedule.leader_schedule_slot_offset.saturating_add(schedule.slots_per_epoch);
+            if confirmed.get() < cooled_at.get().saturating_add(fixed_slots) {
+                return Ok(Some("the removed stake is still in an epoch's stakes".to_owned()));
+            }
+        }
+
+        for validator in self.validators.iter().filter(|validator| validator.stake == 0) {
+            let sol = delegations.outside(&validator.vote.pubkey()).div_ceil(LAMPORTS_PER_SOL);
+            if sol > 0 {
+                let name = validator.identity.pubkey();
+                tell(&format!(
+                    "{name} keeps {sol} SOL that others have delegated; once it stops, its slots are skipped"
+                ));
+            }
+        }
+        Ok(None)
+    }
+
+    fn pending_effect(
+        &self,
+        voters: &Voters,
+        delegations: &Delegations,
+        progress: &Progress,
+    ) -> anyhow::Result<Option<String>> {
         for validator in &self.validators {
             let (name, vote) = (validator.identity.pubkey(), validator.vote.pubkey());
             let Some(voter) = voters.find(&vote) else { continue };
 
             // A validator that has long had its stake may be down for an update, which is not this command's concern.
             let is_new = voter.last_vote == 0 || progress.raised.contains(&vote);
-            let active = voter.activated_stake.div_ceil(LAMPORTS_PER_SOL);
+            let outside = delegations.outside(&vote);
+            let active = voter.activated_stake.saturating_sub(outside).div_ceil(LAMPORTS_PER_SOL);
             let reason = match validator.stake {
                 0 if active > 0 => format!("still has {active} SOL active"),
+                0 if outside > 0 => continue,
                 0 if voter.epoch_vote_account || self.is_scheduled(validator)? => {
                     "is still in an epoch's stakes".to_owned()
                 }
@@ -274,5 +369,70 @@ impl Adjustment {
             }
         }
         Ok(false)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{super::voters::tests::key, *};
+    use crate::tests::cloning::{Response, provider};
+    use std::sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    };
+
+    fn ok(result: Value) -> Response {
+        let mut body = json!({});
+        body["result"] = result;
+        ("200 OK", body)
+    }
+
+    fn adjustment(host: &str) -> Adjustment {
+        let validators = vec![Founder { identity: key(100), vote: key(0), stake: STEP_MIN }];
+        Adjustment {
+            client: Client::new(&format!("http://{host}")),
+            faucet: key(9),
+            validators,
+            waits_for_effect: false,
+        }
+    }
+
+    #[test]
+    fn a_validator_that_rpc_lists_as_current_must_also_vote_for_a_new_block() {
+        let host = provider(|_, call| match call["method"].as_str().unwrap() {
+            "getHealth" => ok(json!("ok")),
+            "getSlot" if call["params"][0]["commitment"] == "processed" => ok(json!(100)),
+            "getSlot" => ok(json!(100 + FRESH_VOTE_SLOTS)),
+            _ => {
+                let voter = |number: u8, last_vote: u64| {
+                    let vote = key(number).pubkey().to_string();
+                    json!({"votePubkey": vote, "nodePubkey": "", "activatedStake": 1, "epochVoteAccount": true, "lastVote": last_vote})
+                };
+                ok(json!({"current": [voter(0, 101), voter(1, 100)], "delinquent": []}))
+            }
+        });
+        let voters = adjustment(&host).fresh_voters(&Progress::default()).unwrap().unwrap();
+        assert_eq!([0, 1].map(|number| voters.votes(&key(number).pubkey())), [true, false]);
+    }
+
+    #[test]
+    fn a_new_validators_rpc_is_called_only_on_the_host_where_it_gossips() {
+        let calls = Arc::new(AtomicUsize::new(0));
+        let counter = Arc::clone(&calls);
+        let rpc = provider(move |_, _| {
+            counter.fetch_add(1, Ordering::SeqCst);
+            ok(json!(1))
+        });
+
+        for (gossip, is_called) in [("127.0.0.2:8000", false), ("127.0.0.1:8000", true)] {
+            let node = json!({"pubkey": key(100).pubkey().to_string(), "gossip": gossip, "rpc": rpc});
+            let host =
+                provider(move |_, call| ok(if call["method"] == "getSlot" { json!(100) } else { json!([node]) }));
+            let adjustment = adjustment(&host);
+            let step = Step::Send(&adjustment.validators[0], Change::Delegate { lamports: STEP_MIN });
+            let reason = adjustment.why_not_ready(&step).unwrap();
+            assert_eq!(reason.is_some_and(|reason| reason.ends_with("has not caught up")), is_called);
+            assert_eq!(calls.load(Ordering::SeqCst), usize::from(is_called));
+        }
     }
 }

@@ -18,11 +18,24 @@ use sundog_types::LAMPORTS_PER_SOL;
 /// The stake program's minimum delegation. A smaller difference, such as a staking reward, is left alone.
 pub(super) const STEP_MIN: u64 = LAMPORTS_PER_SOL;
 
+/// The lamports of each vote account, once all stake has warmed up or cooled down.
+pub(super) type Totals = BTreeMap<Address, u64>;
+
+/// Whose stake an account holds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Owner {
+    Faucet,
+    /// The genesis delegated it, with another authority. It counts toward the wanted amount, but cannot be changed.
+    Genesis,
+    /// Anybody can delegate to a validator. That stake weighs in consensus, but is not ours to make up for.
+    Outsider,
+}
+
 /// A stake account that has not been deactivated.
 struct Delegated {
     address: Address,
     voter: Address,
-    staker: Address,
+    owner: Owner,
     lamports: u64,
 }
 
@@ -47,50 +60,79 @@ impl fmt::Display for Change {
 }
 
 /// All stake accounts in one bank.
+#[derive(Default)]
 pub(super) struct Delegations {
     addresses: BTreeSet<Address>,
     delegated: Vec<Delegated>,
 }
 
 impl Delegations {
-    pub(super) fn of(accounts: &[(Address, Account)]) -> Self {
-        let mut delegated = Vec::new();
+    pub(super) fn of(accounts: &[(Address, Account)], faucet: &Address) -> Self {
+        let mut delegations = Self::default();
         for (address, account) in accounts {
-            if let Ok(StakeStateV2::Stake(meta, stake, _)) = bincode::deserialize(&account.data)
-                && stake.delegation.deactivation_epoch == u64::MAX
-            {
-                let (voter, lamports) = (stake.delegation.voter_pubkey, stake.delegation.stake);
-                delegated.push(Delegated { address: *address, voter, staker: meta.authorized.staker, lamports });
+            delegations.addresses.insert(*address);
+            let Ok(StakeStateV2::Stake(meta, stake, _)) = bincode::deserialize(&account.data) else { continue };
+            let delegation = stake.delegation;
+            if delegation.deactivation_epoch != u64::MAX {
+                continue;
             }
+
+            // Anybody can name the faucet as the staker, and still keep control as the withdrawer.
+            let owner = if meta.authorized == Authorized::auto(faucet) {
+                Owner::Faucet
+            } else if delegation.activation_epoch == u64::MAX {
+                Owner::Genesis
+            } else {
+                Owner::Outsider
+            };
+            let voter = delegation.voter_pubkey;
+            delegations.delegated.push(Delegated { address: *address, voter, owner, lamports: delegation.stake });
         }
-        Self { addresses: accounts.iter().map(|(address, _)| *address).collect(), delegated }
+        delegations
     }
 
-    /// The lamports of each vote account, once all stake has warmed up or cooled down.
-    pub(super) fn totals(&self) -> BTreeMap<Address, u64> {
-        let mut totals = BTreeMap::<Address, u64>::new();
-        for one in &self.delegated {
+    /// Everybody's stake.
+    pub(super) fn totals(&self) -> Totals {
+        self.totals_of(&[Owner::Faucet, Owner::Genesis, Owner::Outsider])
+    }
+
+    /// The stake that counts toward a validator's wanted amount.
+    pub(super) fn managed(&self, voter: &Address) -> u64 {
+        self.totals_of(&[Owner::Faucet, Owner::Genesis]).remove(voter).unwrap_or_default()
+    }
+
+    /// The stake that others have delegated to a validator.
+    pub(super) fn outside(&self, voter: &Address) -> u64 {
+        self.totals_of(&[Owner::Outsider]).remove(voter).unwrap_or_default()
+    }
+
+    fn totals_of(&self, owners: &[Owner]) -> Totals {
+        let mut totals = Totals::new();
+        for one in self.delegated.iter().filter(|one| owners.contains(&one.owner)) {
             let total = totals.entry(one.voter).or_default();
             *total = total.saturating_add(one.lamports);
         }
         totals
     }
 
-    /// `None` once `voter` has the `wanted` lamports.
+    /// `None` once `voter` has the `wanted` lamports, not counting outside stake.
     ///
     /// # Errors
-    /// If it has more, and the `faucet` cannot deactivate the difference.
-    pub(super) fn next_change(&self, voter: &Address, wanted: u64, faucet: &Address) -> anyhow::Result<Option<Change>> {
-        let total = self.totals().get(voter).copied().unwrap_or_default();
-        if total == wanted || wanted > 0 && total.abs_diff(wanted) < STEP_MIN {
+    /// If it has more, and the faucet cannot deactivate the difference.
+    pub(super) fn next_change(&self, voter: &Address, wanted: u64) -> anyhow::Result<Option<Change>> {
+        let total = self.managed(voter);
+        let is_close = wanted > 0 && total.abs_diff(wanted) < STEP_MIN;
+        if total == wanted || is_close {
             return Ok(None);
         }
         if total < wanted {
             return Ok(Some(Change::Delegate { lamports: wanted - total }));
         }
 
-        let own = Vec::from_iter(self.delegated.iter().filter(|one| one.voter == *voter && one.staker == *faucet));
-        let (excess, own_total) = (total - wanted, own.iter().map(|one| one.lamports).sum::<u64>());
+        let own: Vec<_> =
+            self.delegated.iter().filter(|one| one.voter == *voter && one.owner == Owner::Faucet).collect();
+        let excess = total - wanted;
+        let own_total: u64 = own.iter().map(|one| one.lamports).sum();
         ensure!(
             own_total >= excess,
             "{} SOL of its stake has another authority than the faucet; deactivate that with its own key, or give the \
@@ -145,26 +187,32 @@ impl Delegations {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
+    use solana_stake_interface::{
+        stake_flags::StakeFlags,
+        state::{Delegation, Meta, Stake},
+    };
 
     const VOTER: Address = Address::new_from_array([1; 32]);
-    const FAUCET: Address = Address::new_from_array([2; 32]);
-    const OTHER: Address = Address::new_from_array([3; 32]);
+    const FAUCET: Owner = Owner::Faucet;
 
     fn account(number: u8) -> Address {
         Address::new_from_array([100 + number; 32])
     }
 
-    fn next(stakes: &[(Address, u64)], wanted: u64) -> Result<Option<Change>, String> {
-        let delegated = stakes.iter().zip(0..).map(|(&(staker, lamports), number)| Delegated {
-            address: account(number),
-            voter: VOTER,
-            staker,
-            lamports,
-        });
-        let delegations = Delegations { addresses: BTreeSet::new(), delegated: delegated.collect() };
-        delegations.next_change(&VOTER, wanted, &FAUCET).map_err(|error| error.to_string())
+    /// One account for each voter, owner and lamports.
+    pub(crate) fn delegations(stakes: impl IntoIterator<Item = (Address, Owner, u64)>) -> Delegations {
+        let mut delegations = Delegations::default();
+        for ((voter, owner, lamports), number) in stakes.into_iter().zip(0..) {
+            delegations.delegated.push(Delegated { address: account(number), voter, owner, lamports });
+        }
+        delegations
+    }
+
+    fn next(stakes: &[(Owner, u64)], wanted: u64) -> Result<Option<Change>, String> {
+        let delegations = delegations(stakes.iter().map(|&(owner, lamports)| (VOTER, owner, lamports)));
+        delegations.next_change(&VOTER, wanted).map_err(|error| error.to_string())
     }
 
     #[test]
@@ -183,8 +231,38 @@ mod tests {
 
     #[test]
     fn stake_of_another_authority_is_named_before_any_is_removed() {
-        let stakes = [(FAUCET, 5 * LAMPORTS_PER_SOL), (OTHER, 7 * LAMPORTS_PER_SOL)];
+        let stakes = [(FAUCET, 5 * LAMPORTS_PER_SOL), (Owner::Genesis, 7 * LAMPORTS_PER_SOL)];
         assert!(next(&stakes, 0).unwrap_err().starts_with("7 SOL of its stake has another authority"));
         assert!(next(&stakes, 7 * LAMPORTS_PER_SOL).unwrap().is_some());
+    }
+
+    #[test]
+    fn an_outsiders_delegation_is_not_made_up_for_and_blocks_no_change() {
+        let lamports = 1_000 * LAMPORTS_PER_SOL;
+        for sol in [300, 1_300] {
+            let stakes = [(FAUCET, lamports), (Owner::Outsider, sol * LAMPORTS_PER_SOL)];
+            assert_eq!(next(&stakes, lamports), Ok(None));
+            assert_eq!(next(&stakes, 2 * lamports), Ok(Some(Change::Delegate { lamports })));
+            assert_eq!(next(&stakes, 0), Ok(Some(Change::Deactivate { account: account(0), lamports })));
+        }
+    }
+
+    #[test]
+    fn stake_is_the_faucets_only_if_the_faucet_has_both_authorities() {
+        let (faucet, user) = (account(10), account(11));
+        let stake = |staker, withdrawer, activation_epoch, lamports| {
+            let meta = Meta { authorized: Authorized { staker, withdrawer }, ..Meta::default() };
+            let delegation = Delegation::new(&VOTER, lamports, activation_epoch);
+            let state = StakeStateV2::Stake(meta, Stake { delegation, credits_observed: 0 }, StakeFlags::empty());
+            (account(0), Account { data: bincode::serialize(&state).unwrap(), ..Account::default() })
+        };
+        let accounts = [
+            stake(faucet, faucet, 3, 1),
+            stake(user, user, u64::MAX, 20),
+            stake(user, user, 3, 300),
+            stake(faucet, user, 3, 4_000),
+        ];
+        let delegations = Delegations::of(&accounts, &faucet);
+        assert_eq!((delegations.managed(&VOTER), delegations.outside(&VOTER)), (21, 4_300));
     }
 }

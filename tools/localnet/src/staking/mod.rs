@@ -9,6 +9,7 @@ mod delegations;
 mod forecast;
 mod registrar;
 mod registration;
+mod step;
 mod vote_account;
 mod voters;
 

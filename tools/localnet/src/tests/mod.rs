@@ -1,6 +1,6 @@
 //! Tests of the whole way from flags to a localnet's directory, without starting nodes.
 
-mod cloning;
+pub(crate) mod cloning;
 mod directories;
 mod fork_gates;
 mod forks;

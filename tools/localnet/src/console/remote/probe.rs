@@ -33,6 +33,14 @@ pub struct Contact {
     pub rpc: Option<SocketAddr>,
 }
 
+impl Contact {
+    /// Its RPC address, if that is on the host where it gossips. Anybody can advertise any address, and gossip verifies
+    /// only its own with a ping. Call the result with `Client::untrusted`.
+    pub fn trusted_rpc(&self) -> Option<SocketAddr> {
+        self.rpc.filter(|rpc| rpc.ip() == self.gossip.ip())
+    }
+}
+
 /// A node's last answer.
 #[derive(Clone, Debug)]
 pub(super) struct Observation {
@@ -170,9 +178,8 @@ impl Probe {
         Ok(address)
     }
 
-    /// Anybody can advertise any address, so only the host that gossips is contacted.
     fn rpc(&self) -> Option<Client> {
-        let address = self.contact.rpc.filter(|rpc| rpc.ip() == self.contact.gossip.ip())?;
+        let address = self.contact.trusted_rpc()?;
         Some(Client::untrusted(&self.url(address.port()), TIMEOUT, RESPONSE_BYTES_MAX))
     }
 

@@ -213,7 +213,7 @@ impl Search<'_> {
             ensure!(!is_localnet || !control::has_ended(&layout), control::absent(&layout));
 
             let sightings = self.spy.sightings();
-            self.stakes.update(&sightings);
+            self.stakes.update(&self.entrypoints, &sightings);
             if !sightings.iter().map(|s| &s.identity).eq(&known) {
                 known = sightings.iter().map(|s| s.identity).collect();
                 changed = Instant::now();

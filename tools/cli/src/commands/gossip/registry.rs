@@ -1,5 +1,6 @@
 //! An entrypoint's peer registry. The spy has no connections of its own, so it shows those of the entrypoint.
 
+use super::stakes::trusted_rpc;
 use serde::Serialize;
 use std::{
     net::SocketAddr,
@@ -14,6 +15,9 @@ use sundog_types::{Pubkey, peer::CLIENT_ID};
 
 /// How long the node may take to respond.
 const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Enough for a registry with all of mainnet's nodes.
+const RESPONSE_BYTES_MAX: u64 = 16 << 20;
 
 /// How long a live list waits before it asks a silent node again. The spy hears nothing while it waits for a response.
 const RETRY_AFTER: Duration = Duration::from_secs(15);
@@ -103,7 +107,7 @@ fn first_with_registry(entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Op
     for entrypoint in entrypoints {
         if let Some(node) = sightings.iter().find(|node| node.addresses.gossip == Some(*entrypoint))
             && node.version.client == CLIENT_ID
-            && let Some(rpc) = node.addresses.rpc
+            && let Some(rpc) = trusted_rpc(node)
         {
             return Some((node.identity, rpc));
         }
@@ -113,6 +117,7 @@ fn first_with_registry(entrypoints: &[SocketAddr], sightings: &[Sighting]) -> Op
 
 fn fetch(rpc: SocketAddr) -> Result<PeerList, String> {
     let url = format!("http://{rpc}{PATH}");
-    let text = Client::with_timeout(&url, TIMEOUT).get(&url).map_err(|error| why_silent(error.into()))?;
+    let text =
+        Client::untrusted(&url, TIMEOUT, RESPONSE_BYTES_MAX).get(&url).map_err(|error| why_silent(error.into()))?;
     serde_json::from_str(&text).or(Err("does not report them".to_owned()))
 }

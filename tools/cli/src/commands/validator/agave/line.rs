@@ -5,7 +5,6 @@ use anyhow::{Context as _, bail, ensure};
 use std::fmt;
 
 const NEEDLESS: &str = "that is how Sundog always runs";
-const CAPACITY: &str = "Sundog has its own limits";
 
 /// One of Agave's flags, with one of its values. It displays as its name.
 pub(super) struct Flag<'a> {
@@ -55,7 +54,7 @@ impl<'a> Line<'a> {
             let flag = Flag::parse(text)?;
             let refusal = match flag.effect {
                 Effect::Refused(why) => Some(format!("{flag}: {why}")),
-                Effect::Capacity if flag.number()? == 0 => {
+                Effect::Capacity(_) if flag.number()? == 0 => {
                     Some(format!("{flag} 0: Sundog cannot turn that off; omit it, and use a firewall to limit access"))
                 }
                 _ => None,
@@ -94,8 +93,7 @@ impl<'a> Line<'a> {
         for flag in &self.0 {
             let reason = match flag.effect {
                 Effect::Needless | Effect::Applied(Choice::FullRpc) => NEEDLESS,
-                Effect::Capacity => CAPACITY,
-                Effect::Unused(reason) => reason,
+                Effect::Capacity(reason) | Effect::Unused(reason) => reason,
                 _ => continue,
             };
             let name = flag.to_string();

@@ -112,6 +112,10 @@ impl Translation {
 
         translation.settings.health_distance_slots.get_or_insert(DEFAULT_HEALTH_DISTANCE);
         translation.settings.requires_tower_once_voted = Some(line.get(Choice::RequireTower).is_some());
+        // Sundog keeps Alpenglow's vote history in the tower file.
+        if line.get(Choice::NoVoteHistory).is_some() {
+            translation.settings.vote_without_tower.get_or_insert(true);
+        }
         if line.get(Choice::NoVoting).is_some() {
             translation.settings.vote_account = None;
         }

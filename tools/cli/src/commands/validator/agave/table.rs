@@ -26,8 +26,8 @@ pub(super) enum Effect {
     Needless,
     /// It has no effect, for this reason.
     Unused(&'static str),
-    /// It sets a capacity that Sundog chooses by itself. Zero would close a service, so that is refused.
-    Capacity,
+    /// It sets a capacity that Sundog chooses by itself, as the text says. Zero would close a service, so that is refused.
+    Capacity(&'static str),
     /// It restricts something in a way that Sundog cannot. The text says so, and what to do.
     Refused(&'static str),
 }
@@ -46,6 +46,7 @@ pub(super) enum Choice {
     LedgerSize,
     LogToStderr,
     NoGenesisFetch,
+    NoVoteHistory,
     NoVoting,
     OnlyKnownRpc,
     PluginConfig,
@@ -71,7 +72,7 @@ const TRANSPORT: Effect = Unused("Sundog chooses its transports and retries by i
 pub(super) const ADVERTISED: Effect = Unused("Sundog advertises the ports that it binds, at --public-address");
 const INDEXES: Effect = Unused("Sundog serves account queries without such an index");
 const PLUGINS: Effect = Unused("Sundog loads no plugins; --grpc-port serves Yellowstone gRPC");
-const BIGTABLE: Effect = Unused("Sundog serves history from its own ledger only");
+const BIGTABLE: Effect = Unused("Sundog uploads nothing, and serves history from its own ledger only");
 const DIAGNOSTICS: Effect = Unused("Sundog has other checks and diagnostics; see --metrics-port");
 const PRIORITY: Effect = Unused("Sundog prefers peers by their stake alone");
 
@@ -97,6 +98,7 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (Applied(LedgerSize), Optional, "limit-ledger-size"),
     (Applied(LogToStderr), One, "log"),
     (Applied(NoGenesisFetch), Zero, "no-genesis-fetch"),
+    (Applied(NoVoteHistory), Zero, "do-not-require-vote-history"),
     (Applied(NoVoting), Zero, "no-voting"),
     (Applied(OnlyKnownRpc), Zero, "only-known-rpc no-untrusted-rpc"),
     (Applied(PluginConfig), Many, "accountsdb-plugin-config geyser-plugin-config"),
@@ -144,17 +146,32 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (
         Needless,
         Zero,
-        "disable-banking-trace do-not-require-vote-history enable-cpi-and-log-storage \
-         enable-extended-tx-metadata-storage enable-quic-servers enable-rpc-transaction-history no-check-vote-account \
-         no-incremental-snapshots no-os-cpu-stats-reporting no-os-disk-stats-reporting no-os-memory-stats-reporting \
-         no-os-network-limits-test no-os-network-stats-reporting no-poh-speed-test \
-         no-xdp rpc-pubsub-enable-block-subscription rpc-pubsub-enable-vote-subscription tpu-enable-udp tpu-use-quic",
+        "disable-banking-trace enable-cpi-and-log-storage enable-extended-tx-metadata-storage enable-quic-servers \
+         enable-rpc-transaction-history no-check-vote-account no-os-network-limits-test no-poh-speed-test no-xdp \
+         rpc-pubsub-enable-block-subscription rpc-pubsub-enable-vote-subscription tpu-enable-udp tpu-use-quic",
     ),
     (
-        Capacity,
+        Unused("Sundog sends no statistics anywhere, and serves its own at --metrics-port"),
+        Zero,
+        "no-os-cpu-stats-reporting no-os-disk-stats-reporting no-os-memory-stats-reporting \
+         no-os-network-stats-reporting",
+    ),
+    (
+        Unused("Sundog writes only full snapshots, but starts from an incremental archive if it finds one"),
+        Zero,
+        "no-incremental-snapshots",
+    ),
+    (Capacity("`getMultipleAccounts` takes up to 100 accounts"), One, "rpc-max-multiple-accounts"),
+    (Capacity("an RPC request may have up to 50 KiB"), One, "rpc-max-request-body-size"),
+    (
+        Capacity("the genesis sets the limit for all nodes, which is 10,000 bytes by default"),
         One,
-        "accounts-index-scan-results-limit-mb log-messages-bytes-limit max-genesis-archive-unpacked-size \
-         rpc-max-multiple-accounts rpc-max-request-body-size rpc-pubsub-max-active-subscriptions \
+        "log-messages-bytes-limit",
+    ),
+    (
+        Capacity("Sundog has its own limits"),
+        One,
+        "accounts-index-scan-results-limit-mb max-genesis-archive-unpacked-size rpc-pubsub-max-active-subscriptions \
          rpc-pubsub-max-fragment-size rpc-pubsub-max-in-buffer-capacity rpc-pubsub-max-out-buffer-capacity \
          rpc-pubsub-notification-threads rpc-pubsub-queue-capacity-bytes rpc-pubsub-queue-capacity-items \
          tpu-max-connections-per-ipaddr-per-minute tpu-max-connections-per-peer tpu-max-connections-per-staked-peer \
@@ -183,8 +200,9 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
          accounts-shrink-optimize-total-space accounts-shrink-ratio accountsdb-repl-bind-address accountsdb-repl-port \
          accountsdb-repl-threads rocksdb-compaction-interval-slots rocksdb-fifo-shred-storage-size \
          rocksdb-ledger-compression rocksdb-max-compaction-jitter-slots rocksdb-perf-sample-interval \
-         rocksdb-shred-compaction tower-storage wal-recovery-mode",
+         rocksdb-shred-compaction tower-storage",
     ),
+    (Unused("Sundog exits if its ledger is damaged; `sundog ledger repair` recovers it"), One, "wal-recovery-mode"),
     (
         STORAGE,
         Many,
@@ -228,16 +246,21 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (
         TRANSPORT,
         Zero,
-        "disable-quic-servers experimental-retransmit-xdp-zero-copy rpc-send-transaction-also-leader tpu-disable-quic \
-         use-connection-cache xdp-zero-copy",
+        "experimental-retransmit-xdp-zero-copy rpc-send-transaction-also-leader use-connection-cache xdp-zero-copy",
     ),
+    (Unused("Sundog always accepts transactions over QUIC"), Zero, "disable-quic-servers tpu-disable-quic"),
     (
         TRANSPORT,
         One,
         "experimental-retransmit-xdp-cpu-cores experimental-retransmit-xdp-interface num-quic-endpoints \
-         num-votor-endpoints rpc-send-batch-ms rpc-send-batch-size rpc-send-default-max-retries rpc-send-leader-count \
-         rpc-send-retry-ms rpc-send-service-max-retries rpc-send-transaction-retry-pool-max-size tpu-coalesce-ms \
-         tpu-connection-pool-size tpu-vortexor-receiver-address vote-use-quic xdp-cpu-cores xdp-interface",
+         num-votor-endpoints rpc-send-batch-ms rpc-send-batch-size rpc-send-leader-count \
+         rpc-send-transaction-retry-pool-max-size tpu-coalesce-ms tpu-connection-pool-size \
+         tpu-vortexor-receiver-address vote-use-quic xdp-cpu-cores xdp-interface",
+    ),
+    (
+        Unused("Sundog resends a transaction every five slots, and only the request's `maxRetries` sets a lower limit"),
+        One,
+        "rpc-send-default-max-retries rpc-send-retry-ms rpc-send-service-max-retries",
     ),
     (
         ADVERTISED,
@@ -261,15 +284,29 @@ pub(super) const TABLE: &[(Effect, Values, &str)] = &[
     (
         DIAGNOSTICS,
         Zero,
-        "halt-on-known-validators-accounts-hash-mismatch halt-on-trusted-validators-accounts-hash-mismatch \
-         partitioned-epoch-rewards-compare-calculation partitioned-epoch-rewards-force-enable-single-slot \
-         skip-preflight-health-check",
+        "partitioned-epoch-rewards-compare-calculation partitioned-epoch-rewards-force-enable-single-slot",
     ),
+    (
+        Unused("Sundog does not compare its accounts with the known validators'"),
+        Zero,
+        "halt-on-known-validators-accounts-hash-mismatch halt-on-trusted-validators-accounts-hash-mismatch",
+    ),
+    (
+        Unused("preflight always fails while the node is unhealthy; a client can pass `skipPreflight`"),
+        Zero,
+        "skip-preflight-health-check",
+    ),
+    (Unused("Sundog does not ask another node about its vote account before it starts"), One, "check-vote-account"),
     (DIAGNOSTICS, Optional, "enable-banking-trace"),
-    (DIAGNOSTICS, One, "check-vote-account contact-debug-interval"),
+    (DIAGNOSTICS, One, "contact-debug-interval"),
     (DIAGNOSTICS, Many, "debug-key"),
     (PRIORITY, One, "staked-nodes-overrides"),
-    (PRIORITY, Many, "repair-whitelist votor-peer-overrides"),
+    (PRIORITY, Many, "repair-whitelist"),
+    (
+        Unused("Sundog sends its votes to up to 64 unstaked peers, which you cannot choose"),
+        Many,
+        "votor-peer-overrides",
+    ),
     (Unused("Sundog reads keys from files only"), Zero, "skip-seed-phrase-validation"),
     (Unused("Sundog has only the current RPC methods"), Zero, "enable-rpc-obsolete_v1_7"),
 ];

@@ -54,7 +54,7 @@ fn every_flag_is_listed_once_and_is_named_if_it_has_no_effect() {
                 Effect::Renamed(_) | Effect::Sets(..) => drop(accepted(&line)),
                 Effect::Applied(_) => {}
                 Effect::Refused(_) => assert!(refused(&line).starts_with(&flag)),
-                Effect::Needless | Effect::Unused(_) | Effect::Capacity => {
+                Effect::Needless | Effect::Unused(_) | Effect::Capacity(_) => {
                     assert!(accepted(&line).notices[0].starts_with(&format!("{flag} has no effect")));
                 }
             }
@@ -133,7 +133,7 @@ fn flags_without_effect() -> Vec<String> {
     for (effect, values, names) in table::TABLE {
         if matches!(
             effect,
-            Effect::Needless | Effect::Unused(_) | Effect::Capacity | Effect::Applied(table::Choice::FullRpc)
+            Effect::Needless | Effect::Unused(_) | Effect::Capacity(_) | Effect::Applied(table::Choice::FullRpc)
         ) {
             let value = if *values == Values::Zero { "" } else { " 7" };
             flags.extend(names.split(' ').map(|name| format!("--{name}{value}")));
@@ -174,6 +174,29 @@ fn agaves_spellings_reach_our_settings() {
     assert!(settings.requires_tower_once_voted == Some(true) && settings.require_tower.is_none());
 
     assert_eq!(accepted("--limit-blockstore-size 100").settings.limit_ledger_size, Some(50));
+}
+
+#[test]
+fn a_validator_may_vote_without_its_history_only_if_a_flag_says_so() {
+    let may_vote = |line| accepted(line).settings.vote_without_tower();
+    assert!(may_vote("--do-not-require-vote-history"));
+    assert!(may_vote("--do-not-require-vote-history --vote-without-tower true"));
+    assert!(!may_vote("--do-not-require-vote-history --vote-without-tower false"));
+    assert!(!may_vote("--no-xdp"));
+}
+
+#[test]
+fn a_notice_says_what_applies_instead_of_a_limit_or_a_check() {
+    for (line, fact) in [
+        ("--rpc-max-multiple-accounts 1000", "up to 100 accounts"),
+        ("--rpc-send-service-max-retries 0", "`maxRetries`"),
+        ("--skip-preflight-health-check", "preflight always fails"),
+        ("--check-vote-account http://127.0.0.1:9", "does not ask"),
+        ("--no-incremental-snapshots", "starts from an incremental archive"),
+    ] {
+        let notice = accepted(line).notices.remove(0);
+        assert!(notice.contains(fact), "{notice}");
+    }
 }
 
 #[test]

@@ -34,7 +34,7 @@ pub fn memory_bytes(pid: u32) -> Option<u64> {
     System::memory_bytes(pid)
 }
 
-/// Physical memory of this machine.
+/// Physical memory of this machine, or the memory limit of this process's cgroup if that is lower.
 pub fn machine_bytes() -> Option<u64> {
     System::machine_bytes()
 }

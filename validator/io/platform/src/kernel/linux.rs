@@ -6,7 +6,7 @@ use rustix::{
     param::{clock_ticks_per_second, page_size},
     process::{Pid, Signal, getpid, getpriority_process, set_parent_process_death_signal, setpriority_process},
 };
-use std::{fs, io, os::unix::process::CommandExt as _, process::Command};
+use std::{fs, io, os::unix::process::CommandExt as _, path::Path, process::Command};
 
 /// A thread this much nicer has half the weight of a normal one. It yields to every process on the machine, not only to
 /// our other threads, so a larger value lets a busy test runner starve RPC.
@@ -20,6 +20,28 @@ pub(crate) struct Linux;
 fn stat(pid: u32) -> Option<Vec<String>> {
     let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     Some(text.rsplit_once(')')?.1.split_whitespace().map(str::to_owned).collect())
+}
+
+/// The lowest memory limit in bytes of the cgroups that `groups`, the text of `/proc/PID/cgroup`, names under `mount`.
+fn cgroup_memory_limit(mount: &Path, groups: &str) -> Option<u64> {
+    let mut limits = Vec::new();
+    for line in groups.lines() {
+        let (root, file, group) = match line.splitn(3, ':').collect::<Vec<_>>()[..] {
+            [_, "", group] => (mount.to_owned(), "memory.max", group),
+            [_, "memory", group] => (mount.join("memory"), "memory.limit_in_bytes", group),
+            _ => continue,
+        };
+
+        // A parent's limit applies too. A container may also have its own group mounted as the root.
+        for ancestor in Path::new(group.trim_start_matches('/')).ancestors() {
+            let text = fs::read_to_string(root.join(ancestor).join(file)).unwrap_or_default();
+            // A group without a limit has the word `max`.
+            if let Ok(limit) = text.trim().parse::<u64>() {
+                limits.push(limit);
+            }
+        }
+    }
+    limits.into_iter().min()
 }
 
 impl Backend for Linux {
@@ -41,7 +63,11 @@ impl Backend for Linux {
     fn machine_bytes() -> Option<u64> {
         let text = fs::read_to_string("/proc/meminfo").ok()?;
         let kibibytes: u64 = text.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse().ok()?;
-        Some(kibibytes * 1_024)
+        let physical = kibibytes * 1_024;
+
+        // In a container, that file describes the host.
+        let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+        Some(cgroup_memory_limit(Path::new("/sys/fs/cgroup"), &groups).map_or(physical, |limit| limit.min(physical)))
     }
 
     fn load_average() -> Option<(f64, usize)> {
@@ -99,6 +125,27 @@ impl Backend for Linux {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_memory_limit_is_the_lowest_of_a_cgroup_and_its_parents_in_either_version() {
+        let mount = tempfile::tempdir().expect("a directory");
+        for (file, text) in [
+            ("pod/memory.max", "4096\n"),
+            ("pod/container/memory.max", "max\n"),
+            ("pod/small/memory.max", "1024\n"),
+            ("memory/memory.limit_in_bytes", "2048\n"),
+        ] {
+            let path = mount.path().join(file);
+            fs::create_dir_all(path.parent().expect("a parent")).expect("a directory");
+            fs::write(path, text).expect("a file");
+        }
+
+        let limit = |groups| cgroup_memory_limit(mount.path(), groups);
+        assert_eq!(limit("0::/pod/container\n"), Some(4_096));
+        assert_eq!(limit("0::/pod/small\n"), Some(1_024));
+        assert_eq!(limit("4:memory:/docker/abc\n1:cpu:/pod\n0::/\n"), Some(2_048));
+        assert_eq!(limit("0::/\n"), None);
+    }
 
     /// The niceness of the calling thread: the seventeenth field behind the name in its `stat`.
     fn niceness() -> i64 {

@@ -9,6 +9,7 @@ const APP: &str = r#"
 case $1 in
 serve) trap 'echo bye; exit 0' TERM; sleep 600 & echo $! >"$2"; echo "listening <$SOLANA_RPC_URL>"; wait ;;
 show) shift; printf '[%s]' "$@"; grep -c ledger-slots "$SUNDOG_CLUSTER" ;;
+wallet) test -s "$ANCHOR_WALLET" ;;
 fail) echo 'out of funds' >&2; exit 3 ;;
 esac"#;
 const CLUSTER: &str = "[cluster]\nnodes = 1\n[rules]\nprotocol = 'alpenglow'\n";
@@ -35,6 +36,9 @@ fn steps_start_run_and_stop_the_command_and_its_output_is_reported_beside_them()
         [[step]]
         do = "run check -- show 'Two Words' $HOME * ;"
         expect = "check prints '[Two Words][$HOME][*][;]1'"
+        [[step]]
+        do = "run anchor -- wallet"
+        expect = "anchor exits with 0"
         [[step]]
         do = "run broke -- fail"
         expect = "broke exits with 3"

@@ -323,13 +323,18 @@ impl Stage for LocalStage {
     fn start_command(&mut self, name: &str, arguments: &[String]) -> Result<(), Refusal> {
         let node = &self.cluster.nodes[0];
         let cluster_file = std::path::absolute(self.layout.cluster()).unwrap_or_else(|_| self.layout.cluster());
-        let environment = [
+        let mut environment = vec![
             ("SOLANA_RPC_URL", node.rpc.clone()),
             ("SOLANA_WS_URL", node.websocket.clone()),
             ("SOLANA_GRPC_URL", node.grpc.clone()),
             ("ANCHOR_PROVIDER_URL", node.rpc.clone()),
             ("SUNDOG_CLUSTER", cluster_file.display().to_string()),
         ];
+        // `AnchorProvider.env()` needs a wallet too. Only a localnet of our own has a funded keypair file.
+        if matches!(self.owner, Owner::Localnet { .. }) && std::env::var_os("ANCHOR_WALLET").is_none() {
+            let wallet = std::path::absolute(self.layout.faucet()).unwrap_or_else(|_| self.layout.faucet());
+            environment.push(("ANCHOR_WALLET", wallet.display().to_string()));
+        }
         self.commands.start(name, arguments, &environment).map_err(|error| Refusal(format!("{error:#}")))
     }
 

@@ -39,8 +39,10 @@ metadata:
 spec:
   serviceName: sundog
   replicas: 4
+  # No node is ready until most of the stake is running. An update then stops a pod even if another one is down, so check
+  # that all are ready before you apply a change.
   podManagementPolicy: Parallel
-  # In an update, a node gets time to vote again before the next one stops.
+  # In an update, a node gets time to vote again before the next one stops. Kubernetes ignores this before 1.34.
   minReadySeconds: 30
   selector:
     matchLabels: {app: sundog}

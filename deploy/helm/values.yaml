@@ -42,6 +42,10 @@ existingSecret: ""
 # How long a change of stakes may take. Helm has its own --timeout, which is five minutes by default.
 stakeTimeoutSeconds: 1800
 
+# Lets a rolling update begin although validators are down, and the chain will halt during it. --reuse-values keeps this, so
+# set it back afterward.
+forceUpdate: false
+
 validator:
   # More arguments for `sundog validator`, one in each item, such as [--log-format=json].
   flags: []
@@ -93,6 +97,9 @@ console:
 # The RPC Service. JSON-RPC has no authentication, so keep it on a private network.
 service:
   type: ClusterIP
+  # ClientIP keeps a client with one node, since another may not have seen its last transaction yet. A LoadBalancer on AWS
+  # needs None.
+  sessionAffinity: ClientIP
   annotations: {}
 
 # Spreads each group of nodes over hosts. DoNotSchedule makes that a requirement.

@@ -1,5 +1,9 @@
 {{/* Refuses values that contradict each other, which the schema cannot express. */}}
 {{- define "sundog.checkValues" -}}
+{{- if not (regexMatch "^[a-z]" .Release.Name) -}}
+{{- fail "the release's name must start with a letter, because the names of its Services do" -}}
+{{- end -}}
+
 {{- $genesis := dict "--alpenglow" "consensus" "--slots-per-epoch" "genesis.slotsPerEpoch" "--validator" "validators" "--faucet" "" "--out" "" "--stake-authority" "" -}}
 {{- $node := dict "--faults" "faults" "--identity" "" "--vote-account" "" "--ledger" "" "--genesis" "" "--expected-genesis-hash" "" "--operator" "" "--operator-port" "" "--gossip-port" "" "--rpc-port" "" "--websocket-port" "" "--metrics-port" "" -}}
 {{- range $group, $reserved := dict "genesis" $genesis "validator" $node "rpc" $node -}}
@@ -33,7 +37,7 @@
 {{- end -}}
 {{- end -}}
 
-{{- /* files/prepare-node exits with 78 if all volumes are empty and `sundog genesis` fails. */ -}}
+{{- /* `sundog chart prepare-node` exits with 78 if all volumes are empty and `sundog genesis` fails. */ -}}
 {{- $hasFailed := false -}}
 {{- range lookup "v1" "Pod" .Release.Namespace (printf "%s-validator-0" (include "sundog.name" .)) | dig "status" "initContainerStatuses" list -}}
 {{- $exit := dig "state" "terminated" "exitCode" (dig "lastState" "terminated" "exitCode" 0 .) . -}}

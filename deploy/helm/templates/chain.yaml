@@ -20,6 +20,7 @@ data:
     rpc-{{ . }}
     {{- end }}
   stakes: | {{- include "sundog.stakes" . | nindent 4 }}
+  pod-template: {{ include "sundog.validatorPodHash" . | quote }}
   genesis-arguments: | {{- include "sundog.genesisArguments" . | nindent 4 }}
   genesis-values: {{ include "sundog.genesisValues" . | quote }}
 ---
@@ -28,7 +29,7 @@ kind: ConfigMap
 metadata:
   name: {{ $name }}-scripts
   labels: {{- include "sundog.labels" . | nindent 4 }}
-data: {{- (.Files.Glob "files/*-node").AsConfig | nindent 2 }}
+data: {{- (.Files.Glob "files/start-node").AsConfig | nindent 2 }}
 {{- if not .Values.existingSecret }}
 {{- $secret := include "sundog.secretName" . }}
 ---

@@ -25,8 +25,7 @@ metadata:
   {{- end }}
 spec:
   type: {{ .Values.service.type }}
-  # A client stays with one node, since another may not have seen its last transaction yet.
-  sessionAffinity: ClientIP
+  sessionAffinity: {{ .Values.service.sessionAffinity | default "ClientIP" }}
   selector:
     {{- include "sundog.selector" . | nindent 4 }}
     app.kubernetes.io/component: {{ int .Values.rpcNodes | empty | ternary "validator" "rpc" }}
@@ -60,3 +59,16 @@ spec:
   ports:
     - {name: dashboard, port: 8901}
     - {name: faucet, port: 9900}
+---
+# An upgrade that lowers stake first calls this, to stop a stake hook that has outlived Helm's timeout.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}-stake
+  labels: {{- include "sundog.labels" . | nindent 4 }}
+spec:
+  selector:
+    {{- include "sundog.selector" . | nindent 4 }}
+    app.kubernetes.io/component: stake
+  ports:
+    - {name: stop, port: 8905}

@@ -42,6 +42,7 @@ class Cluster:
         self.home = home
         self.namespace = namespace
         self.image = image
+        self.next_image = ""
         # Helm's own variables would take precedence over the kubeconfig.
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("HELM_")}
         self.variables = {**inherited, "KUBECONFIG": str(home / "kubeconfig"), "IMAGE": image}

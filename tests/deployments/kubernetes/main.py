@@ -4,13 +4,16 @@ import argparse
 import contextlib
 import json
 import re
+import shutil
 import signal
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import checks
 from cluster import ROOT, Cluster, new_namespace, until
-from load import RPC, Load
+from delegation import delegate, delegations
+from load import RPC, VALIDATORS, Load
 from solders.keypair import Keypair
 from suite import BLOCK, Terminal
 
@@ -240,6 +243,96 @@ def refuse_to_halt(cluster: Cluster) -> None:
     checks.validators_vote_and_lead(cluster, 5)
 
 
+def upgrades(cluster: Cluster) -> None:
+    """Upgrades after users have delegated, with a pod down, after a bad update, and past a hook that timed out."""
+    cluster.run(f"{INSTALL} --set image={cluster.image},sharedMachine=true --set genesis.flags={{--inflation=full}}")
+    await_release(cluster)
+    # Without a second image, an annotation replaces the pods in the same way.
+    change = f"image={cluster.next_image}" if cluster.next_image else "validator.podAnnotations.build=next"
+    load = Load(cluster)
+
+    with load.running():
+        print("Users delegate more than the chart does")
+        for account in cluster.call(VALIDATORS, "getVoteAccounts")["current"]:
+            delegate(cluster, account["votePubkey"], 1300)
+        before = delegations(cluster)
+        assert len(before) == 8
+
+        print("An update does not begin while a pod is down")
+        with load.progress():
+            refuse_update_with_a_pod_down(cluster, change)
+
+        print("An update moves no stake")
+        with load.progress(), replacing_validators(cluster):
+            cluster.run(f"{UPGRADE} --set {change}")
+            await_release(cluster)
+        assert delegations(cluster) == before
+
+        print("An update may repair the pod at which a bad one stopped")
+        with load.progress():
+            cluster.run(f"{UPGRADE} --set validator.flags={{--no-such-flag}}")
+            until("the bad update fails", 120, lambda: restarts(cluster, "sundog-validator-3"))
+            cluster.run("helm rollback sundog")
+            await_release(cluster)
+        assert delegations(cluster) == before
+
+        print("A rollback stops the hook of a growth that timed out")
+        with load.progress():
+            stop_leftover_hook(cluster)
+    load.audit(with_history=checks.validators(4))
+
+
+def restarts(cluster: Cluster, pod: str) -> int:
+    statuses = cluster.nodes().get(pod, {}).get("status", {}).get("containerStatuses", [])
+    return sum(status["restartCount"] for status in statuses)
+
+
+def refuse_update_with_a_pod_down(cluster: Cluster, change: str) -> None:
+    pod = "sundog-validator-1"
+    cluster.run(f"kubectl set image pod/{pod} node=NoImage")
+    until("it has stopped", 120, lambda: "waiting" in cluster.nodes()[pod]["status"]["containerStatuses"][0]["state"])
+
+    # The chain still lists it as current.
+    with restarting_nobody(cluster):
+        cluster.refuses(f"{UPGRADE} --set {change}", f"No new vote has landed from {pod}.")
+        cluster.run(f"{UPGRADE} --set stakeTimeoutSeconds=900")
+    cluster.run(f"kubectl delete pod {pod}")
+    await_release(cluster)
+
+
+def stop_leftover_hook(cluster: Cluster) -> None:
+    assert cluster.attempt(f"{UPGRADE} --set validators=5 --timeout 20s").returncode != 0
+    until("the hook runs", 120, lambda: "is to have" in cluster.attempt("kubectl logs job/sundog-stake").stdout)
+    with ThreadPoolExecutor() as threads:
+        log = threads.submit(cluster.run, "kubectl logs --follow job/sundog-stake")
+        cluster.run("helm rollback sundog --timeout 10m")
+        assert "a later upgrade has taken over" in log.result()
+    checks.validators_vote_and_lead(cluster, 4)
+
+
+def rendered(cluster: Cluster) -> None:
+    """Installs and shrinks from what Kustomize renders, with no Helm release. This needs `kustomize`."""
+    (cluster.home / "seed").write_bytes(bytes(Keypair()))
+    cluster.run(f"kubectl create secret generic own --from-file '{cluster.home}/seed'")
+    shutil.copytree(ROOT / "deploy/helm", cluster.home / "charts/sundog")
+
+    def apply(validators: int) -> None:
+        chosen = {"image": cluster.image, "existingSecret": "own", "sharedMachine": True, "validators": validators}
+        chart = {"name": "sundog", "releaseName": "sundog", "kubeVersion": "1.34.0", "valuesInline": chosen}
+        (cluster.home / "kustomization.yaml").write_text(json.dumps({"helmCharts": [chart]}))
+        (cluster.home / "sundog.yaml").write_text(cluster.run(f"kustomize build --enable-helm '{cluster.home}'"))
+        cluster.run(f"deploy/apply-chart '{cluster.home}/sundog.yaml'")
+        await_release(cluster)
+        checks.validators_vote_and_lead(cluster, validators)
+
+    apply(6)
+    print("Shrink by a third of the stake")
+    load = Load(cluster)
+    with load.running(), load.progress(), restarting_nobody(cluster):
+        apply(4)
+    load.audit(with_history=checks.validators(4))
+
+
 def manifest(cluster: Cluster) -> None:
     """Starts deploy/kubernetes.yaml as deploy/README.md describes, which needs `sundog` on this machine."""
     keys, file = cluster.home / "keys", cluster.home / "kubernetes.yaml"
@@ -255,7 +348,7 @@ def manifest(cluster: Cluster) -> None:
     until("the airdrop is finalized", 120, lambda: cluster.call(RPC, "getBalance", wallet)["value"])
 
 
-PARTS = {part.__name__: part for part in (tutorial, lifecycle, values, manifest)}
+PARTS = {part.__name__: part for part in (tutorial, lifecycle, values, upgrades, rendered, manifest)}
 
 
 def main() -> None:
@@ -268,6 +361,7 @@ def main() -> None:
     )
     parser.add_argument("context", help="a context of your kubeconfig; the current one is never assumed")
     parser.add_argument("--image", default="sundog:local", help="an image that it can run (default: %(default)s)")
+    parser.add_argument("--next-image", default="", help="another image, to which the part `upgrades` changes")
     parser.add_argument("--part", action="append", choices=PARTS, help="run only this part; can be repeated")
     parser.add_argument("--keep", action="store_true", help="do not delete the namespaces")
     arguments = parser.parse_args()
@@ -281,6 +375,7 @@ def main() -> None:
         started = time.monotonic()
         print(f"=== {name}")
         with new_namespace(arguments.context, arguments.image, arguments.keep) as cluster:
+            cluster.next_image = arguments.next_image
             PARTS[name](cluster)
         print(f"=== {name} passed in {time.monotonic() - started:.0f} s")
 

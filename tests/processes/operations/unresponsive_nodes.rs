@@ -67,7 +67,7 @@ const REPORTERS: &[&str] =
 /// These read only files, start nodes of their own, or give the supervisor an order. Each includes its subcommands.
 const OTHERS: &[(&str, &str)] = &[
     ("", "anchor bench compare completions coverage genesis keygen merge relay replay scenario sim"),
-    ("", "console stake surfpool test"),
+    ("", "chart console stake surfpool test"),
     ("ledger ", "accounts block list renew repair verify"),
     ("localnet ", "add dashboard kill logs lose pause power-cut restart restore resume save set-identity start stop"),
     ("localnet ", "corrupt diverge downgrade equivocate flood foreign forge full-disk hang-up heal lag link partition"),

@@ -17,6 +17,7 @@ mod entrypoints;
 mod heartbeat;
 mod help;
 mod hints;
+mod host_names;
 mod node_settings;
 mod printer;
 mod query;
@@ -25,8 +26,8 @@ mod spellings;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand, error::ErrorKind};
 use commands::{
-    NodeLedgers, anchor, completions, console, explain, export, features, forks, genesis, gossip, gulfstream, keygen,
-    ledger, light,
+    NodeLedgers, anchor, chart, completions, console, explain, export, features, forks, genesis, gossip, gulfstream,
+    keygen, ledger, light,
     localnet::{self, shortcuts},
     monitor, poh, replay, scenario, sim, stake, surfpool, tower, trace, turbine, validator,
 };
@@ -118,6 +119,9 @@ enum Command {
     Bench(sundog_bench::BenchArgs),
     /// Print a script that completes commands and options in a shell.
     Completions(completions::CompletionsArgs),
+    /// Run a step of the Helm chart in one of its pods.
+    #[command(subcommand, hide = true, after_help = chart::EXAMPLES)]
+    Chart(chart::Command),
     /// Listen on a validator's ports for `sundog test`.
     #[command(name = relay::COMMAND, hide = true)]
     Relay { routes: String },
@@ -141,7 +145,7 @@ fn parse_or_exit(version: &'static str) -> Cli {
     // The stand-ins have `--version` too.
     let versioned =
         |command: clap::Command| if command.get_version().is_some() { command.version(version) } else { command };
-    let mut command = versioned(command()).mut_subcommands(versioned);
+    let mut command = host_names::accepted_by(versioned(command()).mut_subcommands(versioned), &arguments);
 
     let matches = command.try_get_matches_from_mut(&arguments);
     let parsed =
@@ -227,6 +231,7 @@ fn run(version: &'static str) -> ExitCode {
         Command::Sim(args) => sim::run(&args, version),
         Command::Scenario(command) => scenario::run(&command),
         Command::Replay(args) => replay::run(&args, version).map(|exit| code = exit),
+        Command::Chart(command) => chart::run(&command).map(|exit| code = exit),
         Command::Relay { routes } => relay::serve(&routes),
         Command::Bench(args) => sundog_bench::run(args),
         Command::Completions(args) => {

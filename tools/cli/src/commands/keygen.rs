@@ -47,7 +47,7 @@ struct Facts {
 }
 
 /// HMAC is one-way, so a derived key reveals neither the seed nor its other keys.
-fn derive(seed_file: &Path, label: &str) -> anyhow::Result<Keypair> {
+pub(super) fn derive(seed_file: &Path, label: &str) -> anyhow::Result<Keypair> {
     let seed = files::read_bytes(seed_file, SEED_BYTES_MAX)?;
     ensure!(
         seed.len() >= SEED_BYTES_MIN,

@@ -2,6 +2,7 @@
 
 mod airdrop;
 pub(crate) mod anchor;
+pub(crate) mod chart;
 pub(crate) mod completions;
 pub(crate) mod console;
 pub(crate) mod explain;

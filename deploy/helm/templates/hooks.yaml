@@ -1,13 +1,14 @@
 {{- $name := include "sundog.name" . }}
 {{- $settings := list . .Values.console }}
-{{- range $action, $events := dict "remove" "pre-upgrade,pre-rollback" "set" "post-upgrade,post-rollback" }}
+{{- range $hook, $events := dict "preflight" "pre-upgrade,pre-rollback" "stake" "post-upgrade,post-rollback" }}
 ---
 apiVersion: batch/v1
 kind: Job
 metadata:
-  # Both hooks have one name, so each replaces a Job that outlived Helm's timeout and would work against it.
-  name: {{ $name }}-stake
-  labels: {{- include "sundog.labels" $ | nindent 4 }}
+  name: {{ $name }}-{{ $hook }}
+  labels:
+    {{- include "sundog.labels" $ | nindent 4 }}
+    app.kubernetes.io/component: {{ $hook }}
   annotations:
     helm.sh/hook: {{ $events }}
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
@@ -21,24 +22,29 @@ spec:
         onPodConditions: [{type: DisruptionTarget, status: "True"}]
   template:
     metadata:
-      {{- include "sundog.podMetadata" (concat $settings (list (dict "app.kubernetes.io/component" "stake") dict)) | nindent 6 }}
+      {{- include "sundog.podMetadata" (concat $settings (list (dict "app.kubernetes.io/component" $hook) dict)) | nindent 6 }}
     spec:
       {{- include "sundog.pod" $settings | nindent 6 }}
       restartPolicy: Never
       containers:
-        - name: stake
+        - name: {{ $hook }}
           {{- include "sundog.container" $settings | nindent 10 }}
-          # The script is inline because the first hook runs while the ConfigMaps are still the previous revision's.
-          command: [bash, -c, {{ $.Files.Get "files/set-stakes" | quote }}, set-stakes, {{ $action }}]
-          env:
-            - {name: NAME, value: {{ $name | quote }}}
-            - {name: STAKES, value: {{ include "sundog.stakes" $ | quote }}}
-            - {name: TIMEOUT, value: {{ int64 $.Values.stakeTimeoutSeconds | quote }}}
+          command: [sundog, chart, {{ $hook }}]
+          args:
+            - --name={{ $name }}
+            - {{ printf "--stakes=%s" (include "sundog.stakes" $) | quote }}
+            - --timeout={{ int64 $.Values.stakeTimeoutSeconds }}
+            {{- if eq $hook "preflight" }}
+            - --pod-template={{ include "sundog.validatorPodHash" $ }}
+            {{- if $.Values.forceUpdate }}
+            - --force
+            {{- end }}
+            {{- end }}
           volumeMounts:
             - {name: chain, mountPath: /chain, readOnly: true}
             - {name: seed, mountPath: /seed, readOnly: true}
             - {name: scratch, mountPath: /tmp}
-      # These are optional because an upgrade may follow an install that failed before creating them.
+      # These may not exist yet: Argo CD runs the hooks at an install too, and an upgrade may follow an install that failed.
       volumes:
         - name: chain
           configMap: {name: {{ $name }}-chain, optional: true}

@@ -137,6 +137,12 @@ fn a_console_finds_the_nodes_sets_faults_and_leaves_their_processes_to_the_engin
         assert!(cluster.refusal(command).contains("a console is already running"));
     }
 
+    // Both nodes run on this machine.
+    let host = cluster.listed("localnet")["console"]["hosts"][0]["name"].as_str().unwrap().to_owned();
+    for command in [format!("localnet skip {host} --dir localnet"), format!("tower --node {host}")] {
+        assert!(cluster.refusal(&command).contains(&format!("the nodes 0,1 all run on {host}")), "{command}");
+    }
+
     assert!(cluster.ask("localnet partition 0 1").starts_with("partitioned: 0 | 1"));
     until("both nodes block packets", || cluster.blocked(0) > 0 && cluster.blocked(1) > 0);
 
@@ -256,4 +262,20 @@ fn a_validator_gets_stake_and_a_founder_leaves_without_halting_the_chain() {
     });
     let stakes = Vec::from_iter((0..3).map(|number| integer(&cluster.listed("localnet")["nodes"][number]["stake"])));
     assert!(stakes.contains(&0) && stakes.contains(&1_000) && stakes.iter().sum::<u64>() > 1_000, "{stakes:?}");
+}
+
+#[test]
+#[cfg_attr(not(feature = "full"), ignore = "slow; `.ci/full slow` runs it")]
+fn stake_is_not_removed_just_after_another_validator_has_died() {
+    let mut cluster = Cluster::start(4, &["--slots-per-epoch=32", "--stake-authority=faucet.json"]);
+    let url = format!("http://{}", cluster.nodes[0].bound().rpc);
+    let rpc = Client::new(&url);
+    until("every validator votes", || {
+        rpc.vote_accounts(Commitment::Confirmed, false).is_ok_and(|accounts| accounts.current.len() == 4)
+    });
+
+    cluster.nodes[1].end(Signal::KILL);
+    let refusal =
+        cluster.refusal(&format!("stake --url {url} --faucet faucet.json --validator 3/identity.json,3/vote.json,0"));
+    assert!(refusal.contains("1000 of the remaining 3000 SOL is with validators that do not vote"), "{refusal}");
 }

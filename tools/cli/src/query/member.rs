@@ -79,9 +79,14 @@ pub(crate) fn dir_flag(dir: &Path) -> String {
     if dir == Path::new(USUAL_DIR) { String::new() } else { format!(" --dir {}", quoted(&dir.to_string_lossy())) }
 }
 
-/// The node with this name or number, if it can answer.
+/// The node with this name, number or host name, if it can answer.
 pub(crate) fn awake<'a>(cluster: &'a Cluster, dir: &Path, node: &str) -> anyhow::Result<&'a ClusterNode> {
-    let number: Option<usize> = node.parse().ok();
+    let mut number: Option<usize> = node.parse().ok();
+    if let Some(console) = &cluster.console
+        && sundog_faults::notation::node(node).is_err()
+    {
+        number = console.node_on(node).map_err(anyhow::Error::msg)?;
+    }
     let mut nodes = cluster.nodes.iter().enumerate();
     let Some((at, found)) = nodes.find(|(at, found)| found.name == node || Some(*at) == number) else {
         let names: Vec<_> = cluster.nodes.iter().map(|node| node.name.as_str()).collect();

@@ -213,7 +213,9 @@ impl Hub {
         }
         *vacant = Roster::read(&self.layout, cluster.nodes.len()).map(|roster| roster.vacant()).unwrap_or_default();
         journal.about.title = format!("{} at {}", kind(journal.about.engine_owns_processes), Urls::new(cluster).rpc);
-        let down = (0..cluster.nodes.len()).filter(|node| !cluster.nodes[*node].is_running()).collect();
+        let down = (0..cluster.nodes.len())
+            .filter(|node| !cluster.nodes[*node].is_running() && !cluster.has_left(*node))
+            .collect();
         let mut network = cluster.network.shown(cluster.nodes.len(), down);
         network.locations = sundog_faults::Region::shown(&cluster.regions());
         journal.set_network(unix_ms(), network);

@@ -126,6 +126,11 @@ impl Cluster {
         (0..self.nodes.len()).filter_map(|node| self.awake(node)).filter(|node| node.client.is_none())
     }
 
+    /// Whether a console lists this node only to keep its number.
+    pub(crate) fn has_left(&self, node: usize) -> bool {
+        self.console.as_ref().and_then(|console| console.hosts.get(node)).is_some_and(|host| host.has_left)
+    }
+
     /// The region of each node. Empty if the cluster has none.
     pub fn regions(&self) -> Vec<Region> {
         self.nodes.iter().filter_map(|node| node.region).collect()

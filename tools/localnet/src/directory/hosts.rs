@@ -1,7 +1,7 @@
 //! `console` in `cluster.json`: what is known about nodes that run on other hosts.
 
 use serde::{Deserialize, Serialize};
-use sundog_faults::FaultCommand;
+use sundog_faults::{FaultCommand, notation::listed};
 use sundog_types::ConsensusKind;
 
 /// Only `sundog console` writes this, so it also tells that an engine owns the processes.
@@ -26,6 +26,9 @@ pub struct Host {
     pub clock_offset_ms: i64,
     /// Why the console cannot give it faults, in words that follow its name.
     pub refuses_faults: Option<String>,
+    /// Whether it has left the cluster, and is listed only so that the later nodes keep their numbers.
+    #[serde(default)]
+    pub has_left: bool,
 }
 
 impl ConsoleInfo {
@@ -48,6 +51,23 @@ impl ConsoleInfo {
         involved.find_map(|node| Some(format!("node-{node} {}", self.hosts.get(node)?.refuses_faults.as_ref()?)))
     }
 
+    /// The number of the node that runs on a host, or `None` if no node does.
+    ///
+    /// # Errors
+    /// If several do. Nodes report their own host names, so guessing could pick an impostor.
+    pub fn node_on(&self, host_name: &str) -> Result<Option<usize>, String> {
+        let mut nodes = Vec::new();
+        for (node, host) in self.hosts.iter().enumerate() {
+            if !host.has_left && !host.name.is_empty() && host.name.eq_ignore_ascii_case(host_name) {
+                nodes.push(node);
+            }
+        }
+        if nodes.len() > 1 {
+            return Err(format!("the nodes {} all run on {host_name}; use a number", listed(nodes)));
+        }
+        Ok(nodes.pop())
+    }
+
     /// How far a node's clock is ahead of the console's.
     pub(crate) fn clock_offset_ms(&self, node: usize) -> i64 {
         self.hosts.get(node).map_or(0, |host| host.clock_offset_ms)
@@ -58,6 +78,15 @@ impl ConsoleInfo {
 mod tests {
     use super::*;
     use sundog_faults::Order;
+
+    #[test]
+    fn a_host_name_means_the_only_node_that_is_still_there() {
+        let hosts = [("tokyo", true), ("lab", false), ("lab", false), ("Tokyo", false), ("", false)];
+        let hosts = hosts.map(|(name, has_left)| Host { name: name.to_owned(), has_left, ..Host::default() });
+        let console = ConsoleInfo { hosts: hosts.to_vec(), ..ConsoleInfo::default() };
+        assert_eq!(["tokyo", "paris", ""].map(|name| console.node_on(name)), [Ok(Some(3)), Ok(None), Ok(None)]);
+        assert_eq!(console.node_on("lab"), Err("the nodes 1,2 all run on lab; use a number".to_owned()));
+    }
 
     #[test]
     fn a_fault_is_refused_if_a_node_that_it_involves_could_not_be_affected() {

@@ -2,9 +2,15 @@
 
 use super::probe::Observation;
 use crate::{ClusterNode, Layout, directory::hosts::Host, supervisor::agave};
-use std::net::SocketAddr;
+use std::{
+    net::SocketAddr,
+    time::{Duration, Instant},
+};
 use sundog_net::{bound::Bound, node_report::NodeReport};
 use sundog_types::{Pubkey, quote::printable};
+
+/// How long the first listing waits for validators that have not responded. Gossip brings all nodes within a few seconds.
+const FIRST_LISTING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A node of the cluster.
 #[derive(Clone, Debug)]
@@ -17,6 +23,8 @@ pub(super) struct Member {
     pub silence: Option<String>,
     pub vote_account: Option<String>,
     pub stake_sol: u64,
+    /// Whether it is kept only for its number.
+    pub has_left: bool,
 }
 
 impl Member {
@@ -54,7 +62,7 @@ impl Member {
             let metrics = metrics_port.map(|port| SocketAddr::new(contact.gossip.ip(), port));
             node.client = metrics.is_none().then(|| agave::CLIENT.to_owned());
             node.gossip = contact.gossip.to_string();
-            node.rpc = contact.rpc.map(|address| format!("http://{address}")).unwrap_or_default();
+            node.rpc = contact.trusted_rpc().map(|address| format!("http://{address}")).unwrap_or_default();
             node.metrics = metrics.map(|address| format!("http://{address}/metrics")).unwrap_or_default();
         }
         node
@@ -70,6 +78,7 @@ impl Member {
                 && self.report().is_some_and(|report| report.has_faults),
             clock_offset_ms: self.observation.as_ref().map_or(0, |observation| observation.clock_offset_ms),
             refuses_faults: self.operator().err(),
+            has_left: self.has_left,
         }
     }
 
@@ -89,33 +98,68 @@ impl Member {
     }
 }
 
-/// The nodes by their numbers.
+/// The nodes by their numbers. A number stays with its node, because people type numbers that they have read earlier.
 #[derive(Default)]
-pub(super) struct Members(pub Vec<Member>);
+pub(super) struct Members {
+    numbered: Vec<Member>,
+    first_response: Option<Instant>,
+}
 
 impl Members {
-    /// Takes a survey, and returns whether any node has another number now. Faults name nodes by number, so with
-    /// `keeps_numbers` a new node goes to the end, and one that has left stays listed.
-    pub(super) fn update(&mut self, mut found: Vec<Member>, keeps_numbers: bool, limit: usize) -> bool {
-        found.sort_by_cached_key(Member::rank);
-        if !keeps_numbers {
-            let is_kept =
-                self.0.len() <= found.len() && self.0.iter().zip(&found).all(|(old, new)| old.identity == new.identity);
-            self.0 = found;
-            return !is_kept;
+    /// Nodes that have left are included only if a later number is in use.
+    pub(super) fn listed(&self) -> &[Member] {
+        let last = self.numbered.iter().rposition(|member| !member.has_left);
+        &self.numbered[..last.map_or(0, |last| last + 1)]
+    }
+
+    /// Whether the first numbers can be given out. They follow the host names, so they wait for every validator's.
+    pub(super) fn can_number(&mut self, found: &[Member], now: Instant) -> bool {
+        if !self.numbered.is_empty() {
+            return true;
+        }
+        if !found.iter().any(Member::is_up) {
+            return false;
         }
 
-        for member in &mut self.0 {
-            member.silence.get_or_insert_with(|| "it has left the cluster".to_owned());
-        }
-        for member in found {
-            match self.0.iter().position(|known| known.identity == member.identity) {
-                Some(number) => self.0[number] = member,
-                None if self.0.len() < limit => self.0.push(member),
-                None => {}
+        let knows_stakes = found.iter().any(|member| member.stake_sol > 0);
+        let knows_hosts = found.iter().all(|member| member.observation.is_some());
+        let waited = now.duration_since(*self.first_response.get_or_insert(now));
+        (knows_stakes && knows_hosts) || waited >= FIRST_LISTING_TIMEOUT
+    }
+
+    /// Takes a survey, and returns whether a node has left. Faults name nodes by number, so a node that is gone only counts
+    /// as down while the cluster `has_faults`.
+    pub(super) fn update(&mut self, mut found: Vec<Member>, has_faults: bool, limit: usize) -> bool {
+        let mut has_any_left = false;
+        for member in &mut self.numbered {
+            if member.has_left || found.iter().any(|other| other.identity == member.identity) {
+                continue;
+            }
+            member.silence = Some("it has left the cluster".to_owned());
+            member.stake_sol = 0;
+            if !has_faults {
+                member.has_left = true;
+                has_any_left = true;
             }
         }
-        false
+
+        found.sort_by_cached_key(Member::rank);
+        let mut newcomers = Vec::new();
+        for member in found {
+            match self.numbered.iter_mut().find(|known| known.identity == member.identity) {
+                Some(known) => *known = member,
+                None => newcomers.push(member),
+            }
+        }
+        for member in newcomers {
+            if self.numbered.len() < limit {
+                self.numbered.push(member);
+            } else if !has_faults && let Some(vacant) = self.numbered.iter_mut().find(|known| known.has_left) {
+                // Otherwise nodes that come and go would fill the list for good.
+                *vacant = member;
+            }
+        }
+        has_any_left
     }
 }
 
@@ -151,12 +195,15 @@ pub(super) mod tests {
             silence: None,
             vote_account: None,
             stake_sol: 0,
+            has_left: false,
         }
     }
 
     fn hosts(members: &Members) -> String {
-        let names =
-            members.0.iter().map(|member| format!("{}{}", member.host_name(), if member.is_up() { "" } else { "!" }));
+        let names = members
+            .listed()
+            .iter()
+            .map(|member| format!("{}{}", member.host_name(), if member.is_up() { "" } else { "!" }));
         Vec::from_iter(names).join(" ")
     }
 
@@ -168,7 +215,7 @@ pub(super) mod tests {
         assert!(!members.update(found, false, 9));
         assert_eq!(hosts(&members), "v-0 v-2 v-10 rpc-0");
 
-        let node = members.0[1].listed(1);
+        let node = members.listed()[1].listed(1);
         assert_eq!((node.name.as_str(), node.rpc.as_str(), node.pid), ("node-1", "http://10.0.0.3:8008", None));
         assert!(node.is_running());
     }
@@ -182,6 +229,46 @@ pub(super) mod tests {
         assert!(!members.update(vec![a.clone(), c.clone(), d], true, 3));
         assert_eq!(hosts(&members), "b! c a", "the list is full");
         assert!(members.update(vec![a, c], false, 3));
-        assert_eq!(hosts(&members), "a c");
+        assert_eq!(hosts(&members), "b! c a", "and also afterward");
+    }
+
+    #[test]
+    fn a_node_keeps_its_number_while_others_join_and_leave() {
+        let [a, b, c, d] = [(1, "a"), (2, "b"), (3, "c"), (4, "d")].map(|(number, host)| member(number, host, true));
+        let mut members = Members::default();
+        let mut survey = |found: &[&Member]| {
+            let has_any_left = members.update(found.iter().copied().cloned().collect(), false, 9);
+            (hosts(&members), has_any_left)
+        };
+
+        assert_eq!(survey(&[&c, &b]), ("b c".into(), false));
+        assert_eq!(survey(&[&a, &b, &c]), ("b c a".into(), false));
+        assert_eq!(survey(&[&c]), ("b! c".into(), true));
+        assert_eq!(survey(&[&c, &d]), ("b! c a! d".into(), false), "a new node takes nobody's number");
+        assert_eq!(survey(&[&a, &b, &c, &d]), ("b c a d".into(), false));
+    }
+
+    #[test]
+    fn a_full_list_gives_a_new_node_the_number_of_one_that_has_left() {
+        let [a, b, c] = [(1, "a"), (2, "b"), (3, "c")].map(|(number, host)| member(number, host, true));
+        let mut members = Members::default();
+        members.update(vec![a.clone(), b.clone()], false, 2);
+        members.update(vec![a, b.clone(), c.clone()], false, 2);
+        assert_eq!(hosts(&members), "a b");
+        members.update(vec![b, c], false, 2);
+        assert_eq!(hosts(&members), "c b");
+    }
+
+    #[test]
+    fn the_first_numbers_wait_for_every_validators_host_but_not_forever() {
+        let staked = Member { stake_sol: 1, ..member(1, "b", true) };
+        let silent = Member { observation: None, stake_sol: 1, ..member(2, "a", true) };
+        let (mut members, start) = (Members::default(), Instant::now());
+        assert!(!members.can_number(&[member(1, "b", true)], start), "the stakes are unknown");
+        assert!(members.can_number(std::slice::from_ref(&staked), start));
+
+        let found = [staked, silent];
+        assert!(!members.can_number(&found, start));
+        assert!(members.can_number(&found, start + FIRST_LISTING_TIMEOUT));
     }
 }

@@ -97,7 +97,7 @@ impl<'a> Session<'a> {
                 self.take(survey);
                 surveyed = Instant::now();
             } else if surveyed.elapsed() >= SURVEY_LATE {
-                self.dispatch.sync(&self.cluster.network, &self.members.0, Audience::Affected);
+                self.dispatch.sync(&self.cluster.network, self.members.listed(), Audience::Affected);
                 surveyed = Instant::now();
             }
         }
@@ -106,17 +106,21 @@ impl<'a> Session<'a> {
 
     fn take(&mut self, Survey { members, silence, is_truncated }: Survey) {
         self.adopt_chain(&members);
-        let is_renumbered = self.members.update(members, !self.cluster.network.is_whole(), NODES_MAX);
-        let nodes = self.members.0.iter().enumerate().map(|(number, member)| member.listed(number)).collect();
+        let mut has_any_left = false;
+        if self.members.can_number(&members, Instant::now()) {
+            has_any_left = self.members.update(members, !self.cluster.network.is_whole(), NODES_MAX);
+        }
+        let nodes = self.members.listed().iter().enumerate().map(|(number, member)| member.listed(number)).collect();
         let before = std::mem::replace(&mut self.cluster.nodes, nodes);
-        if is_renumbered {
+        // The dashboard would otherwise miss that node for good.
+        if has_any_left {
             self.hub.start_over();
         }
 
         self.announce(&before);
 
         let mut warnings =
-            BTreeSet::from_iter(self.dispatch.sync(&self.cluster.network, &self.members.0, Audience::Affected));
+            BTreeSet::from_iter(self.dispatch.sync(&self.cluster.network, self.members.listed(), Audience::Affected));
         warnings.extend(silence.map(|why| format!("waiting for the cluster: {why}")));
         warnings.extend(is_truncated.then(|| format!("only {NODES_MAX} nodes are followed, and gossip has more")));
         warnings.extend(self.publish().err().map(|error| format!("{error:#}")));
@@ -126,9 +130,9 @@ impl<'a> Session<'a> {
         self.warnings = warnings;
     }
 
-    /// Prints the nodes that are new, have moved, have another number, or have gone down.
+    /// Prints the nodes that are new, have moved, or have gone down.
     fn announce(&self, before: &[ClusterNode]) {
-        for (node, member) in self.cluster.nodes.iter().zip(&self.members.0) {
+        for (node, member) in self.cluster.nodes.iter().zip(self.members.listed()) {
             let old = before.iter().find(|old| old.identity == node.identity && old.is_running());
             match (&node.ended, old) {
                 (Some(why), Some(_)) => say(format_args!("{}  {}  is down: {why}", node.name, node.identity)),
@@ -144,11 +148,15 @@ impl<'a> Session<'a> {
     /// `None` until the cluster has been found.
     fn console(&self) -> Option<ConsoleInfo> {
         let ChainReport { consensus, slots_per_epoch, .. } = *self.chain.as_ref()?;
-        let hosts = self.members.0.iter().map(|member| member.host(self.dispatch.has_given_faults(member))).collect();
+        if self.members.listed().is_empty() {
+            return None;
+        }
+        let hosts =
+            self.members.listed().iter().map(|member| member.host(self.dispatch.has_given_faults(member))).collect();
         Some(ConsoleInfo { consensus, slots_per_epoch, hosts })
     }
 
-    /// Takes the chain of the heaviest node. If the cluster was created anew, the old one's faults mean nothing.
+    /// Takes the chain of the heaviest node. If the cluster was created anew, the old one's faults and numbers mean nothing.
     fn adopt_chain(&mut self, members: &[Member]) {
         let reporters = members.iter().filter(|member| member.is_up() && member.report().is_some());
         let Some(report) = reporters.max_by_key(|member| member.stake_sol).and_then(Member::report) else { return };
@@ -158,6 +166,10 @@ impl<'a> Session<'a> {
                 report.chain.genesis_hash.escape_debug().to_string(),
                 report.chain.consensus
             ));
+            if self.chain.is_some() {
+                self.members = Members::default();
+                self.hub.start_over();
+            }
             self.cluster.genesis_hash.clone_from(&report.chain.genesis_hash);
             (self.cluster.network, self.cluster.timers) = Default::default();
             self.timers = OrderTimers::new(report.chain.slot_ms);
@@ -168,7 +180,7 @@ impl<'a> Session<'a> {
     /// Updates the dashboard and `cluster.json`, which is absent until the cluster has been found.
     fn publish(&mut self) -> anyhow::Result<()> {
         let Some((chain, console)) = self.chain.as_ref().zip(self.console()) else { return Ok(()) };
-        let has_faults = self.members.0.iter().any(|member| member.operator().is_ok());
+        let has_faults = self.members.listed().iter().any(|member| member.operator().is_ok());
         self.cluster.chain = Overview::reported(chain, has_faults);
         self.cluster.console = Some(console);
         self.hub.show(&self.cluster)?;
@@ -222,9 +234,9 @@ impl<'a> Session<'a> {
 
     /// A fault that some nodes lack is not the one that was asked for, so it is taken back.
     fn set_or_keep(&mut self, network: Network) -> anyhow::Result<()> {
-        let failures = self.dispatch.sync(&network, &self.members.0, Audience::Affected);
+        let failures = self.dispatch.sync(&network, self.members.listed(), Audience::Affected);
         if let Some(failure) = failures.first() {
-            self.dispatch.sync(&self.cluster.network, &self.members.0, Audience::Affected);
+            self.dispatch.sync(&self.cluster.network, self.members.listed(), Audience::Affected);
             bail!("{failure}");
         }
         self.cluster.network = network;
@@ -244,7 +256,7 @@ impl<'a> Session<'a> {
     /// Sets faults that are fewer than before. A node that misses this loses the others with its lease.
     fn reduce_to(&mut self, network: Network, audience: Audience) -> anyhow::Result<()> {
         self.cluster.network = network;
-        match self.dispatch.sync(&self.cluster.network, &self.members.0, audience).first() {
+        match self.dispatch.sync(&self.cluster.network, self.members.listed(), audience).first() {
             Some(failure) => bail!("{failure}; faults that nobody renews end within {} s", LEASE.as_secs()),
             None => Ok(()),
         }

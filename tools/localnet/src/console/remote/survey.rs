@@ -128,7 +128,7 @@ impl Surveyor {
         let mut contacts = Vec::from_iter(responsive.filter_map(|probe| Some(probe.observation.as_ref()?.contact)));
         contacts.sort_by_key(|contact| Reverse(self.stakes.get(&contact.identity).map(|stake| stake.lamports)));
 
-        let addresses = contacts.iter().filter_map(|contact| contact.rpc.filter(|rpc| rpc.ip() == contact.gossip.ip()));
+        let addresses = contacts.iter().filter_map(Contact::trusted_rpc);
         let mut clients = addresses
             .take(STAKE_SOURCES_MAX)
             .map(|address| Client::untrusted(&format!("http://{address}"), TIMEOUT, VOTE_ACCOUNTS_BYTES_MAX));
@@ -160,6 +160,7 @@ impl Surveyor {
                 silence: probe.map_or(Some("it is not in gossip".to_owned()), |probe| probe.silence.clone()),
                 vote_account: stake.map(|stake| stake.vote_account.clone()),
                 stake_sol: stake.map_or(0, |stake| stake.lamports.div_ceil(LAMPORTS_PER_SOL)),
+                has_left: false,
             };
             members.insert(identity, member);
         }

@@ -203,11 +203,13 @@ impl Client {
 
         // The target means nothing until a handshake completes.
         let target = net.highest_root();
-        let lowest_served = net.links().sources().map(|source| source.held.lowest).min();
-        if let Some(lowest) = lowest_served {
-            if cx.chain.applied.saturating_add(self.config.near_slots) >= target {
+        if net.links().sources().next().is_some() {
+            // A peer that is about as far behind as we are still has our next block, but cannot lead us to the target.
+            let near = cx.chain.applied.saturating_add(self.config.near_slots);
+            let ahead = net.links().sources().filter(|source| source.held.root > near);
+            let Some(lowest) = ahead.map(|source| source.held.lowest).min() else {
                 return self.stop_near_target(cx, downloader);
-            }
+            };
             if lowest > downloader.ranges().front() && !net.is_connecting() && !net.can_dial(cx.now) {
                 return self.stop_stranded(cx, lowest, downloader);
             }

@@ -258,6 +258,19 @@ fn a_node_older_than_every_ledger_is_stranded_and_says_so_once() {
 }
 
 #[test]
+fn a_peer_that_is_as_far_behind_does_not_hide_that_a_node_is_stranded() {
+    let mut world = World::new(8);
+    for _ in 0..2 {
+        world.add(Ledger::default(), Lie::None);
+    }
+    let ahead = world.add(main_chain().clone(), Lie::None);
+    world.nodes[ahead].chain.lowest = Slot::new(200);
+    world.introduce();
+    world.run(Duration::from_secs(180), |_| false);
+    assert_eq!(logged(&world, "Stranded { lowest: Slot(200), applied: Slot(0) }"), 1);
+}
+
+#[test]
 fn a_block_that_is_wanted_by_its_id_is_fetched_from_whoever_has_it() {
     let truth = main_chain();
     let mut world = World::new(9);

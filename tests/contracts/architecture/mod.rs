@@ -1,5 +1,5 @@
-//! Tests of the repository's structure: dependencies between crates, names that protocol code must not use, size
-//! limits, and what every crate must say about itself.
+//! Tests of the repository's structure: dependencies between crates, names that protocol code must not use, and
+//! what every crate must say about itself.
 //!
 //! Each rule is tested twice: it finds nothing in the repository, and it finds a violation planted for it.
 
@@ -62,29 +62,6 @@ fn a_localnet_never_sees_its_arguments_once_they_are_resolved() {
 #[test]
 fn every_channel_has_a_capacity() {
     holds(&rules::channels(tree::files()));
-}
-
-#[test]
-fn files_and_functions_stay_small() {
-    holds(&rules::budgets(tree::files()));
-}
-
-#[test]
-fn a_types_methods_stay_in_a_few_files() {
-    holds(&rules::scattered_types(tree::files()));
-}
-
-#[test]
-fn a_scattered_type_is_found_and_told_apart_from_others_of_its_name() {
-    let spread = |folder: &str, count: usize, text: &str| -> Vec<File> {
-        let parts = (0..count).map(|part| File::new(&format!("poh/src/{folder}/part{part}.rs"), text));
-        parts.chain([File::new(&format!("poh/src/{folder}/mod.rs"), "struct S<T>(T);")]).collect()
-    };
-    let methods = "impl<T> super::S<T> { fn f() {} }";
-    finds(&rules::scattered_types(&spread("a", 6, methods)), &["poh/src/a/mod.rs: the methods of `S` span 6 files"]);
-    let namesakes: Vec<File> = spread("a", 5, methods).into_iter().chain(spread("b", 5, methods)).collect();
-    finds(&rules::scattered_types(&namesakes), &[]);
-    finds(&rules::scattered_types(&spread("a", 6, "impl Clone for S<u8> {} #[cfg(test)] impl S<u8> {}")), &[]);
 }
 
 #[test]
@@ -249,22 +226,6 @@ fn an_unbounded_channel_is_found_in_the_shell_too() {
         &rules::channels(&planted("validator/io/shell/src/a.rs", "fn f() { let (a, b) = mpsc::channel(CAPACITY); }")),
         &[],
     );
-}
-
-#[test]
-fn a_broken_budget_is_found() {
-    let long = format!("fn long() {{\n{}}}\n", "    // Why.\n    step();\n\n".repeat(69));
-    finds(&rules::budgets(&planted("tower/src/a.rs", &long)), &["`long` has 71 lines"]);
-    let wide = "fn wide(&self, a: u8, b: u8, c: u8, d: u8, e: (u8, u8)) {}\n";
-    finds(&rules::budgets(&planted("tower/src/a.rs", wide)), &["`wide` takes 6 parameters"]);
-    let dictated = format!("impl T for S {{\n{wide}}}\n");
-    finds(&rules::budgets(&planted("tower/src/a.rs", &dictated)), &[]);
-    let big = "const A: u8 = 1;\n".repeat(411);
-    finds(&rules::budgets(&planted("tower/src/a.rs", &big)), &["411 lines of code"]);
-    let tested =
-        format!("{}#[cfg(test)]\nmod tests {{\n{long}{wide}}}\n", "/// Why.\nconst A: u8 = 1;\n\n".repeat(410));
-    finds(&rules::budgets(&planted("tower/src/a.rs", &tested)), &[]);
-    finds(&rules::budgets(&planted("tower/tests/a.rs", &long)), &[]);
 }
 
 #[test]

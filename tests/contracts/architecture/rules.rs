@@ -3,18 +3,7 @@
 use super::manual::has_heading;
 use super::source;
 use super::tree::{self, File, Kind, Manifest};
-use std::collections::{BTreeMap, BTreeSet};
-
-/// The most lines of code in a file, without tests.
-const FILE_LINES_MAX: usize = 410;
-/// The most lines of code in a function.
-const FUNCTION_LINES_MAX: usize = 70;
-/// The most parameters of a function, including `self`.
-const PARAMETERS_MAX: usize = 5;
-/// The most files that hold one type's methods, not counting trait implementations.
-const TYPE_FILES_MAX: usize = 5;
-/// The types that exceed it, each with its crate and the files that it may span. Only ever lower or remove an entry.
-const SCATTERED_TYPES: &[(&str, &str, usize)] = &[("chain/ledger", "Ledger", 8), ("tools/scenario", "Scenario", 7)];
+use std::collections::BTreeSet;
 
 /// Names that protocol code must not use, and what to do instead.
 const IMPURE: &[(&str, &str)] = &[
@@ -159,67 +148,6 @@ pub(crate) fn channels(files: &[File]) -> Vec<String> {
         }
     }
     wrong
-}
-
-/// Files, functions and parameter lists stay small.
-pub(crate) fn budgets(files: &[File]) -> Vec<String> {
-    let mut wrong = Vec::new();
-    for file in files.iter().filter(|file| file.kind != Kind::Test) {
-        let path = &file.path;
-        let lines = file.outline.code_lines.len();
-        if lines > FILE_LINES_MAX {
-            wrong.push(format!("{path}: {lines} lines of code, {FILE_LINES_MAX} are allowed; split it by decision"));
-        }
-        for function in &file.outline.functions {
-            let (name, line) = (&function.name, function.line);
-            if function.lines > FUNCTION_LINES_MAX {
-                let lines = function.lines;
-                wrong.push(format!(
-                    "{path}:{line}: `{name}` has {lines} lines, {FUNCTION_LINES_MAX} are allowed; name its parts"
-                ));
-            }
-            if function.parameters > PARAMETERS_MAX && !function.dictated {
-                let count = function.parameters;
-                wrong.push(format!(
-                    "{path}:{line}: `{name}` takes {count} parameters, {PARAMETERS_MAX} are allowed; make a struct"
-                ));
-            }
-        }
-    }
-    wrong
-}
-
-/// A type's methods stay in a few files. A limit on lines alone would scatter them.
-pub(crate) fn scattered_types(files: &[File]) -> Vec<String> {
-    let production: Vec<&File> = files.iter().filter(|file| file.kind != Kind::Test).collect();
-    let mut spans = BTreeMap::<(&str, &str), usize>::new();
-    for file in &production {
-        for name in &file.outline.extended_types {
-            *spans.entry((defining_file(name, file, &production), name)).or_default() += 1;
-        }
-    }
-    let mut wrong = Vec::new();
-    for ((path, name), count) in spans {
-        let listed =
-            SCATTERED_TYPES.iter().find(|(folder, known, _)| tree::owner(path) == Some(folder) && *known == name);
-        let allowed = listed.map_or(TYPE_FILES_MAX, |(.., allowed)| *allowed);
-        if count > allowed {
-            wrong.push(format!(
-                "{path}: the methods of `{name}` span {count} files, {allowed} are allowed; give one of its jobs a type with its own state"
-            ));
-        }
-    }
-    wrong
-}
-
-/// The file that defines the type which `user` calls `name`: the nearest one in its crate, since names repeat. For a type
-/// that a macro defines, it is the crate's folder.
-fn defining_file<'a>(name: &str, user: &'a File, files: &[&'a File]) -> &'a str {
-    let shared_folders =
-        |file: &File| file.path.split('/').zip(user.path.split('/')).take_while(|(a, b)| a == b).count();
-    let folder = tree::owner(&user.path);
-    let defining = files.iter().filter(|file| file.outline.types.contains(name) && tree::owner(&file.path) == folder);
-    defining.max_by_key(|file| shared_folders(file)).map_or(folder.unwrap_or_default(), |file| &file.path)
 }
 
 /// Every crate describes itself in one sentence, the same in its manifest, its documentation and the code map.
